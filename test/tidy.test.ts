@@ -173,6 +173,17 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
+  'manager/alerts/plan': {
+    sees: [
+      'manager/alerts/plan',
+      'manager/control/unstored.ts',
+      'manager/status/problems',
+      'manager/store',
+      'proto/types',
+    ],
+    packages: [],
+    pure: true,
+  },
   'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'htm', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },

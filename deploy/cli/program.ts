@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { accessCommands } from './access/commands.ts';
+import { alertCommand } from './alert/alert.ts';
 import { auditCommand } from './audit/audit.ts';
 import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
@@ -53,7 +54,7 @@ export function clientCommand(): Command {
 function commandGroups(): Readonly<Record<string, readonly Command[]>> {
   return {
     Applications: [deployCommand(), stackCommand(), serviceCommand(), runCommand()],
-    Monitoring: [statusCommand(), logsCommand(), doctorCommand()],
+    Monitoring: [statusCommand(), alertCommand(), logsCommand(), doctorCommand()],
     'Traffic and data': [
       routeCommand(),
       certificateCommand(),

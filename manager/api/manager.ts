@@ -5,6 +5,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import type { CallReceiver } from '../alerts/delivery/call.ts';
 import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
@@ -25,6 +26,7 @@ export interface ManagerApiModules {
   /** Returns a `Control` that writes to a copy of the store. */
   readonly controlOf: (copy: StoreCopy, random: Random) => Control;
   readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'>;
+  readonly callReceiver: CallReceiver;
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */

@@ -7,6 +7,7 @@ import { Logins } from '../access/login/logins.ts';
 import type { Oidc } from '../access/oidc/oidc.ts';
 import { checkDeployment, guardedStore, type Requester } from '../access/projects/guard.ts';
 import { Projects } from '../access/projects/projects.ts';
+import { AlertSettings } from '../alerts/settings.ts';
 import { Certificates } from '../certificates/control.ts';
 import type { Change } from '../store/changes.ts';
 import type { Store } from '../store/view.ts';
@@ -57,6 +58,7 @@ export interface Control {
   /** Loaded at the first call. */
   readonly oidc: () => Promise<Oidc>;
   readonly projects: Projects;
+  readonly alerts: AlertSettings;
   /** Throws what `deployments.submit` would throw because of its caller. Returns the new owners, which a forecast needs. */
   checkDeployment(prepared: PreparedStack): readonly Change[];
   /** Returns the control for one request. It finds only the objects that the caller sees, and its writes are guarded. */
@@ -86,6 +88,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
     logins,
     oidc: oidcOnDemand(modules, logins),
     projects: new Projects({ store, mutex: guarded }),
+    alerts: new AlertSettings(modules),
     checkDeployment: () => [],
     for(requester) {
       const own = guardedStore(store, requester, guarded);

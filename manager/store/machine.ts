@@ -98,8 +98,8 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * Like snapshot(), but with empty secrets, and without certificates, their issuers' keys, credentials and passwords. Leaves out
-   * the parts of an unfinished transaction, which may contain a secret; a new cluster would drop them anyway.
+   * Like snapshot(), but with empty secrets, and without certificates, their issuers' keys, credentials, passwords and the addresses of
+   * receivers. Leaves out the parts of an unfinished transaction, which may contain a secret; a new cluster would drop them.
    */
   async *snapshotWithoutSecrets(): AsyncGenerator<Uint8Array> {
     const tables = this.#tables.copy();
@@ -111,6 +111,8 @@ export class StoreMachine implements StateMachine {
       if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
     for (const { secret: _secret, ...user } of [...tables.all('user')]) tables.put('user', user);
     dropRegistryCredentials(tables);
+    for (const { secret: _secret, ...receiver } of [...tables.all('alertReceiver')])
+      tables.put('alertReceiver', receiver);
     yield* writeSnapshot(tables, this.#version);
   }
 

@@ -2,6 +2,7 @@ import { ACCESS } from '#proto/convert/access/caller.ts';
 import { accessPort, credential, user } from '#proto/convert/access/login.ts';
 import { spentToken, ssoProvider, trustRule } from '#proto/convert/access/oidc.ts';
 import { owner, project } from '#proto/convert/access/project.ts';
+import { ALERTS, alert, alertReceiver, alertSilence } from '#proto/convert/alert.ts';
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
@@ -17,6 +18,7 @@ import type { SnapshotRecord } from '#proto/gen/shoal.ts';
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
 import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import type { Project } from '#proto/types/access/project.ts';
+import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
@@ -173,6 +175,21 @@ export const SCHEMA = {
     converter: spentToken,
     rows: RowTable<SpentToken>,
     since: ACCESS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  alert: { converter: alert, rows: RowTable<Alert>, since: ALERTS, waitsFor: 'managers', notifies: [] },
+  alertReceiver: {
+    converter: alertReceiver,
+    rows: RowTable<AlertReceiver>,
+    since: ALERTS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  alertSilence: {
+    converter: alertSilence,
+    rows: RowTable<AlertSilence>,
+    since: ALERTS,
     waitsFor: 'managers',
     notifies: [],
   },

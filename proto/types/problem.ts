@@ -15,6 +15,7 @@ export const PROBLEM_KINDS = [
   'backup-failed',
   'backup-overdue',
   'certificate',
+  'receiver-failing',
 ] as const;
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 
@@ -22,9 +23,9 @@ export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 export type ProblemLevel = 'error' | 'warning';
 
 export interface ProblemSubject {
-  readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'host';
+  readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'host' | 'receiver';
   readonly name: string;
-  /** Absent for nodes and the cluster. */
+  /** Absent for nodes, receivers of alerts and the cluster. */
   readonly project?: string;
   readonly stack?: string;
 }

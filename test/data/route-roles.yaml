@@ -40,6 +40,7 @@ viewer:
   - GET /secrets/{id}
   - GET /services
   - GET /services/{id}
+  - GET /shoal/alerts
   - GET /shoal/certificates
   - GET /shoal/certificates/root
   - GET /shoal/managers-backup
@@ -172,6 +173,13 @@ administrator:
   - GET /shoal/access/users/{name}
   - POST /shoal/access/users/{name}/invite
   - POST /shoal/access/users/{name}/roles
+  - GET /shoal/alert-receivers
+  - POST /shoal/alert-receivers
+  - DELETE /shoal/alert-receivers/{name}
+  - POST /shoal/alert-receivers/{name}/test
+  - GET /shoal/alert-silences
+  - POST /shoal/alert-silences
+  - DELETE /shoal/alert-silences/{id}
   - GET /shoal/backup
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore

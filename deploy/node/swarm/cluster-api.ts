@@ -4,6 +4,7 @@ import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';
 import { managerOwnership, taskAccessService, taskRelayService } from '#manager/access/tasks/services.ts';
+import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { imageUsesService } from '#manager/api/images/uses.ts';
@@ -34,6 +35,7 @@ import type { SwarmNode } from './swarm-node.ts';
 export interface ApiModules {
   readonly machine: Machine;
   readonly repositories: Repositories;
+  readonly callReceiver: CallReceiver;
   readonly permits: AccessCheck;
   readonly wholeApi: Promise<Api>;
   readonly audit: AuditSource;
@@ -82,6 +84,7 @@ export class ClusterApi {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
         ...{ loads: manager.loads, requests: manager.requests },
         control: controlOf(store, random),
+        callReceiver: this.#modules.callReceiver,
         clockOff,
         leaderless: () => manager.leadWatch.leaderless(),
         diskFull: () => manager.health.diskFull,

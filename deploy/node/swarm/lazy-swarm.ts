@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNetworks } from '#agent/api/cluster-networks.ts';
 import { withKnownNetworks } from '#agent/api/known-networks.ts';
+import { proxyFor } from '#agent/core/registry/proxies.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
@@ -14,7 +15,8 @@ import type { MetricsRegistry } from '../metrics.ts';
 import type { ClusterApi, ClusterObjects } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
-export interface LazySwarmModules extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories'> {
+export interface LazySwarmModules
+  extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories' | 'callReceiver'> {
   readonly metrics: () => Promise<MetricsRegistry>;
   readonly permits: AccessCheck;
   readonly audit: AuditSource;
@@ -99,16 +101,21 @@ export class LazySwarm implements AsyncDisposable {
   }
 
   async #loadNow(): Promise<Loaded> {
-    const [{ ClusterApi }, { SwarmNode }, { openRepositories }] = await Promise.all([
+    const [{ ClusterApi }, { SwarmNode }, { openRepositories }, { httpCaller }] = await Promise.all([
       import('./cluster-api.ts'),
       import('./swarm-node.ts'),
       import('./volumes/repositories.ts'),
+      import('#manager/alerts/delivery/call.ts'),
     ]);
     const repositories = openRepositories(this.#opts, {
       ...this.#modules,
       nodeId: () => this.node?.info().nodeId,
     });
-    const modules = { ...this.#modules, repositories, metrics: await this.#modules.metrics() };
+    const callReceiver = httpCaller({
+      ...this.#modules,
+      proxyFor: (url) => proxyFor(url, this.#opts.proxies),
+    });
+    const modules = { ...this.#modules, repositories, callReceiver, metrics: await this.#modules.metrics() };
     const api = new ClusterApi(modules);
     const swarm = await SwarmNode.open(this.#opts, { ...modules, onManager: api.onManager });
     const loaded = {

@@ -1,4 +1,6 @@
 import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
+import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
+import { keepAlerts } from '#manager/alerts/keeper.ts';
 import { keepCertificates } from '#manager/certificates/keeper.ts';
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
@@ -32,6 +34,8 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly metrics: Metrics;
   /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
   readonly dialer?: RpcDialer;
+  /** A simulation has no receivers of alerts. */
+  readonly callReceiver?: CallReceiver;
   /** Writes the managers' backups until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
@@ -52,7 +56,7 @@ export function leadWhenElected(
     const { signal } = term;
     const machines = new SilentMachines({ ...modules, store });
     const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-    const { dialer } = modules;
+    const { dialer, callReceiver } = modules;
     const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
     const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
     const logs = dialer && new LogBroker({ ...modules, store, dialer });
@@ -79,6 +83,8 @@ export function leadWhenElected(
         keeper?.run(signal),
         syncRaftMembership({ ...modules, store, consensus, membership }, signal),
         modules.keepBackedUp?.(signal),
+        callReceiver &&
+          keepAlerts({ ...modules, store, callReceiver, requests: dispatcher.requests }, signal),
         keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
         removeExpiredCredentials({ ...modules, store }, signal),
         advanceRootRotations({ ...modules, store }, signal),

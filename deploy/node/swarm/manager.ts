@@ -1,3 +1,4 @@
+import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
 import { backupOf } from '#manager/api/backup.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
@@ -65,6 +66,7 @@ export interface ManagerModules {
   readonly identity: IdentitySource;
   readonly dialer: RpcDialer;
   readonly repositories: Repositories;
+  readonly callReceiver: CallReceiver;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -8,6 +8,7 @@ import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
+import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
 import type { ClusterEvent } from '#manager/api/events.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -53,6 +54,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly folder: SwarmFolder;
   readonly machine: Machine;
   readonly repositories: Repositories;
+  readonly callReceiver: CallReceiver;
   /** The daemon's whole API. Resolves when the daemon has started. */
   readonly wholeApi: Promise<Api>;
   /** Set to the other nodes, as a source of images, while this node is in a swarm. */

@@ -60,6 +60,9 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   accessPort: refuse,
   user: refuse,
   credential: refuse,
+  alert: refuse,
+  alertReceiver: refuse,
+  alertSilence: refuse,
 };
 
 /** Throws FORBIDDEN or CONFLICT unless the caller may make all these changes. */

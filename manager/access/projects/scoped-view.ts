@@ -2,6 +2,7 @@ import { memoize } from '#proto/base/memoize.ts';
 import { type Action, mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
+import type { Alert } from '#proto/types/alert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, SecretOrConfig, Service, Stored } from '#proto/types/objects.ts';
@@ -111,6 +112,9 @@ function otherTables(
     accessPorts: rowsOf(view.accessPorts, hidden),
     users: rowsOf(view.users, hidden),
     credentials: rowsOf(view.credentials, hidden),
+    alerts: rowsOf(view.alerts, scope.alert),
+    alertReceivers: rowsOf(view.alertReceivers, hidden),
+    alertSilences: rowsOf(view.alertSilences, hidden),
   };
 }
 
@@ -162,6 +166,14 @@ class Scope {
   readonly network: Show<Network> = (row) => {
     const isOwn = this.#sight(row, projectOf(this.#view, 'network', row)) !== 'none';
     return isOwn || row.spec.ingress || isPredefined(row.spec) || this.#isShared(row) ? row : undefined;
+  };
+
+  /** Alerts of nodes are visible to all, with the effects in the caller's projects. */
+  readonly alert: Show<Alert> = (row) => {
+    const sees = ({ project }: { readonly project?: string }): boolean =>
+      project === undefined || this.sightOf(project) !== 'none';
+    if (row.subject.type === 'receiver' || !sees(row.subject)) return undefined;
+    return { ...row, effects: row.effects.filter(sees), deliveries: [] };
   };
 
   #isShared(network: Network): boolean {

@@ -7,6 +7,7 @@ import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { jobProblemOf } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
+import { receiverProblemOf } from './receivers.ts';
 import { deploymentProblems, updateProblemOf } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
 import { managersBackupProblemOf, volumeProblems } from './volumes.ts';
@@ -16,14 +17,26 @@ import { managersBackupProblemOf, volumeProblems } from './volumes.ts';
  * names only a problem of the result that has no `causedBy` itself, and that has the highest level of its effects.
  */
 export function findProblems(context: ProblemContext): Problem[] {
+  const search = problemSearch(context);
+  for (let step = search.next(); ; step = search.next()) if (step.done) return step.value;
+}
+
+/** Like `findProblems`, and yields after each service, so that the caller can pause in a large cluster. */
+export function* problemSearch(context: ProblemContext): Generator<undefined, Problem[]> {
   const { view } = context;
+  const ofServices: Problem[] = [];
+  for (const service of view.services.all()) {
+    ofServices.push(...problemsOfService(context, service));
+    yield;
+  }
   const found = [
     ...[...view.nodes.all()].flatMap(nodeProblems),
-    ...[...view.services.all()].flatMap((service) => problemsOfService(context, service)),
+    ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...certificateProblems(context),
+    ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];
   return linked(found).sort(byUrgency);
 }

@@ -48,6 +48,8 @@ function moveFailureOf({ view, nowMs }: ProblemContext, volume: Volume): Fault |
     summary: `volume ${volume.id}: its move to ${nodeNameOf(view.nodes, last.nodeId)} has failed`,
     cause: last.error ?? '',
     next: `shoal volume move ${volume.id}`,
+    ...(last.nodeId &&
+      view.nodes.get(last.nodeId)?.status.state === 'down' && { causedBy: nodeKey(last.nodeId) }),
   };
 }
 

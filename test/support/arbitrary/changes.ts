@@ -13,6 +13,7 @@ import type { JobSchedule } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
+import { anyAlert, anyAlertReceiver, anyAlertSilence } from './alerts.ts';
 import { anyCertificate, anyIssuer } from './certificates.ts';
 import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
 import { anyAccessPort, anyCredential, anyOwner, anyProject, anyUser } from './logins.ts';
@@ -128,6 +129,9 @@ const puts: fc.Arbitrary<Change>[] = [
   anySsoProvider.map((row) => ({ kind: 'putSsoProvider', ssoProvider: unstored(row) })),
   anyTrustRule.map((row) => ({ kind: 'putTrustRule', trustRule: unstored(row) })),
   anySpentToken.map((row) => ({ kind: 'putSpentToken', spentToken: unstored(row) })),
+  anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
+  anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
+  anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
   anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),
   anyProject.map((row) => ({ kind: 'putProject', project: unstored(row) })),

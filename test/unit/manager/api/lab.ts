@@ -74,7 +74,8 @@ class FakeLifecycle implements SwarmLifecycle {
 }
 
 /** Parts of a manager that a test replaces. */
-export interface LabModules extends Partial<Pick<ManagerApiModules, 'dialer' | 'logs' | 'loads'>> {
+export interface LabModules
+  extends Partial<Pick<ManagerApiModules, 'dialer' | 'callReceiver' | 'logs' | 'loads'>> {
   readonly consensus?: Consensus;
   readonly membership?: Pick<Membership, 'removeMember' | 'transferLeadership'>;
 }
@@ -109,6 +110,7 @@ export class ApiLab implements AsyncDisposable {
       store,
       consensus,
       dialer: { client: unused },
+      callReceiver: unused,
       logs: { read: unused, readAccessLogs: unused, search: unused },
       loads: { of: () => undefined },
       control: this.control,

@@ -1,0 +1,148 @@
+import { Command, InvalidArgumentError, Option } from 'commander';
+import type { AddedReceiverView, SilenceView } from '#manager/alerts/replies.ts';
+import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
+import { PROBLEM_KINDS } from '#proto/types/problem.ts';
+import { inputLines } from '../access/secret-input.ts';
+import { clientFor, collectValues, runForEachName } from '../context.ts';
+import { type ListOpts, listCommand, printList } from '../list.ts';
+import { minuteOf, printJson } from '../output.ts';
+import { ALERT_LIST, type List, RECEIVER_LIST, SILENCE_LIST } from './lists.ts';
+
+const RECEIVERS = '/shoal/alert-receivers';
+const SILENCES = '/shoal/alert-silences';
+
+interface AddOpts {
+  readonly format?: string;
+  readonly project?: string[];
+  readonly level?: string;
+  readonly every?: number;
+  readonly json: boolean;
+}
+
+interface SilenceOpts {
+  readonly for: number;
+  readonly project?: string;
+  readonly kind?: string;
+  readonly all: boolean;
+  readonly comment?: string;
+}
+
+/** `shoal alert …`. */
+export function alertCommand(): Command {
+  const alert = new Command('alert').description('Send problems to chats, phones and monitors');
+  alert.addCommand(
+    lists(listCommand('ls', 'ids'), '/shoal/alerts', ALERT_LIST).description(
+      'List the open alerts, and those of the last week',
+    ),
+  );
+  addReceiverCommands(alert);
+  addSilenceCommands(alert);
+  return alert;
+}
+
+function addReceiverCommands(alert: Command): void {
+  alert
+    .command('add <name> <url>')
+    .description('Add a receiver. With - as the address, read it from the standard input')
+    .addOption(
+      new Option('--format <format>', 'by default guessed from the address').choices(RECEIVER_FORMATS),
+    )
+    .option(
+      '--project <name>',
+      'send only the alerts that concern this project; can be repeated',
+      collectValues,
+    )
+    .addOption(new Option('--level <level>', 'the lowest level to send').choices(['warning', 'error']))
+    .option(
+      '--every <duration>',
+      'make it a heartbeat with this interval (default of heartbeats: 1m)',
+      parseSeconds,
+    )
+    .option('--json', 'print JSON', false)
+    .action(add);
+  alert.addCommand(
+    lists(listCommand('receivers', 'names'), RECEIVERS, RECEIVER_LIST).description('List the receivers'),
+  );
+  alert
+    .command('test <name...>')
+    .description('Send a test message to receivers')
+    .action((names: string[], _opts: object, command: Command) =>
+      runForEachName(names, (name) => {
+        const path = `${pathOf(RECEIVERS, name)}/test`;
+        if (process.stderr.isTTY) console.error(`Calling ${name}`);
+        return clientFor(command).call('POST', path);
+      }),
+    );
+  removes(alert.command('rm <name...>').description('Remove receivers'), RECEIVERS);
+}
+
+function addSilenceCommands(alert: Command): void {
+  alert
+    .command('silence [name]')
+    .description('Hold back the alerts of a node, stack, service, volume or host for a time')
+    .requiredOption('--for <duration>', 'its length, such as 90m or 2d', parseSeconds)
+    .option('--project <name>', 'only the alerts of this project')
+    .addOption(new Option('--kind <kind>', 'only the alerts of this kind').choices(PROBLEM_KINDS))
+    .option('--all', 'all alerts', false)
+    .option('--comment <text>', 'the reason')
+    .action(silence);
+  alert.addCommand(
+    lists(listCommand('silences', 'ids'), SILENCES, SILENCE_LIST).description('List the silences'),
+  );
+  removes(alert.command('unsilence <id...>').description('End silences'), SILENCES);
+}
+
+function lists<Item>(command: Command, path: string, list: List<Item>): Command {
+  return command.action(async (opts: ListOpts) => {
+    const items = await clientFor(command).call<Item[]>('GET', path);
+    printList(opts, items, list);
+    if (!opts.json && !opts.quiet && items.length === 0 && list.whenEmpty) console.error(list.whenEmpty);
+  });
+}
+
+function removes(command: Command, path: string): void {
+  command.action((names: string[]) =>
+    runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf(path, name))),
+  );
+}
+
+/** An address in place of a name would get into the audit log. */
+function pathOf(collection: string, name: string): string {
+  if (name === '' || name.includes('/')) throw new Error('expected a name from the list, without "/"');
+  return `${collection}/${encodeURIComponent(name)}`;
+}
+
+function parseSeconds(text: string): number {
+  const ms = parseDurationOrDays(text);
+  if (ms === undefined || ms < 0)
+    throw new InvalidArgumentError('a duration is expected, such as 30s, 2h or 7d.');
+  return Math.round(ms / 1_000);
+}
+
+async function add(name: string, url: string, opts: AddOpts, command: Command): Promise<void> {
+  const body = {
+    ...{ Name: name, URL: url === '-' ? (await inputLines())[0] : url, Format: opts.format },
+    ...{ Projects: opts.project, Level: opts.level, IntervalSeconds: opts.every },
+  };
+  const added = await clientFor(command).call<AddedReceiverView>('POST', RECEIVERS, { body });
+  if (opts.json) return printJson(added);
+  console.log(`Added ${name} with the format ${added.Format}. Try it with "shoal alert test ${name}".`);
+  if (added.Secret)
+    console.log(`Its messages are signed with this secret, which is not shown again:\n${added.Secret}`);
+}
+
+async function silence(name: string | undefined, opts: SilenceOpts, command: Command): Promise<void> {
+  if (opts.all === Boolean(name || opts.project || opts.kind))
+    throw new Error('say what to silence: either a name, --project or --kind, or else --all');
+  const body = {
+    Name: name,
+    Project: opts.project,
+    Kind: opts.kind,
+    Seconds: opts.for,
+    Comment: opts.comment,
+  };
+  const { ID, Until } = await clientFor(command).call<SilenceView>('POST', SILENCES, { body });
+  console.error(`Silenced until ${minuteOf(Until)}.`);
+  console.log(ID);
+}

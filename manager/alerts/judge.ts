@@ -1,0 +1,64 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import type { ProblemContext } from '../status/problems/context.ts';
+import { problemSearch } from '../status/problems/find.ts';
+import type { Store } from '../store/view.ts';
+import type { SenderModules } from './delivery/sender.ts';
+import { planAlerts } from './plan/changes.ts';
+import { inheritedSightings, type Sightings, sightingsAfter } from './plan/sightings.ts';
+
+export interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<ProblemContext, 'requests'> {
+  readonly store: Pick<Store, 'view'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+}
+
+/** The event loop runs after this much of a search. */
+const SLICE_MS = 5;
+/** A longer time between two checks, as of a frozen daemon, shows nothing about a problem. */
+const ELAPSED_MS_MAX = 15_000;
+
+/** Turns the problems that one leader finds into alerts. */
+export class Judge {
+  readonly #modules: JudgeModules;
+  #sightings: Sightings;
+  #leadingMs = 0;
+  /** Monotonic. */
+  #checkedAtMs: number;
+
+  constructor(modules: JudgeModules) {
+    this.#modules = modules;
+    this.#sightings = inheritedSightings(modules.store.view(), modules.clock.wallMs());
+    this.#checkedAtMs = modules.clock.monotonicMs();
+  }
+
+  /** Looks for problems once, and writes the alerts that change. */
+  async check(): Promise<void> {
+    const { store, write, requests, clock } = this.#modules;
+    const [view, nowMs, atMs] = [store.view(), Math.floor(clock.wallMs()), clock.monotonicMs()];
+    const problems = await this.#find({ view, nowMs, requests });
+    const elapsedMs = Math.min(atMs - this.#checkedAtMs, ELAPSED_MS_MAX);
+    this.#checkedAtMs = atMs;
+    this.#leadingMs += elapsedMs;
+    const sightings = sightingsAfter(this.#sightings, {
+      view,
+      problems,
+      elapsedMs,
+      leadingMs: this.#leadingMs,
+    });
+    this.#sightings = sightings;
+    await write((newest) => planAlerts({ view: newest, problems, sightings, nowMs }));
+  }
+
+  async #find(context: ProblemContext): Promise<Problem[]> {
+    const { clock } = this.#modules;
+    const search = problemSearch(context);
+    for (let sliceStartMs = clock.monotonicMs(); ; ) {
+      const step = search.next();
+      if (step.done) return step.value;
+      if (clock.monotonicMs() - sliceStartMs < SLICE_MS) continue;
+      await yieldToEventLoop();
+      sliceStartMs = clock.monotonicMs();
+    }
+  }
+}

@@ -1,0 +1,140 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
+import { PROBLEM_KINDS } from '#proto/types/problem.ts';
+import {
+  decodeBody,
+  type Field,
+  givenCountField,
+  objectField,
+  textField,
+  textListField,
+  word,
+} from '../api/convert/fields.ts';
+import type { Handlers } from '../api/handlers.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
+import { callOf, testMessage } from './delivery/messages.ts';
+import type { AddedReceiverView } from './replies.ts';
+import { findReceiver, type ReceiverRequest, type SilenceRequest } from './settings.ts';
+import { alertViews, receiverView, silenceView } from './view.ts';
+
+function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
+  return word(words, () => `unknown ${what}: expected one of ${words.join(', ')}`);
+}
+
+const receiverRequest = objectField<ReceiverRequest>({
+  name: ['Name', textField],
+  url: ['URL', textField],
+  format: ['Format', oneOf('format', RECEIVER_FORMATS)],
+  projects: ['Projects', textListField],
+  level: ['Level', oneOf('level', ['warning', 'error'])],
+  intervalSeconds: ['IntervalSeconds', givenCountField],
+});
+
+const silenceRequest = objectField<SilenceRequest>({
+  name: ['Name', textField],
+  project: ['Project', textField],
+  kind: ['Kind', oneOf('kind of alerts', PROBLEM_KINDS)],
+  seconds: ['Seconds', givenCountField],
+  comment: ['Comment', textField],
+});
+
+export function alertRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
+  return [
+    route(
+      'GET /shoal/alerts',
+      'view',
+      handlers.reads((view) => json(alertViews(view, clock.wallMs()))),
+      'Lists the open alerts, then those that have ended within a week.',
+    ),
+    ...receiverRoutes(handlers, clock),
+    ...silenceRoutes(handlers),
+  ];
+}
+
+function receiverRoutes({ reads, writes }: Handlers, clock: Clock): Route[] {
+  return [
+    route(
+      'GET /shoal/alert-receivers',
+      'administer',
+      reads((view) => json([...view.alertReceivers.all()].map(receiverView))),
+      'Lists the receivers of alerts, without their addresses.',
+    ),
+    route(
+      'POST /shoal/alert-receivers',
+      'administer',
+      writes(addReceiver),
+      'Adds the receiver `Name` at `URL`, with optional `Format`, `Projects`, `Level` and `IntervalSeconds`. Only this reply has the `Secret` of its signatures.',
+    ),
+    route(
+      'POST /shoal/alert-receivers/{name}/test',
+      'administer',
+      writes((manager, request) => testReceiver(manager, request, clock.wallMs())),
+      'Sends a test message from the leader, and fails unless the receiver accepts it.',
+    ),
+    route(
+      'DELETE /shoal/alert-receivers/{name}',
+      'administer',
+      writes(({ control }, { ref }) => control.alerts.removeReceiver(ref).then(() => emptyReply())),
+      'Removes a receiver.',
+    ),
+  ];
+}
+
+function silenceRoutes({ reads, writes }: Handlers): Route[] {
+  return [
+    route(
+      'GET /shoal/alert-silences',
+      'administer',
+      reads((view) => json([...view.alertSilences.all()].map(silenceView))),
+      'Lists the silences.',
+    ),
+    route(
+      'POST /shoal/alert-silences',
+      'administer',
+      writes(addSilence),
+      'Holds back for `Seconds` the alerts that match `Name`, `Project` and `Kind`; without these, all. Takes a `Comment`.',
+    ),
+    route(
+      'DELETE /shoal/alert-silences/{id}',
+      'administer',
+      writes(({ control }, { ref }) => control.alerts.removeSilence(ref).then(() => emptyReply())),
+      'Ends a silence.',
+    ),
+  ];
+}
+
+async function addReceiver({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+  const receiver = await control.alerts.addReceiver(
+    decodeBody(receiverRequest, await request.json<unknown>()),
+  );
+  request.note({ object: receiver.id });
+  const key = receiver.secret?.signingKey;
+  const view: AddedReceiverView = { ...receiverView(receiver), ...(key && { Secret: `whsec_${key}` }) };
+  return json(view, 201);
+}
+
+async function testReceiver(
+  manager: ManagerApiModules,
+  { ref, signal }: ApiRequest,
+  nowMs: number,
+): Promise<Reply> {
+  const view = manager.store.view();
+  const receiver = findReceiver(view, ref);
+  const { id, format, secret } = receiver;
+  const call = secret && callOf(format, secret, testMessage(view, id, nowMs), nowMs);
+  const error = call ? (await manager.callReceiver(call, signal))?.error : receiverView(receiver).Error;
+  if (error !== undefined)
+    throw new ShoalError('FAILED_PRECONDITION', `receiver ${id} did not get the test: ${error}`);
+  await manager.control.alerts.markWorking(receiver);
+  return emptyReply();
+}
+
+async function addSilence({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+  const wanted = decodeBody(silenceRequest, await request.json<unknown>());
+  const silence = await control.alerts.addSilence(wanted, request.caller.name);
+  request.note({ object: silence.id });
+  return json(silenceView(silence), 201);
+}
