@@ -5,8 +5,8 @@ import { volumeStatusOf } from '../volume/service-status.ts';
 import { ProgressDisplay } from './display.ts';
 
 const POLL_MS = 100;
-/** Volumes are read once in this many polls, because the reply lists those of all services. */
-const VOLUME_POLLS = 5;
+/** Volumes and tasks are read once in this many polls, because the replies can be long. */
+const DETAIL_POLLS = 10;
 /** The message of the Engine API for a rollback that a user has requested. */
 const REQUESTED_ROLLBACK = 'manually requested rollback';
 const ACTIVITIES: Readonly<Record<string, string>> = { updating: 'updating', rollback_started: 'going back' };
@@ -33,10 +33,10 @@ export async function followProgress(
   let service = await statusOf(client, serviceId);
   const first = earlier ?? service;
   using display = isQuiet ? undefined : new ProgressDisplay();
-  let volumes: string[] = [];
+  let details: string[] = [];
   for (let poll = 1; ; poll++) {
-    if (poll % VOLUME_POLLS === 0) volumes = await volumeStatusOf(client, [service]);
-    display?.show([progressLine(service), ...volumes]);
+    if (display && poll % DETAIL_POLLS === 0) details = await detailsOf(client, service);
+    display?.show([progressLine(service), ...details]);
     if (isConverged(service) && (await isUpToDate(client, service))) break;
     await sleep(POLL_MS);
     service = await statusOf(client, serviceId);
@@ -57,13 +57,30 @@ function isOtherRollback({ UpdateStatus: first }: ApiService, { UpdateStatus: la
 }
 
 /** Whether enough tasks run with the current spec. Just after a change, UpdateStatus still describes the previous update. */
-async function isUpToDate(client: Client, { ID, ServiceStatus, Spec }: ApiService): Promise<boolean> {
-  if (Spec.Mode.ReplicatedJob || Spec.Mode.GlobalJob) return true;
+async function isUpToDate(client: Client, service: ApiService): Promise<boolean> {
+  return (
+    isJob(service) || (await updatedTasks(client, service)) >= (service.ServiceStatus?.DesiredTasks ?? 0)
+  );
+}
+
+function isJob({ Spec: { Mode } }: ApiService): boolean {
+  return Mode.ReplicatedJob !== undefined || Mode.GlobalJob !== undefined;
+}
+
+/** Counts the tasks that run with the current spec. */
+async function updatedTasks(client: Client, { ID }: ApiService): Promise<number> {
   const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'], 'desired-state': ['running'] });
   const tasks = await client.call<{ Status: { State: string } }[]>('GET', '/tasks', { query: { filters } });
-  return (
-    tasks.filter(({ Status }) => Status.State === 'running').length >= (ServiceStatus?.DesiredTasks ?? 0)
-  );
+  return tasks.filter(({ Status }) => Status.State === 'running').length;
+}
+
+/** Returns lines that say how far an update is, and what happens to the service's volumes. */
+async function detailsOf(client: Client, service: ApiService): Promise<string[]> {
+  const { Spec, ServiceStatus, UpdateStatus } = service;
+  const volumes = await volumeStatusOf(client, [service]);
+  if (isJob(service) || ACTIVITIES[UpdateStatus?.State ?? ''] === undefined) return volumes;
+  const count = `${await updatedTasks(client, service)} of ${ServiceStatus?.DesiredTasks ?? 0}`;
+  return [`service ${Spec.Name}: replacing tasks, ${count} are done`, ...volumes];
 }
 
 /** Requests the list of services, because only the list contains the service status. */
@@ -88,12 +105,13 @@ function isConverged({ ServiceStatus, UpdateStatus, Spec: { Mode } }: ApiService
 }
 
 /** For example `service web: updating, 2 of 3 tasks run`. */
-function progressLine({ ServiceStatus, UpdateStatus, Spec: { Name, Mode } }: ApiService): string {
+function progressLine(service: ApiService): string {
+  const { ServiceStatus, UpdateStatus, Spec } = service;
   const { RunningTasks = 0, DesiredTasks = 0, CompletedTasks = 0 } = ServiceStatus ?? {};
-  if (Mode.ReplicatedJob || Mode.GlobalJob) {
-    const total = Mode.ReplicatedJob?.TotalCompletions ?? CompletedTasks + DesiredTasks;
-    return `job ${Name}: waiting for its end, ${CompletedTasks} of ${total} tasks have completed, ${RunningTasks} run`;
+  if (isJob(service)) {
+    const total = Spec.Mode.ReplicatedJob?.TotalCompletions ?? CompletedTasks + DesiredTasks;
+    return `job ${Spec.Name}: waiting for its end, ${CompletedTasks} of ${total} tasks have completed, ${RunningTasks} run`;
   }
   const activity = ACTIVITIES[UpdateStatus?.State ?? ''] ?? 'waiting for its tasks';
-  return `service ${Name}: ${activity}, ${RunningTasks} of ${DesiredTasks} tasks run`;
+  return `service ${Spec.Name}: ${activity}, ${RunningTasks} of ${DesiredTasks} tasks run`;
 }
