@@ -7,6 +7,7 @@ import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { type ListOpts, listCommand, printList } from '../list.ts';
 import { minuteOf, printJson } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
 import { ALERT_LIST, type List, RECEIVER_LIST, SILENCE_LIST } from './lists.ts';
 
 const RECEIVERS = '/shoal/alert-receivers';
@@ -70,8 +71,7 @@ function addReceiverCommands(alert: Command): void {
     .action((names: string[], _opts: object, command: Command) =>
       runForEachName(names, (name) => {
         const path = `${pathOf(RECEIVERS, name)}/test`;
-        if (process.stderr.isTTY) console.error(`Calling ${name}`);
-        return clientFor(command).call('POST', path);
+        return withProgress(`calling ${name}`, clientFor(command).call('POST', path));
       }),
     );
   removes(alert.command('rm <name...>').description('Remove receivers'), RECEIVERS);
