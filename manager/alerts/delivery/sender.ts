@@ -77,7 +77,7 @@ export class Sender implements AsyncDisposable {
     const { id, format, intervalMs } = this.receiver;
     await this.#record();
     if (intervalMs === undefined && this.#nextMessage() === undefined) return undefined;
-    // Fails without a quorum, so a leader that is cut off calls nobody.
+    // Fails without a quorum, so a leader that is cut off makes no call.
     await store.readBarrier(signal);
     if (intervalMs !== undefined) {
       const retryMs = await this.#count(await callReceiver(heartbeatCall(this.#secret), signal));
