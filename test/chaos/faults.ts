@@ -5,6 +5,7 @@ import { signalDaemon } from '#deploy/local/daemon.ts';
 import { hostAddress } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import type { Raises } from './alerts.ts';
 import { checkReady, usualWarnings } from './checks.ts';
 import type { Lab } from './lab.ts';
 import { delayLink, dropArriving, inNode, setAddress } from './links.ts';
@@ -15,6 +16,8 @@ export interface Fault {
   readonly nodesOf: (nodes: readonly string[]) => readonly string[];
   /** All tasks stay reachable, so no request to another node may fail. */
   readonly sparesOthers?: true;
+  /** Absent if the cluster may work well enough to raise nothing. */
+  readonly raises?: Raises;
   /** Begins the fault, and adds to `end` what ends it. */
   begin(lab: Lab, nodes: Chosen, end: AsyncDisposableStack, targets: Targets): Promise<void>;
 }
@@ -81,10 +84,27 @@ const PIPE_AS_PASSWD = [
   'rm -f /etc/passwd; mkfifo /etc/passwd; exec sleep 600',
 ];
 
+const LOST_NODE = ['node-down', 'manager-missing'] as const;
+
+/** The name of the service that is the fault. */
+export const FAULTY_SERVICE = 'faulty';
+
+/** Returns the fault of a service with these arguments of `docker service create`. */
+function faultyService(raises: Raises, ...args: readonly string[]): Fault {
+  return {
+    ...{ nodesOf: () => [], sparesOthers: true, raises },
+    async begin({ cluster }, _nodes, end) {
+      await cluster.docker('m1', 'service', 'create', '-q', '-d', '--name', FAULTY_SERVICE, ...args);
+      end.defer(async () => void (await cluster.docker('m1', 'service', 'rm', FAULTY_SERVICE)));
+    },
+  };
+}
+
 export const FAULTS = {
-  'killed-daemon': { nodesOf: oneNode, sparesOthers: true, begin: killDaemons },
-  'killed-managers': { nodesOf: managers, sparesOthers: true, begin: killDaemons },
+  'killed-daemon': { raises: LOST_NODE, nodesOf: oneNode, sparesOthers: true, begin: killDaemons },
+  'killed-managers': { raises: 'no heartbeat', nodesOf: managers, sparesOthers: true, begin: killDaemons },
   'frozen-daemon': {
+    raises: LOST_NODE,
     nodesOf: oneNode,
     sparesOthers: true,
     async begin({ cluster }, [node], end) {
@@ -93,6 +113,7 @@ export const FAULTS = {
     },
   },
   'isolated-node': {
+    raises: LOST_NODE,
     nodesOf: oneNode,
     begin: (lab, [node], end) => separate(lab, [node, ...NODES.filter((other) => other !== node)], end),
   },
@@ -103,6 +124,7 @@ export const FAULTS = {
     },
   },
   'manager-without-peers': {
+    raises: LOST_NODE,
     nodesOf: managers,
     sparesOthers: true,
     begin: (lab, nodes, end) => separate(lab, nodes, end, 'meta l4proto tcp'),
@@ -123,6 +145,7 @@ export const FAULTS = {
     },
   },
   'full-disk': {
+    raises: ['disk-nearly-full'],
     nodesOf: oneNode,
     sparesOthers: true,
     async begin(lab, [node], end) {
@@ -131,6 +154,7 @@ export const FAULTS = {
     },
   },
   'start-on-full-disk': {
+    raises: ['disk-nearly-full', ...LOST_NODE],
     nodesOf: oneNode,
     sparesOthers: true,
     async begin(lab, [node], end) {
@@ -149,9 +173,10 @@ export const FAULTS = {
       await lab.server(node).disk.stall();
     },
   },
-  'power-loss': { nodesOf: oneNode, begin: cutPower },
-  'power-loss-everywhere': { nodesOf: (nodes) => nodes, begin: cutPower },
+  'power-loss': { raises: LOST_NODE, nodesOf: oneNode, begin: cutPower },
+  'power-loss-everywhere': { raises: 'no heartbeat', nodesOf: (nodes) => nodes, begin: cutPower },
   'wrong-clock-at-start': {
+    raises: ['node-condition', ...LOST_NODE],
     nodesOf: oneNode,
     sparesOthers: true,
     async begin(lab, [node], end, { clockOffsetSeconds }) {
@@ -161,6 +186,7 @@ export const FAULTS = {
     },
   },
   'clock-step': {
+    raises: ['node-condition', ...LOST_NODE],
     nodesOf: oneNode,
     sparesOthers: true,
     async begin(lab, [node], end, { clockOffsetSeconds }) {
@@ -174,6 +200,7 @@ export const FAULTS = {
     },
   },
   'taken-address': {
+    raises: LOST_NODE,
     nodesOf: workers,
     async begin(lab, [lost, other = ''], end) {
       const taker = lab.cluster.node(other);
@@ -185,6 +212,7 @@ export const FAULTS = {
     },
   },
   'reinstalled-worker': {
+    raises: LOST_NODE,
     nodesOf: (nodes) => workers(nodes).slice(0, 1),
     async begin(lab, [node], end) {
       await lab.server(node).powerOff();
@@ -211,6 +239,9 @@ export const FAULTS = {
       end.defer(async () => void (await cluster.docker(node, 'rm', '-f', 'pipe')));
     },
   },
+  'crashing-service': faultyService(['crash-loop'], 'web:1', 'sh', '-c', 'exit 1'),
+  'unplaceable-service': faultyService(['too-few-tasks'], '--constraint', 'node.hostname==none', 'web:1'),
+  none: { nodesOf: () => [], sparesOthers: true, begin: () => Promise.resolve() },
 } as const satisfies Readonly<Record<string, Fault>>;
 
 export type FaultKind = keyof typeof FAULTS;

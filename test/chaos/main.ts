@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { Footprint } from '#test/support/e2e/footprint.ts';
 import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { AlertWatch } from './alerts.ts';
 import { FAULTS, type FaultKind } from './faults.ts';
 import { type Lab, openLab } from './lab.ts';
 import { type Round, roundsOf } from './plan.ts';
@@ -12,6 +13,7 @@ interface Args {
   readonly seed: number;
   readonly minutes: number;
   readonly from: number;
+  readonly seconds?: number;
   readonly faults: readonly FaultKind[];
 }
 
@@ -22,6 +24,11 @@ function readArgs(): Args {
     .option('--seed <number>', 'chooses the faults', wholeNumber, 1)
     .option('--minutes <number>', 'no round begins after this time', wholeNumber, 10)
     .option('--from <round>', 'skip the earlier rounds', wholeNumber, 1)
+    .option(
+      '--seconds <number>',
+      'the length of every fault; from 60 on it must raise its alert',
+      wholeNumber,
+    )
     .addOption(new Option('--faults <kinds...>', 'only these kinds').choices(KINDS).default(KINDS, 'all'))
     .parse()
     .opts<Args>();
@@ -43,16 +50,18 @@ function describe({ kind, targets, durationMs, change, operator }: Round<FaultKi
 async function runRounds(run: ChaosRun, args: Args, interrupt: AbortSignal): Promise<number> {
   const untilMs = performance.now() + args.minutes * 60_000;
   let number = args.from;
-  for (const round of roundsOf(args.seed, args.faults).drop(args.from - 1)) {
+  for (const planned of roundsOf(args.seed, args.faults).drop(args.from - 1)) {
     if (performance.now() > untilMs || interrupt.aborted) break;
+    const round = { ...planned, ...(args.seconds && { durationMs: args.seconds * 1_000 }) };
     process.stdout.write(`${new Date().toISOString().slice(11, 19)} round ${number++}: ${describe(round)}: `);
-    console.log(`healed after ${((await run.round(round)) / 1_000).toFixed(1)} s`);
+    console.log(await run.round(round));
   }
   return number - args.from;
 }
 
 async function runOn(lab: Lab, args: Args, interrupt: AbortSignal): Promise<void> {
-  await using run = new ChaosRun(lab);
+  await using alerts = await AlertWatch.open(lab.cluster);
+  await using run = new ChaosRun(lab, alerts);
   try {
     await run.prepare();
     console.log(

@@ -6,8 +6,10 @@ export const NODES: readonly string[] = [...MANAGERS, ...WORKERS];
 
 const HOUR_SECONDS = 3_600;
 const CLOCK_OFFSETS_SECONDS = [-24, -2, 2, 24, 200 * 24].map((hours) => hours * HOUR_SECONDS);
+/** A fault that lasts this long has raised its alert. A shorter one may raise it. */
+export const ALERT_MS_MAX = 60_000;
 /** Shorter and longer than the 15 seconds after which a silent node is down. */
-const DURATIONS_MS = [1_000, 5_000, 12_000, 20_000, 35_000];
+const DURATIONS_MS = [1_000, 5_000, 12_000, 20_000, 35_000, ALERT_MS_MAX, ALERT_MS_MAX];
 /** A negative delay begins the change before the fault. */
 const CHANGE_DELAYS_MS = [-1_500, -300, 0, 1_000];
 

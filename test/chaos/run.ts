@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import type { AlertWatch, PastFault } from './alerts.ts';
 import {
   type Belongings,
   belongingsOf,
@@ -10,7 +11,7 @@ import {
   checkServing,
   usualWarnings,
 } from './checks.ts';
-import { type Chosen, FAULTS, type Fault, type FaultKind } from './faults.ts';
+import { type Chosen, FAULTS, FAULTY_SERVICE, type Fault, type FaultKind } from './faults.ts';
 import type { Lab } from './lab.ts';
 import { NODES, type Round } from './plan.ts';
 import { StoredData } from './stored-data.ts';
@@ -32,13 +33,15 @@ export class ChaosRun implements AsyncDisposable {
   readonly #workload: Workload;
   readonly #writer: Writer;
   readonly #data: StoredData;
+  readonly #alerts: AlertWatch;
   #usualWarnings: ReadonlySet<string> = new Set();
   #idle: Belongings = {};
   #answered = 0;
   #failed = 0;
   #generation: number | undefined;
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, alerts: AlertWatch) {
+    this.#alerts = alerts;
     this.#lab = lab;
     this.#workload = new Workload(lab.cluster);
     this.#writer = new Writer(this.#managers());
@@ -47,7 +50,7 @@ export class ChaosRun implements AsyncDisposable {
 
   get summary(): string {
     const { acknowledged, failed } = this.#writer;
-    return `${acknowledged} writes acknowledged, ${failed} refused; ${this.#answered} requests answered, ${this.#failed} failed during faults; ${this.#data.records} records kept up to generation ${this.#generation} of their volume`;
+    return `${acknowledged} writes acknowledged, ${failed} refused; ${this.#answered} requests answered, ${this.#failed} failed during faults; ${this.#data.records} records kept up to generation ${this.#generation} of their volume; ${this.#alerts.summary}`;
   }
 
   /** Runs the services once, so that the nodes have what they keep after any service, and records that. */
@@ -65,18 +68,19 @@ export class ChaosRun implements AsyncDisposable {
     this.#usualWarnings = await usualWarnings(cluster);
   }
 
-  /** Returns the milliseconds from the end of the fault until every node was ready and served. */
-  async round(round: Round<FaultKind>): Promise<number> {
+  /** Returns the time from the end of the fault until every node was ready and served, and its alerts, as text. */
+  async round(round: Round<FaultKind>): Promise<string> {
     const { cluster } = this.#lab;
     await this.#createServices();
-    const healMs = await this.#faultUnderLoad(round);
+    this.#alerts.checkQuiet();
+    const { healMs, ...fault } = await this.#faultUnderLoad(round);
     await this.#converged();
     await this.#checkWrites();
     await this.#checkData();
     await this.#restartUnderLoad(round.operator);
     await this.#removeServices();
     await waitFor('nothing has leaked', () => checkNothingLeaked(cluster, this.#idle), REMOVAL_MS_MAX);
-    return healMs;
+    return `healed after ${(healMs / 1_000).toFixed(1)} s; ${await this.#alerts.check(fault)}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -100,7 +104,7 @@ export class ChaosRun implements AsyncDisposable {
     this.#generation = await this.#data.generation();
   }
 
-  async #faultUnderLoad(round: Round<FaultKind>): Promise<number> {
+  async #faultUnderLoad(round: Round<FaultKind>): Promise<PastFault & { readonly healMs: number }> {
     const fault: Fault = FAULTS[round.kind];
     const nodes = fault.nodesOf(round.targets.nodes) as Chosen;
     const change = await this.#workload.prepareChange(round);
@@ -110,16 +114,21 @@ export class ChaosRun implements AsyncDisposable {
     await using toOthers = this.#traffic(NODES.filter((node) => !spared.includes(node)));
     const changed = sleep(Math.max(round.changeDelayMs, 0)).then(() => Promise.all([change(), move()]));
     await sleep(Math.max(-round.changeDelayMs, 0));
-    {
-      await using end = new AsyncDisposableStack();
-      await fault.begin(this.#lab, nodes, end, round.targets);
-      await sleep(round.durationMs);
-    }
+    const times = await this.#cause(fault, nodes, round);
     const healMs = await this.#healed();
     await changed;
     await this.#count(toOthers);
     await this.#requireAnswered(toSpared, 'to nodes without the fault');
-    return healMs;
+    const subjects = round.kind.endsWith('-service') ? [FAULTY_SERVICE] : nodes;
+    return { healMs, raises: fault.raises, subjects, ...times };
+  }
+
+  async #cause(fault: Fault, nodes: Chosen, round: Round): Promise<Pick<PastFault, 'beganMs' | 'endedMs'>> {
+    await using end = new AsyncDisposableStack();
+    await fault.begin(this.#lab, nodes, end, round.targets);
+    const beganMs = performance.now();
+    await sleep(round.durationMs);
+    return { beganMs, endedMs: beganMs + round.durationMs };
   }
 
   async #healed(): Promise<number> {
