@@ -41,56 +41,15 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
 }
 
 /** Runs the leader's work whenever this manager leads. */
-export function leadWhenElected(
-  { store, consensus, membership, dispatcher }: LeaderDutyModules,
-  given: LeaderModules,
-): AsyncDisposable {
-  const modules = { ...given, clock: store.clock };
+export function leadWhenElected(manager: LeaderDutyModules, given: LeaderModules): AsyncDisposable {
+  const { consensus } = manager;
   let term: AbortController | undefined;
   let working: Promise<unknown> = Promise.resolve();
   const follow = ({ leading }: Leadership): void => {
     if (leading === (term !== undefined)) return;
     term?.abort(new Error('another manager leads'));
     term = leading ? new AbortController() : undefined;
-    if (term === undefined) return;
-    const { signal } = term;
-    const machines = new SilentMachines({ ...modules, store });
-    const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-    const { dialer, callReceiver } = modules;
-    const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
-    const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
-    const logs = dialer && new LogBroker({ ...modules, store, dialer });
-    const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
-    const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
-      ...modules,
-      store,
-      inputs: [
-        agentReports(dispatcher),
-        routeRequests(dispatcher),
-        machines,
-        scaling,
-        ...fetches,
-        ...failureLogs,
-      ],
-      clockSteps: new ClockSteps({ ...modules, store }),
-      measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
-    });
-    const duties = (): Promise<unknown> =>
-      Promise.all([
-        loop.run(signal),
-        scaling.run(signal),
-        machines.run(signal),
-        keeper?.run(signal),
-        syncRaftMembership({ ...modules, store, consensus, membership }, signal),
-        modules.keepBackedUp?.(signal),
-        callReceiver &&
-          keepAlerts({ ...modules, store, callReceiver, requests: dispatcher.requests }, signal),
-        keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
-        removeExpiredCredentials({ ...modules, store }, signal),
-        advanceRootRotations({ ...modules, store }, signal),
-        rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
-      ]);
-    working = working.then(duties);
+    if (term !== undefined) working = working.then(dutiesOfTerm(manager, given, term.signal));
   };
   const unfollow = consensus.onLeadership(follow);
   follow(consensus.leadership());
@@ -101,6 +60,50 @@ export function leadWhenElected(
       await working;
     },
   };
+}
+
+/** Returns the function that runs the leader's work until the signal aborts. */
+function dutiesOfTerm(
+  { store, consensus, membership, dispatcher }: LeaderDutyModules,
+  given: LeaderModules,
+  signal: AbortSignal,
+): () => Promise<unknown> {
+  const modules = { ...given, clock: store.clock };
+  const machines = new SilentMachines({ ...modules, store });
+  const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
+  const { dialer, callReceiver } = modules;
+  const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
+  const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
+  const logs = dialer && new LogBroker({ ...modules, store, dialer });
+  const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
+  const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
+    ...modules,
+    store,
+    inputs: [
+      agentReports(dispatcher),
+      routeRequests(dispatcher),
+      machines,
+      scaling,
+      ...fetches,
+      ...failureLogs,
+    ],
+    clockSteps: new ClockSteps({ ...modules, store }),
+    measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
+  });
+  return () =>
+    Promise.all([
+      loop.run(signal),
+      scaling.run(signal),
+      machines.run(signal),
+      keeper?.run(signal),
+      syncRaftMembership({ ...modules, store, consensus, membership }, signal),
+      modules.keepBackedUp?.(signal),
+      callReceiver && keepAlerts({ ...modules, store, callReceiver, requests: dispatcher.requests }, signal),
+      keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
+      removeExpiredCredentials({ ...modules, store }, signal),
+      advanceRootRotations({ ...modules, store }, signal),
+      rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
+    ]);
 }
 
 /** Returns the agents' reports as input for the leader: the applied data-plane versions, and the load of tasks. */
