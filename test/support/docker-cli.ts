@@ -62,8 +62,10 @@ export class DockerCli implements Disposable {
   }
 
   /** Runs `shoal ARGS…` in the same way. */
-  runShoal(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
-    return this.#runProgram(SHOAL, socket, args, opts);
+  async runShoal(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
+    const answer = await this.#runProgram(SHOAL, socket, args, opts);
+    // Which lines of progress appear depends on the speed of the machine.
+    return { ...answer, err: answer.err.replace(/^.* \[[\d.m]+s\]$\n?/gm, '').trim() };
   }
 
   /** Runs a script that calls `docker` or `shoal`, in a folder and a network namespace. Ends at the first failed command. */

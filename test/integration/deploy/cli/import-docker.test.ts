@@ -72,9 +72,7 @@ test('import-docker: copies everything once, continues when run again, and leave
   t.regex(asked.err, /use --yes/);
   t.is(await cli.output(target.socket, ['ps', '-aq']), '', 'nothing is created without a confirmation');
 
-  const { code, err } = await importAll('--yes');
-  t.is(code, 0);
-  t.regex(err, /^((importing: |reading both daemons).*\n?)*$/, 'only progress');
+  t.like(await importAll('--yes'), { code: 0, err: '' });
   const [db, imported] = [await inspect(source, 'db'), await inspect(target, 'db')];
   t.is(imported.State.Status, 'created');
   t.deepEqual({ ...imported.Config, Hostname: '' }, { ...db.Config, Hostname: '' });
