@@ -57,19 +57,26 @@ export function events(
 }
 
 interface Wanted {
-  /** Milliseconds since 1970. */
-  readonly since: number | undefined;
-  readonly until: number | undefined;
+  /** Nanoseconds since 1970. */
+  readonly since: bigint | undefined;
+  readonly until: bigint | undefined;
   readonly filters: Filters;
   readonly isVisible?: ((event: EngineEvent) => Promise<boolean>) | undefined;
 }
 
 function wantedEvents(query: URLSearchParams, nowMs: number): Wanted {
   const texts = [query.get('since'), query.get('until')];
-  const [since, until] = texts.map((text) => (text ? parseMoment(text, nowMs) : undefined));
+  const [since, until] = texts.map((text) => (text ? momentNs(text, nowMs) : undefined));
   if (since !== undefined && until !== undefined && since > until)
     throw invalid(`\`since\` time (${texts[0]}) cannot be after \`until\` time (${texts[1]})`);
   return { since, until, filters: parseFilters(query, KEYS) };
+}
+
+/** Seconds with a fraction are read exactly, so that a client can go on right after the last event that it got. */
+function momentNs(text: string, nowMs: number): bigint {
+  const [, seconds, fraction = ''] = /^(\d+)(?:\.(\d{1,9})\d*)?$/.exec(text) ?? [];
+  if (seconds !== undefined) return BigInt(seconds + fraction.padEnd(9, '0'));
+  return BigInt(Math.floor(parseMoment(text, nowMs) * NS_PER_MS));
 }
 
 async function* lines(
@@ -80,16 +87,17 @@ async function* lines(
 ): AsyncGenerator<string> {
   const over = new AbortController();
   const stop = AbortSignal.any([signal, over.signal]);
-  const leftMs = (until ?? 0) - clock.wallMs();
-  const fromNs = since === undefined ? undefined : BigInt(Math.floor(since * NS_PER_MS));
+  const leftMs = Number(until ?? 0n) / NS_PER_MS - clock.wallMs();
   const past = until !== undefined && leftMs <= 0;
   const cancel = until !== undefined && !past ? clock.timer(leftMs, () => over.abort()) : undefined;
   const chosen = (event: EngineEvent): boolean =>
-    fitsFilters(event, filters) && (until === undefined || Number(event.timeNs) / NS_PER_MS <= until);
+    fitsFilters(event, filters) && (until === undefined || event.timeNs <= until);
   try {
-    const source = past ? events.since(fromNs ?? 0n) : events.stream(fromNs, stop);
-    for await (const event of source)
+    const source = past ? events.since(since ?? 0n) : events.stream(since, stop);
+    for await (const event of source) {
+      if (signal.aborted) return;
       if (chosen(event) && (isVisible === undefined || (await isVisible(event)))) yield format(event);
+    }
   } finally {
     cancel?.();
   }
@@ -116,11 +124,12 @@ function oldFields({ type, action, id, attributes }: EngineEvent): object {
 
 function fitsFilters(event: EngineEvent, filters: Filters): boolean {
   const { type, action, id, attributes } = event;
+  // The end of a task is an event of its service and of its node, too.
   const isObject = (kind: string): boolean =>
-    matchesFilter(
-      filters,
-      kind,
-      (value) => type === kind && (id.startsWith(value) || attributes['name'] === value),
+    matchesFilter(filters, kind, (value) =>
+      type === 'task'
+        ? attributes[`${kind}.id`]?.startsWith(value) === true || attributes[`${kind}.name`] === value
+        : type === kind && (id.startsWith(value) || attributes['name'] === value),
     );
   const image = attributes[type === 'image' ? 'name' : 'image'] ?? '';
   return (

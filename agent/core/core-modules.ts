@@ -7,6 +7,7 @@ import type { ContainerSet } from './containers/container-set.ts';
 import type { EngineOpts } from './defaults.ts';
 import type { AttachableNetworks } from './engine.ts';
 import type { EventBus } from './events.ts';
+import type { KeptEvents } from './kept-events.ts';
 import type { FileHelpers } from './files/helpers/file-helpers.ts';
 import type { ImageSource, RootFilesystems } from './files/rootfs.ts';
 import type { LocalVolumes } from './files/volumes.ts';
@@ -38,6 +39,7 @@ export interface CoreModules {
   readonly state: EngineState;
   readonly containers: ContainerSet;
   readonly events: EventBus;
+  readonly keptEvents: KeptEvents;
   readonly images: ImageSource;
   readonly rootfs: RootFilesystems;
   readonly helpers: FileHelpers;

@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { ConnectionCounts } from '#proto/types/load.ts';
+import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
 import type { PortBinding } from '../net/node-network.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
@@ -54,6 +54,8 @@ export interface ContainerCounters {
   readonly memoryBytes: number;
   /** Absent if the container shares the network of the machine. */
   readonly connections?: ConnectionCounts;
+  /** Since the start. Absent like `connections`. */
+  readonly traffic?: Traffic;
 }
 
 export interface ContainerExit {

@@ -10,6 +10,7 @@ export type EventType =
   | 'builder'
   /** Cluster events, emitted while this node is a manager. */
   | 'service'
+  | 'task'
   | 'node'
   | 'stack'
   | 'secret'
@@ -23,7 +24,7 @@ export interface EngineEvent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly scope: 'local' | 'swarm';
   readonly timeNs: bigint;
-  /** Decides which callers get the event, also after its object is gone. Clients do not see it. */
+  /** Decides which callers get the event, also after its object is gone, and how it is kept. Clients do not see it. */
   readonly owner?: EventOwner;
 }
 
@@ -31,6 +32,17 @@ export interface EngineEvent {
 interface EventOwner {
   readonly project?: string | undefined;
   readonly serviceId?: string | undefined;
+  /** The project in which a task's container was created. Its service may have moved since. */
+  readonly firstProject?: string | undefined;
+  /** Set for the commands of health checks. */
+  readonly isRoutine?: boolean;
+  /** Together with its content, identifies an event of the cluster on every manager. */
+  readonly key?: string | undefined;
+}
+
+interface Kept {
+  add(event: EngineEvent): void;
+  since(fromNs: bigint): AsyncIterable<EngineEvent>;
 }
 
 /**
@@ -39,15 +51,16 @@ interface EventOwner {
  */
 const WAITING_MAX = 4096;
 
-/** Delivers events to listeners and keeps the most recent ones. */
+/** Delivers events to listeners and has them kept. */
 export class EventBus {
   readonly #clock: Pick<Clock, 'wallMs'>;
-  readonly #kept: EngineEvent[] = [];
+  readonly #kept: Kept | undefined;
   readonly #listeners = new Set<(event: EngineEvent) => void>();
   #lastNs = 0n;
 
-  constructor(modules: { clock: Pick<Clock, 'wallMs'> }) {
+  constructor(modules: { clock: Pick<Clock, 'wallMs'>; kept?: Kept }) {
     this.#clock = modules.clock;
+    this.#kept = modules.kept;
   }
 
   get listeners(): number {
@@ -63,8 +76,7 @@ export class EventBus {
     owner?: EventOwner,
   ): void {
     const event = { type, action, id, attributes, scope, timeNs: this.#nextNs(), ...(owner && { owner }) };
-    this.#kept.push(event);
-    if (this.#kept.length > LIMITS.eventsKept) this.#kept.shift();
+    this.#kept?.add(event);
     for (const listener of this.#listeners) listener(event);
   }
 
@@ -82,25 +94,29 @@ export class EventBus {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Returns the kept events from `fromNs` on. */
-  since(fromNs: bigint): EngineEvent[] {
-    return this.#kept.filter(({ timeNs }) => timeNs >= fromNs);
+  /** Yields the events from `fromNs` on that were emitted before the call. */
+  since(fromNs: bigint): AsyncIterable<EngineEvent> | Iterable<EngineEvent> {
+    return this.#kept?.since(fromNs) ?? [];
   }
 
-  /** Yields the kept events from `fromNs` on, if given, then new events until the signal aborts. */
+  /** Yields the kept events from `fromNs` on, if given, then those that are emitted until the signal aborts. */
   async *stream(fromNs: bigint | undefined, signal: AbortSignal): AsyncGenerator<EngineEvent> {
-    const waiting = fromNs === undefined ? [] : this.since(fromNs);
+    const waiting: EngineEvent[] = [];
     let wake: () => void = () => undefined;
+    // Nothing is awaited between these two calls, so each event is in exactly one of their results.
+    const past = fromNs === undefined ? [] : this.since(fromNs);
     const stop = this.on((event) => {
-      waiting.push(event);
+      if (!signal.aborted && waiting.length <= WAITING_MAX) waiting.push(event);
       wake();
     });
     const onAbort = (): void => wake();
     signal.addEventListener('abort', onAbort);
     try {
-      while (!signal.aborted && waiting.length <= WAITING_MAX) {
+      yield* past;
+      while (waiting.length <= WAITING_MAX) {
         const next = waiting.shift();
         if (next) yield next;
+        else if (signal.aborted) return;
         else
           await new Promise<void>((resolve) => {
             wake = resolve;

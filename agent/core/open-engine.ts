@@ -29,6 +29,7 @@ import { FileHelpers } from './files/helpers/file-helpers.ts';
 import { type ImageSource, RootFilesystems } from './files/rootfs.ts';
 import { VolumeClaims } from './files/volume-claims.ts';
 import { LocalVolumes } from './files/volumes.ts';
+import { KeptEvents } from './kept-events.ts';
 import { removeGroupIfEmpty } from './linux/cgroups/cgroup.ts';
 import { type CgroupLayout, holdHybridCgroups, readCgroupLayout } from './linux/cgroups/cgroup-layout.ts';
 import { CgroupMoves } from './linux/cgroups/cgroup-moves.ts';
@@ -153,7 +154,8 @@ function makeModules(
   const machine = readMachine(cgroups);
   openExecRoot(opts.execRoot);
   clearAfterBoot(opts.execRoot, machine.bootId);
-  const events = new EventBus({ clock });
+  const keptEvents = stack.use(new KeptEvents({ folder: join(opts.dataRoot, 'events') }, { clock, log }));
+  const events = new EventBus({ clock, kept: keptEvents });
   const containers = new ContainerSet();
   containers.isShuttingDown = opts.isShuttingDown ?? false;
   stack.defer(() => removeGroups(opts, cgroups));
@@ -162,23 +164,9 @@ function makeModules(
   const rootfs = new RootFilesystems({ dataRoot: opts.dataRoot }, { images });
   const helpers = stack.use(new FileHelpers({ silenceMsMax: opts.fileSilenceMsMax }, { clock }));
   return {
-    ...{
-      opts,
-      clock,
-      random,
-      log,
-      machine,
-      cgroups,
-      cgroupMoves: new CgroupMoves({ layout: cgroups }),
-      state,
-      containers,
-      events,
-      images,
-      net,
-      attachable,
-      spawner,
-      runtime,
-    },
+    ...{ opts, clock, random, log, machine, cgroups, state, containers, events, keptEvents },
+    ...{ images, net, attachable, spawner, runtime },
+    cgroupMoves: new CgroupMoves({ layout: cgroups }),
     rootfs,
     cdi: new CdiRegistry(opts.cdiFolders ?? []),
     logForwarder: stack.use(openLogForwarder(opts, { clock, random, log, machine, rootfs })),

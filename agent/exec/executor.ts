@@ -7,7 +7,7 @@ import type {
   RoutePort,
 } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
-import type { ConnectionCounts } from '#proto/types/load.ts';
+import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { NodeDescription, Revision, TaskStatus } from '#proto/types/objects.ts';
 
 /** Everything needed to run a task. */
@@ -79,6 +79,8 @@ export interface TaskUsage {
   readonly memoryBytes: number;
   /** Absent if the task shares the network of its node. */
   readonly connections?: ConnectionCounts;
+  /** Since the start. Absent like `connections`. */
+  readonly traffic?: Traffic;
 }
 
 export interface Executor {

@@ -18,7 +18,7 @@ import type { Client } from '#proto/rpc/types.ts';
 import { type AssignmentDiff, changesDataPlane, type NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { MeasuredRequests } from '#proto/types/ingress/measured-requests.ts';
-import type { TaskLoad } from '#proto/types/load.ts';
+import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { applyDiff, networksOf } from './assigned.ts';
 import type { KnownManager } from './managers.ts';
@@ -30,7 +30,7 @@ export interface OutgoingMessages {
   description: NodeDescription;
   readonly reports: Reports;
   /** The newest measurement, until it is sent with a heartbeat. */
-  loads?: readonly TaskLoad[] | undefined;
+  loads?: { readonly tasks: readonly TaskLoad[]; readonly machine: MachineLoad | undefined } | undefined;
   /** True if the previous measurement was still unsent when `loads` was set. A heartbeat is then sent at once. */
   areLoadsOverdue?: boolean;
   /** The newest measurement of requests. A heartbeat is sent for it at once. */
@@ -170,7 +170,7 @@ export class ManagerStream {
     out.requests = undefined;
     out.areLoadsOverdue = false;
     return {
-      heartbeat: { load: loads && encodeLoads(loads), requests: requests && encodeRequests(requests) },
+      heartbeat: { load: loads && encodeLoads(loads.tasks, loads.machine), requests: requests && encodeRequests(requests) },
     };
   }
 

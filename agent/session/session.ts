@@ -9,7 +9,7 @@ import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { MeasuredRequests } from '#proto/types/ingress/measured-requests.ts';
-import type { TaskLoad } from '#proto/types/load.ts';
+import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import { appliedVersionAfter } from './applied-version.ts';
 import { NOTHING_ASSIGNED } from './assigned.ts';
@@ -116,13 +116,13 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Sends the task loads with the next heartbeat. If the previous measurement is still unsent, sends a heartbeat with the
+   * Sends the loads with the next heartbeat. If the previous measurement is still unsent, sends a heartbeat with the
    * new one at once.
    */
-  reportLoads(loads: readonly TaskLoad[]): void {
-    if (loads.length === 0) return;
+  reportLoads(tasks: readonly TaskLoad[], machine?: MachineLoad): void {
+    if (tasks.length === 0 && machine === undefined) return;
     this.#out.areLoadsOverdue = this.#out.loads !== undefined;
-    this.#out.loads = loads;
+    this.#out.loads = { tasks, machine };
     if (this.#out.areLoadsOverdue) this.#out.changed.up();
   }
 

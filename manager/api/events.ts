@@ -3,15 +3,26 @@ import { type Owners, projectOf, projectOfName } from '#proto/types/access/owner
 import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
+import { OUT_OF_MEMORY_ERROR } from '#proto/types/states.ts';
+import { type TaskEnd, taskEndOf } from '../history/task-ends.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent, type StoreView } from '../store/view.ts';
 import { type StackEvent, stackEvents } from './deployments/events.ts';
 import { type VolumeEvent, volumeEvents } from './volumes/events.ts';
 
 /** An event of the cluster in GET /events (scope `swarm`). Those of nodes have no project. */
-export type ClusterEvent = (ObjectEvent | VolumeEvent | StackEvent) & {
+export type ClusterEvent = (ObjectEvent | TaskEvent | VolumeEvent | StackEvent) & {
   readonly project?: string | undefined;
+  /** Tells this event from others with the same content. It is the same on every manager. */
+  readonly key?: string;
 };
+
+interface TaskEvent {
+  readonly type: 'task';
+  readonly action: TaskEnd['action'];
+  readonly id: string;
+  readonly attributes: Readonly<Record<string, string>>;
+}
 
 interface ObjectEvent {
   readonly type: 'service' | 'node' | 'network' | 'secret' | 'config';
@@ -73,7 +84,7 @@ export class ClusterEvents implements AsyncDisposable {
     for (const event of events)
       for (const each of clusterEventsOf(event, store)) {
         owners ??= ownersWithRemoved(store.view(), events);
-        tell({ ...each, project: projectOfEvent(owners, event, each.id) });
+        tell({ project: projectOfEvent(owners, event, each.id), ...each, key: keyOf(event) });
       }
   }
 }
@@ -81,8 +92,31 @@ export class ClusterEvents implements AsyncDisposable {
 function clusterEventsOf(event: StoreEvent, store: Pick<Store, 'view'>): readonly ClusterEvent[] {
   if (event.table === 'volume') return volumeEvents(event, store.view());
   if (event.table === 'deployment') return stackEvents(event);
+  const end = taskEndOf(event);
+  if (end !== undefined) return taskEvents(end, store.view());
   const objectEvent = objectEventOf(event);
   return objectEvent === undefined ? [] : [objectEvent];
+}
+
+function keyOf({ row, previous }: StoreEvent): string {
+  const stored = row ?? previous;
+  return stored && 'updatedAtMs' in stored ? `${stored.version}/${stored.updatedAtMs}` : '';
+}
+
+function taskEvents({ action, task }: TaskEnd, view: StoreView): ClusterEvent[] {
+  const service = view.services.get(task.serviceId);
+  if (service === undefined) return [];
+  const node = task.nodeId && view.nodes.get(task.nodeId);
+  const { error, container } = task.status;
+  const attributes = {
+    name: `${service.spec.name}.${task.slot || task.nodeId}.${task.id}`,
+    ...{ 'service.id': service.id, 'service.name': service.spec.name },
+    ...(node && { 'node.id': node.id, 'node.name': nodeName(node) }),
+    ...(action !== 'reject' && container?.exitCode !== undefined && { exitCode: String(container.exitCode) }),
+    ...(error && { error }),
+    ...(error?.includes(OUT_OF_MEMORY_ERROR) && { oomKilled: 'true' }),
+  };
+  return [{ type: 'task', action, id: task.id, attributes, project: projectOf(view, 'service', service) }];
 }
 
 /** An object's owner is removed with it. Without that row, the event of the removal would go to the default project. */

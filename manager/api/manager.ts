@@ -11,6 +11,7 @@ import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import type { RequestHistory } from '../dispatcher/requests/request-history.ts';
+import type { History } from '../history/history.ts';
 import type { LogBroker } from '../logs/broker.ts';
 import type { RouteRequests } from '../orchestrator/controller.ts';
 import type { Store, StoreCopy } from '../store/view.ts';
@@ -31,6 +32,8 @@ export interface ManagerApiModules {
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */
   readonly requests?: RouteRequests & Pick<RequestHistory, 'lastMinuteOf'>;
+  /** The load of services and nodes, now and in the past. A simulation has none. */
+  readonly history?: Pick<History, 'current' | 'frames'>;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
   /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */

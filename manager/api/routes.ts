@@ -3,6 +3,7 @@ import { accessRoutes } from '../access/login/routes.ts';
 import { oidcRoutes } from '../access/oidc/routes.ts';
 import { projectRoutes } from '../access/projects/routes.ts';
 import { alertRoutes } from '../alerts/routes.ts';
+import { historyRoutes } from '../history/routes.ts';
 import { statusRoutes } from '../status/routes.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { certificateRoutes } from './certificates/routes.ts';
@@ -70,6 +71,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...networkKeyRoutes(handlers),
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
+    ...historyRoutes(handlers, modules),
     ...statusRoutes(handlers, modules),
     ...alertRoutes(handlers, modules),
     ...httpRouteListRoutes(handlers, modules),

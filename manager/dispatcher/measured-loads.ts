@@ -1,8 +1,8 @@
 import type { Metrics } from '#proto/base/metrics.ts';
-import { decodeLoads } from '#proto/convert/load.ts';
+import { decodeLoads, machineLoad } from '#proto/convert/load.ts';
 import type { MeasuredLoad } from '#proto/gen/shoal.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { TaskLoad } from '#proto/types/load.ts';
+import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import type { RequestHistory } from './requests/request-history.ts';
@@ -77,6 +77,21 @@ export class MeasuredLoads implements Disposable {
   /** Returns the CPU usage of all tasks of a node; undefined if the node has no recent measurement. */
   nanoCpusOf(nodeId: NodeId): number | undefined {
     return this.#valid(nodeId)?.load.nanoCpus;
+  }
+
+  /** Returns the loads that a node has reported for its tasks; undefined if it has no recent measurement. */
+  tasksOn(nodeId: NodeId): readonly TaskLoad[] | undefined {
+    const entry = this.#valid(nodeId);
+    return entry && decoded(entry.load);
+  }
+
+  machineOf(nodeId: NodeId): MachineLoad | undefined {
+    const machine = this.#valid(nodeId)?.load.machine;
+    try {
+      return machine ? machineLoad.fromWire(machine) : undefined;
+    } catch {
+      return undefined;
+    }
   }
 
   [Symbol.dispose](): void {

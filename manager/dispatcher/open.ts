@@ -42,9 +42,9 @@ export interface RunningDispatcher extends AsyncDisposable {
   readonly appliedVersions: ReadonlyMap<NodeId, number>;
   onAppliedVersions(changed: () => void): () => void;
   /** The measured load of tasks. Filled only while this manager leads. */
-  readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'isComplete'>;
+  readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'tasksOn' | 'machineOf' | 'isComplete'>;
   /** The requests of routes. Filled only while this manager leads. */
-  readonly requests: RouteRequests & Pick<RequestHistory, 'subscribe' | 'lastMinuteOf'>;
+  readonly requests: RouteRequests & Pick<RequestHistory, 'subscribe' | 'lastMinuteOf' | 'onMeasured'>;
 }
 
 /** Creates and starts the parts. Disposing the result stops them in reverse order. */

@@ -111,8 +111,6 @@ export const LIMITS = {
   routeListenWaitMsMax: 300_000,
   /** How long a leaving task waits for the requests of HTTP routes, unless its service sets a drain time. */
   routeDrainMs: 30_000,
-  /** Events kept for `GET /events?since` (Docker keeps 256). */
-  eventsKept: 256,
   /** Smaller changes of a clock, or differences between the managers' clocks, are not compensated. */
   clockStepMsMin: 10_000,
 } as const;

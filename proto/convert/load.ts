@@ -1,7 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import { decode, encode } from '../rpc/codec.ts';
 import type { TaskId } from '../types/ids.ts';
-import type { ConnectionCounts, TaskLoad } from '../types/load.ts';
+import type { ConnectionCounts, MachineLoad, TaskLoad, Traffic } from '../types/load.ts';
 import { fraction, id, list, messageConverter, optional, uint64 } from './shape.ts';
 
 /** Maximum number of tasks in one load report (about 100 KB); the rest are left out. Nodes usually run a few hundred. */
@@ -13,6 +13,18 @@ const connectionCounts = messageConverter<ConnectionCounts, wire.ConnectionCount
   reset: uint64,
 });
 
+const traffic = messageConverter<Traffic, wire.Traffic>('traffic', { receivedBytes: uint64, sentBytes: uint64 });
+
+export const machineLoad = messageConverter<MachineLoad, wire.MachineLoad>('machine load', {
+  nanoCpus: uint64,
+  cpus: uint64,
+  memoryBytes: uint64,
+  memoryTotalBytes: uint64,
+  diskBytes: uint64,
+  diskTotalBytes: uint64,
+  traffic: optional(traffic),
+});
+
 const taskLoads = list(
   messageConverter<Omit<TaskLoad, 'requestsPerSecond'>, wire.TaskLoad>('task load', {
     taskId: id<TaskId>(),
@@ -20,11 +32,13 @@ const taskLoads = list(
     memoryBytes: uint64,
     connectionsPerSecond: optional(fraction),
     connections: optional(connectionCounts),
+    traffic: optional(traffic),
   }),
 );
 
-export function encodeLoads(loads: readonly TaskLoad[]): wire.MeasuredLoad {
+export function encodeLoads(loads: readonly TaskLoad[], machine?: MachineLoad): wire.MeasuredLoad {
   return {
+    ...(machine && { machine: machineLoad.toWire(machine) as wire.MachineLoad }),
     nanoCpus: sum(loads.map(({ nanoCpus }) => nanoCpus)),
     memoryBytes: sum(loads.map(({ memoryBytes }) => memoryBytes)),
     tasks: encode('TaskLoads', { tasks: taskLoads.toWire(loads.slice(0, TASKS_MAX)) }),

@@ -11,6 +11,8 @@ export interface TaskLoad {
   readonly connectionsPerSecond?: number;
   /** Absent if the task shares the network of its node, or if the node's release does not count refused connections. */
   readonly connections?: ConnectionCounts;
+  /** Per second. Absent if the task shares the network of its node, and from nodes before 0.4.0. */
+  readonly traffic?: Traffic;
   /** Requests of routes. The leader adds them up from the ingress nodes; absent while none of these reports. */
   readonly requestsPerSecond?: number;
 }
@@ -22,4 +24,22 @@ export interface ConnectionCounts {
   readonly refused: number;
   /** Accepted, and closed by the task before it had read everything. */
   readonly reset: number;
+}
+
+export interface Traffic {
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
+
+/** What the whole machine of a node uses, averaged since the previous measurement. */
+export interface MachineLoad {
+  readonly nanoCpus: number;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly memoryTotalBytes: number;
+  /** Of the file system with the data root. */
+  readonly diskBytes: number;
+  readonly diskTotalBytes: number;
+  /** Per second. */
+  readonly traffic?: Traffic;
 }

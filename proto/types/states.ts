@@ -56,6 +56,9 @@ export function isAskedToStop({ desired }: { readonly desired: DesiredState }): 
 /** Docker's words in the error of a task that was stopped because of its health check. */
 export const UNHEALTHY_ERROR = 'dockerexec: unhealthy container';
 
+/** The words in the error of a task in which the kernel has killed a process for lack of memory. */
+export const OUT_OF_MEMORY_ERROR = ': out of memory';
+
 export type NodeState = 'unknown' | 'down' | 'ready' | 'disconnected';
 export type NodeRole = 'worker' | 'manager';
 export type NodeAvailability = 'active' | 'pause' | 'drain';

@@ -43,6 +43,9 @@ viewer:
   - GET /shoal/alerts
   - GET /shoal/certificates
   - GET /shoal/certificates/root
+  - GET /shoal/history/nodes/{id}
+  - GET /shoal/history/services/{id}
+  - GET /shoal/load
   - GET /shoal/managers-backup
   - GET /shoal/projects
   - GET /shoal/projects/{name}

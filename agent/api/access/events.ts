@@ -26,8 +26,16 @@ class EventVisibility {
     const { type, id, owner = {} } = event;
     if (type === 'node') return true;
     if (owner.project !== undefined) return mayTake(this.#scope.request.caller, 'view', owner.project);
-    if (owner.serviceId !== undefined) return await this.#mayView('service id', owner.serviceId, event);
+    if (owner.serviceId !== undefined)
+      return (await this.#mayView('service id', owner.serviceId, event)) || this.#wasOwn(event);
     return type === 'volume' && (await this.#mayView('volume', id, event));
+  }
+
+  /** The events of a removed container stay with the project in which it was created, also when its service is gone. */
+  #wasOwn({ id, owner }: EngineEvent): boolean {
+    const { engine, request } = this.#scope;
+    if (owner?.firstProject === undefined || engine.modules.containers.get(id) !== undefined) return false;
+    return mayTake(request.caller, 'view', owner.firstProject);
   }
 
   async #mayView(kind: NameKind, name: string, { action }: EngineEvent): Promise<boolean> {

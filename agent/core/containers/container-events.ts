@@ -7,10 +7,12 @@ export function emitContainer(
   container: Container,
   action: string,
   extra: Readonly<Record<string, string>> = {},
+  isRoutine = false,
 ): void {
-  const { config } = container.spec;
+  const { config, extras } = container.spec;
   const attributes = { ...config.Labels, ...extra, image: config.Image, name: container.name };
-  events.emit('container', action, container.id, attributes, 'local', { serviceId: serviceIdOf(container) });
+  const owner = { serviceId: serviceIdOf(container), firstProject: extras?.origin?.project, isRoutine };
+  events.emit('container', action, container.id, attributes, 'local', owner);
 }
 
 /** Returns the service of a task's container. The label alone proves nothing: any container or image can have it. */

@@ -286,7 +286,9 @@ export class Execs {
   }
 
   #emit(exec: Exec, action: string, extra: Readonly<Record<string, string>> = {}): void {
-    emitContainer(this.#core.events, exec.container, action, { ...extra, execID: exec.id });
+    // Only the daemon's own commands have a mark.
+    const isRoutine = exec.config.mark !== undefined;
+    emitContainer(this.#core.events, exec.container, action, { ...extra, execID: exec.id }, isRoutine);
   }
 }
 

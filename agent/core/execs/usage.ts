@@ -9,6 +9,7 @@ import {
   machineCpuNs,
   readConnections,
   readInterfaceStats,
+  trafficOf,
 } from '../linux/net/net-stats.ts';
 
 /** Resource usage of a running container since its start. */
@@ -54,6 +55,6 @@ export function countersOf(
   return {
     cpuNs: cpu.totalNs,
     memoryBytes: Math.max(0, memory.usage - droppable),
-    ...(connections === undefined ? {} : { connections }),
+    ...(connections && { connections, traffic: trafficOf(Object.values(readInterfaceStats(init.pid))) }),
   };
 }

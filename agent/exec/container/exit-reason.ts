@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
-import { UNHEALTHY_ERROR } from '#proto/types/states.ts';
+import { OUT_OF_MEMORY_ERROR, UNHEALTHY_ERROR } from '#proto/types/states.ts';
 import type { HealthState } from '../../core/containers/container-types.ts';
 import type { ContainerExit } from '../../core/engine.ts';
 
@@ -20,9 +20,9 @@ const OUTPUT_TAIL_CHARS = 200;
 
 /** Returns what is known about the end of a container beyond its exit code. */
 export function exitReason({ exitCode, oomKilled, error }: ContainerExit): string | undefined {
-  if (oomKilled && exitCode === KILLED) return 'container was killed: out of memory';
+  if (oomKilled && exitCode === KILLED) return `container was killed${OUT_OF_MEMORY_ERROR}`;
   // The kernel killed another process of the container, perhaps long before.
-  if (oomKilled && exitCode !== 0) return 'a process of the container was killed before: out of memory';
+  if (oomKilled && exitCode !== 0) return `a process of the container was killed before${OUT_OF_MEMORY_ERROR}`;
   const signal = Object.entries(constants.signals).find(([, number]) => BY_SIGNAL + number === exitCode);
   return error ?? CODES[exitCode] ?? (signal && `ended by ${signal[0]}`);
 }

@@ -10,6 +10,8 @@ const REBUILT = [
   ...['damaged.txt', 'mesh-slots.json', 'reserve/', 'tmp/', 'seccomp/', 'seccomp/*'],
   ...['upper/', 'work/', 'container.log'].map((path) => `containers/*/${path}`),
   ...['logs/', 'logs/queue/', 'logs/queue/*', 'logs/blocks.db', 'logs/blocks.db-wal', 'logs/blocks.db-shm'],
+  ...['events/', 'events/events.db', 'events/events.db-wal'],
+  ...['swarm/history/', 'swarm/history/load.db', 'swarm/history/load.db-wal'],
   ...['engine/lock', 'engine/engine.db-shm', 'engine/engine.serial'],
   ...['', 'dev/', 'etc/', 'proc/', 'sys/', '.dockerenv', 'etc/*'].map((path) => `mount-points/${path}`),
   ...['oci-layout', 'index.json', 'tmp/', 'trash/', 'build/', 'l/', 'l/*.json'].map(

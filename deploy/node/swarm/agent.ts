@@ -1,4 +1,5 @@
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
+import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
 import type { Executor } from '#agent/exec/executor.ts';
@@ -42,6 +43,8 @@ export interface AgentOpts {
   readonly hostname: string;
   readonly executor: 'container' | 'mock';
   readonly managers: readonly KnownManager[];
+  /** The network interfaces with this node's addresses in the cluster. */
+  readonly devices: readonly string[];
 }
 
 export interface AgentModules
@@ -123,7 +126,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const { session } = membership;
   void session.begun.then(() => session.status().manager && noteMembership(modules));
   stack.use(openClockWatch(membership, { ...modules, conditions }));
-  stack.defer(reportLoads(executor, session, modules));
+  stack.defer(reportLoads(opts, executor, session, modules));
   stack.use(keepDescribing(() => session.describe(describe()), modules));
   const running = stack.move();
   return {
@@ -190,18 +193,23 @@ function managerToAsk(membership: Membership | undefined, avoid: string | undefi
   return current !== undefined && current !== avoid ? current : membership?.managers.pick(avoid);
 }
 
-/** Measures what tasks use at regular intervals; the returned function stops it. */
+/** Measures what tasks and the machine use at regular intervals; the returned function stops it. */
 function reportLoads(
+  { devices }: AgentOpts,
   executor: Executor,
   session: Membership['session'],
-  { clock, log }: AgentModules,
+  { machine, clock, log }: AgentModules,
 ): () => void {
   const meter = new LoadMeter();
-  const measure = async (): Promise<void> =>
-    session.reportLoads(meter.loads(await executor.measure(), clock.monotonicMs()));
+  const measure = async (): Promise<void> => {
+    const tasks = meter.loads(await executor.measure(), clock.monotonicMs());
+    const usage = await readMachineUsage(machine.engine.modules.opts.dataRoot, devices);
+    session.reportLoads(tasks, meter.machineLoad(usage, clock.monotonicMs()));
+  };
   const measureAgain = (): void => {
     measure().catch((err: unknown) => log.warn('cannot measure the load of tasks, retrying', { err }));
   };
+  measureAgain();
   return repeat(clock, MEASURE_EVERY_MS, measureAgain);
 }
 
@@ -284,6 +292,7 @@ export async function clearTasks(
   } catch (err) {
     log.warn('cannot release every volume of the swarm, leaving it anyway', { err });
   }
+  machine.engine.modules.keptEvents.forgetCluster();
   await machine.images.kept.releaseAll();
   machine.engine.modules.state.facts.delete(IN_SWARM);
   await disconnectContainers({ machine, log });

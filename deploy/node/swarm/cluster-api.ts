@@ -82,7 +82,7 @@ export class ClusterApi {
       of: manager,
       api: {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
-        ...{ loads: manager.loads, requests: manager.requests },
+        ...{ loads: manager.loads, requests: manager.requests, history: manager.history },
         control: controlOf(store, random),
         callReceiver: this.#modules.callReceiver,
         clockOff,

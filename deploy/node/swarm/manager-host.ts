@@ -45,6 +45,7 @@ export function machineHost(
       const { nodeId } = identity.peer();
       const place = {
         stateDir: folder.raft,
+        historyDir: folder.history,
         nodeId,
         listen,
         raftPort,

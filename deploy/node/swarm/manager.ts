@@ -15,6 +15,8 @@ import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { observeCluster } from '#manager/dashboard/cluster-metrics.ts';
 import { Feed } from '#manager/dashboard/feed.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
+import type { SharedEvents } from '#manager/history/copies.ts';
+import { History } from '#manager/history/history.ts';
 import { LogBroker } from '#manager/logs/broker.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
@@ -38,6 +40,7 @@ import { followSnapshotPolicy } from './snapshot-policy.ts';
 export interface ManagerOpts {
   /** Folder of this manager's state. */
   readonly stateDir: string;
+  readonly historyDir: string;
   readonly nodeId: NodeId;
   /** Address of the control service; Raft listens on `raftPort` of the same host. */
   readonly listen: HostPort;
@@ -75,6 +78,7 @@ export interface ManagerModules {
   readonly onFailure: (error: Error) => void;
   /** Called with each event of the cluster. */
   readonly onEvent: (event: ClusterEvent) => void;
+  readonly events: SharedEvents;
 }
 
 /** A running manager: replicated store, dispatcher, and the leader's work while it is elected. */
@@ -86,6 +90,7 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly logs: LogBroker;
   readonly loads: RunningDispatcher['loads'];
   readonly requests: RunningDispatcher['requests'];
+  readonly history: History;
   readonly feed: Feed;
   readonly machine: StoreMachine;
   readonly ca: CaService;
@@ -129,6 +134,8 @@ export async function startManager(
   const dispatcher = stack.use(
     openDispatcher({ ...modules, nodeId, store, consensus, clock: store.clock, storeClock: store.clock }),
   );
+  const { loads, requests } = dispatcher;
+  const history = stack.use(new History(opts.historyDir, { ...modules, nodeId, store, consensus, loads, requests }));
   const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));
@@ -136,6 +143,7 @@ export async function startManager(
   const server = stack.use(
     await serveManager(opts, modules, { store, consensus, membership, dispatcher, ca }),
   );
+  server.add('History', 'manager', history.service);
   server.add('RaftReport', 'manager', raftReportService({ nodeId, store, consensus, health, leadWatch }));
   const answers = (address: string): Promise<boolean> => machineAnswers(address, modules);
   const keepBackedUp = backupDuty({ nodeId, store, consensus, machine }, modules);
@@ -144,20 +152,9 @@ export async function startManager(
   );
   const running = stack.move();
   return {
-    nodeId,
-    store,
-    consensus,
-    membership,
-    storage,
-    health,
-    leadWatch,
+    ...{ nodeId, store, consensus, membership, storage, health, leadWatch },
     logs: new LogBroker({ store, dialer, clock, random }),
-    loads: dispatcher.loads,
-    requests: dispatcher.requests,
-    feed,
-    machine,
-    server,
-    ca,
+    ...{ loads, requests, history, feed, machine, server, ca },
     identity: modules.identity,
     addr: controlAddrOf(opts),
     [Symbol.asyncDispose]: () => running.disposeAsync(),

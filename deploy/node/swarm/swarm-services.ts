@@ -92,15 +92,16 @@ export async function startSwarmServices(
   );
   offerLogs(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
-  const onEvent = ({ type, action, id, attributes, project }: ClusterEvent): void =>
-    machine.engine.modules.events.emit(type, action, id, attributes, 'swarm', { project });
+  const { events, keptEvents } = machine.engine.modules;
+  const onEvent = ({ type, action, id, attributes, project, key }: ClusterEvent): void =>
+    events.emit(type, action, id, attributes, 'swarm', { project, key });
   const manager = stack.use(
     new ManagerSwitch(settings, {
       ...modules,
       dialer,
       host: machineHost(
         { ...settings, ...(daemon.release && { release: daemon.release }) },
-        { ...modules, dialer, onEvent, keepPort: portKeeper(opts, modules) },
+        { ...modules, dialer, onEvent, events: keptEvents, keepPort: portKeeper(opts, modules) },
       ),
       onStarted: modules.onManager,
       onRefused: () => agent?.membership.renewNow(),
@@ -112,10 +113,11 @@ export async function startSwarmServices(
   else await manager.enter(beginning);
   const describe = await describer(opts, peers.port, modules);
   const { hostname, executor } = daemon;
+  const devices = [settings.advertiseDevice, settings.dataPathDevice].filter((name) => name !== undefined);
   const managers = knownManagers(manager.current, remoteAddrs);
   agent = stack.use(
     await startAgent(
-      { dir: folder.path, accessLogFolder: folder.accessLog, hostname, executor, managers },
+      { dir: folder.path, accessLogFolder: folder.accessLog, hostname, executor, managers, devices },
       {
         ...modules,
         ...{ dialer, describe, peerServer: peers },

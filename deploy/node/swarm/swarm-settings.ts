@@ -152,6 +152,11 @@ export class SwarmFolder {
     return join(this.path, 'raft');
   }
 
+  /** Folder of the manager's history of load. */
+  get history(): string {
+    return join(this.path, 'history');
+  }
+
   /** Folder of the log of the requests that this node has served. */
   get accessLog(): string {
     return join(this.path, 'access-log');
@@ -183,7 +188,7 @@ export class SwarmFolder {
     const going = `${this.raft}.going`;
     await rm(going, { recursive: true, force: true });
     if (existsSync(this.raft)) await renameFile(this.raft, going);
-    await rm(going, { recursive: true, force: true });
+    for (const path of [going, this.history]) await rm(path, { recursive: true, force: true });
   }
 
   /**

@@ -5,6 +5,7 @@ import {
   LATENCY_BUCKETS,
   type MeasuredRequests,
   REQUESTS_EVERY_MS,
+  type ServiceRequests,
   type TaskRequests,
 } from '#proto/types/ingress/measured-requests.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
@@ -30,6 +31,7 @@ interface NodeEntry extends MeasuredSpan {
 }
 
 type Services = ReadonlySet<ServiceId>;
+type MeasurementListener = (nodeId: NodeId, services: readonly ServiceRequests[]) => void;
 
 /** After this time, the next measurement of a node is overdue. Managers forward measurements within 2 seconds. */
 const VALID_MS = REQUESTS_EVERY_MS + 3_000;
@@ -46,6 +48,7 @@ export class RequestHistory implements RouteRequests {
   readonly #trials = new Map<ServiceId, CanaryTrial>();
   readonly #lastMinutes = new Map<ServiceId, LastMinute>();
   readonly #listeners = new Set<(services: Services) => void>();
+  readonly #measurementListeners = new Set<MeasurementListener>();
   /** Added up when a rate is first read after a measurement. */
   #rates: { readonly atMs: number; readonly ofTasks: ReadonlyMap<TaskId, number> | undefined } | undefined;
 
@@ -57,6 +60,12 @@ export class RequestHistory implements RouteRequests {
   subscribe(changed: (services: Services) => void): () => void {
     this.#listeners.add(changed);
     return () => void this.#listeners.delete(changed);
+  }
+
+  /** Calls `take` with the requests of each measurement. */
+  onMeasured(take: MeasurementListener): () => void {
+    this.#measurementListeners.add(take);
+    return () => void this.#measurementListeners.delete(take);
   }
 
   report({ requests = [], wakes = [] }: Pick<ManagerReport, 'requests' | 'wakes'>): void {
@@ -130,9 +139,13 @@ export class RequestHistory implements RouteRequests {
     const fromMs = known?.measured.serial === measured.serial - 1 ? known.fromMs : nowMs;
     this.#nodes.set(nodeId, { measured, fromMs, untilMs: nowMs });
     this.#rates = undefined;
-    for (const { serviceId, tasks } of measured.services) {
+    const counted = measured.services
+      .filter(({ serviceId }) => view.services.get(serviceId))
+      .map((each) => ({ ...each, tasks: each.tasks.filter(isConsistent) }));
+    for (const take of this.#measurementListeners) take(nodeId, counted);
+    for (const { serviceId, tasks } of counted) {
       for (const id of sleepersBehind(view, serviceId)) this.#lastRequestMs.set(id, nowMs);
-      if (view.services.get(serviceId)) this.#count(serviceId, tasks, nowMs);
+      this.#count(serviceId, tasks, nowMs);
     }
     return measured.services.flatMap(({ serviceId, tasks }) =>
       this.#maybeCompare(view, serviceId, tasks, nowMs) ? serviceId : [],
@@ -142,7 +155,7 @@ export class RequestHistory implements RouteRequests {
   #count(id: ServiceId, tasks: readonly TaskRequests[], nowMs: number): void {
     const counts = this.#lastMinutes.get(id) ?? new LastMinute();
     this.#lastMinutes.set(id, counts);
-    counts.add(tasks.filter(isConsistent), nowMs);
+    counts.add(tasks, nowMs);
   }
 
   /** The other tasks count only in periods in which canaries had requests, so that a fault of all tasks shows in both. */

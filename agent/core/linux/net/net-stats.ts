@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { ConnectionCounts } from '#proto/types/load.ts';
+import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 
 /** Counters of one network interface. */
@@ -26,6 +26,13 @@ export function readInterfaceStats(pid: number): Record<string, InterfaceStats> 
   return Object.fromEntries(
     rows.filter(([name]) => name !== 'lo').map(([name, ...values]) => [name, statsOf(values)]),
   );
+}
+
+export function trafficOf(interfaces: readonly InterfaceStats[]): Traffic {
+  return {
+    receivedBytes: interfaces.reduce((sum, stats) => sum + stats.rx_bytes, 0),
+    sentBytes: interfaces.reduce((sum, stats) => sum + stats.tx_bytes, 0),
+  };
 }
 
 function statsOf(values: readonly string[]): InterfaceStats {
@@ -86,6 +93,14 @@ function tcpCounters(text: string): ReadonlyMap<string, number> {
 export function machineCpuNs(): number {
   const [, ...ticks] = readFileSync('/proc/stat', 'latin1').split('\n', 1)[0]?.trim().split(/\s+/) ?? [];
   return ticks.slice(0, 8).reduce((sum, value) => sum + Number(value), 0) * NS_PER_TICK;
+}
+
+/** Returns the time since boot that the machine's processors have worked, and their number. */
+export function machineBusy(): { readonly busyNs: number; readonly cpus: number } {
+  const text = readFileSync('/proc/stat', 'latin1');
+  const [, user, nice, system, _idle, _waiting, irq, softIrq] = text.split('\n', 1)[0]?.split(/\s+/) ?? [];
+  const ticks = [user, nice, system, irq, softIrq].reduce((sum, value) => sum + Number(value ?? 0), 0);
+  return { busyNs: ticks * NS_PER_TICK, cpus: text.match(/^cpu\d/gm)?.length ?? 1 };
 }
 
 const NS_PER_TICK = 10_000_000;

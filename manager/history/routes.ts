@@ -1,0 +1,101 @@
+import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { mayTake } from '#proto/http/access.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { type ApiHandler, type ApiRequest, json } from '#proto/http/types.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import { timestamp } from '../api/convert/time.ts';
+import type { Handlers } from '../api/handlers.ts';
+import type { ClusterApiModules } from '../api/manager.ts';
+import { findNode, findService } from '../control/lookup.ts';
+import { taskCounts } from '../status/task-counts.ts';
+import { type StoreView, wholeOf } from '../store/view.ts';
+import { chartOf, chartRangeOf } from './chart.ts';
+import type { Frames, Series } from './frames.ts';
+import { nodeSubject, serviceSubject } from './measure.ts';
+import type { CurrentLoad } from './recorder.ts';
+import { type ChartView, type ClusterLoadView, type LoadView, loadView } from './replies.ts';
+import type { Subject } from './sample.ts';
+
+const RANGE = 'from `since` to `until`, in at most `points` points';
+/** Of the subjects that had one name, a chart has the newest. */
+const SERIES_MAX = 200;
+
+/** Returns the routes of the current load, which the leader has, and of its history, which every manager has. */
+export function historyRoutes({ reads, writes }: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
+  const chart = (kind: Subject['kind']): ApiHandler =>
+    reads(async (view, request, { history }) => {
+      if (history === undefined) throw new ShoalError('UNAVAILABLE', 'this manager keeps no history');
+      const range = chartRangeOf(request.query, clock.wallMs());
+      const { series, ...subject } = findSeries(view, history.frames, kind, request);
+      return json({ ...subject, ...(await chartOf(history.frames, series, range)) } satisfies ChartView);
+    });
+  return [
+    route(
+      'GET /shoal/load',
+      'view',
+      writes(({ store, history }) => Promise.resolve(json(clusterLoad(store.view(), history?.current())))),
+      'Returns the load of all services and nodes in the last 10 seconds.',
+    ),
+    route(
+      'GET /shoal/history/services/{id}',
+      'view',
+      chart('service'),
+      `Returns the load of a service, also of a removed one, ${RANGE}.`,
+    ),
+    route('GET /shoal/history/nodes/{id}', 'view', chart('node'), `Returns the load of a node’s machine ${RANGE}.`),
+  ];
+}
+
+function clusterLoad(view: StoreView, current: CurrentLoad | undefined): ClusterLoadView {
+  const named = ({ id, name }: Subject) => ({ ID: id, Name: name, ...loadView(current?.samples.get(id) ?? {}) });
+  const services = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
+  return {
+    ...(current && { At: timestamp(current.atMs) }),
+    Services: services
+      .map((service) => {
+        const subject = serviceSubject(wholeOf(view), service);
+        const { running, desired } = taskCounts(view, view.nodes, service);
+        return { ...named(subject), Project: subject.project, Tasks: running, DesiredTasks: desired };
+      })
+      .sort(byLoad),
+    Nodes: [...view.nodes.all()]
+      .map((node) => ({ ...named(nodeSubject(node)), State: node.status.state }))
+      .sort(byLoad),
+  };
+}
+
+function byLoad(a: LoadView & { Name: string }, b: LoadView & { Name: string }): number {
+  return (b.CPUPercent ?? -1) - (a.CPUPercent ?? -1) || (a.Name < b.Name ? -1 : 1);
+}
+
+/** A name includes the earlier subjects of that name in the same project, so that a stack that is deployed anew keeps its chart. */
+function findSeries(
+  view: StoreView,
+  frames: Pick<Frames, 'seriesOf'>,
+  kind: Subject['kind'],
+  { ref, caller }: ApiRequest,
+): Pick<ChartView, 'ID' | 'Name' | 'Removed'> & { readonly series: readonly Series[] } {
+  // A service that exists belongs to its present project, whichever was recorded.
+  const isVisible = ({ id, project }: Series): boolean => {
+    const service = wholeOf(view).services.get(id as ServiceId);
+    return kind === 'node' || mayTake(caller, 'view', service ? serviceSubject(wholeOf(view), service).project : project);
+  };
+  const recorded = frames.seriesOf(kind, ref).filter(isVisible);
+  const present = findPresent(view, kind, ref);
+  const isExact = present?.id === ref || present?.name === ref;
+  const subject = isExact ? present : (recorded[0] ?? present);
+  if (subject === undefined) throw new ShoalError('NOT_FOUND', `${kind} ${ref} not found, nor any history of it`);
+  const earlier = recorded.filter(({ id, project }) => id !== subject.id && project === subject.project);
+  const own = frames.seriesOf(kind, subject.id).filter(({ id }) => id === subject.id);
+  const series = [...own, ...earlier].slice(0, SERIES_MAX);
+  return { ID: subject.id, Name: subject.name, Removed: subject !== present, series };
+}
+
+function findPresent(view: StoreView, kind: Subject['kind'], ref: string): Subject | undefined {
+  try {
+    return kind === 'node' ? nodeSubject(findNode(view, ref)) : serviceSubject(wholeOf(view), findService(view, ref));
+  } catch (error) {
+    if (codeOf(error) !== 'NOT_FOUND') throw error;
+    return undefined;
+  }
+}
