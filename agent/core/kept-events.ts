@@ -53,7 +53,8 @@ const BY_TIME = `
   ORDER BY at, serial LIMIT ${SLICE_ROWS}`;
 const SHARED = `SELECT serial, octet_length(json) FROM events WHERE key NOTNULL AND serial > ? ORDER BY serial LIMIT ${SLICE_ROWS}`;
 const EXPIRE = `DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE at < ? LIMIT ${SLICE_ROWS})`;
-const DROP_OLDEST = 'DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE share = ? ORDER BY at LIMIT 20)';
+const DROP_OLDEST =
+  'DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE share = ? ORDER BY at LIMIT 20)';
 
 type Listed = readonly [serial: number, bytes: number, at?: number];
 
@@ -99,7 +100,10 @@ export class KeptEvents implements Disposable {
   }
 
   /** Stores those of another manager's events that this node lacks. */
-  addFrom(nodeId: string, { events, serial }: { readonly events: readonly string[]; readonly serial: number }): void {
+  addFrom(
+    nodeId: string,
+    { events, serial }: { readonly events: readonly string[]; readonly serial: number },
+  ): void {
     // Events that this node has emitted come first, so that a reader gets none of them a second time as a copy.
     while (this.#unwritten.length > 0) this.#writeSlice();
     this.#database.transaction(() => {
@@ -127,7 +131,11 @@ export class KeptEvents implements Disposable {
     this.#database[Symbol.dispose]();
   }
 
-  async *#read(fromNs: bigint, serialMax: number, unwritten: readonly EngineEvent[]): AsyncGenerator<EngineEvent> {
+  async *#read(
+    fromNs: bigint,
+    serialMax: number,
+    unwritten: readonly EngineEvent[],
+  ): AsyncGenerator<EngineEvent> {
     let last: Listed | undefined = [0, 0, Number(fromNs / 1_000n)];
     while (last !== undefined && serialMax > 0) {
       const rows = this.#slice(BY_TIME, last[2] ?? 0, last[0], serialMax);

@@ -170,7 +170,10 @@ export class ManagerStream {
     out.requests = undefined;
     out.areLoadsOverdue = false;
     return {
-      heartbeat: { load: loads && encodeLoads(loads.tasks, loads.machine), requests: requests && encodeRequests(requests) },
+      heartbeat: {
+        load: loads && encodeLoads(loads.tasks, loads.machine),
+        requests: requests && encodeRequests(requests),
+      },
     };
   }
 

@@ -44,7 +44,11 @@ function loadBetween(before: TaskUsage | undefined, now: TaskUsage, seconds: num
   return [{ ...load, connectionsPerSecond, connections }];
 }
 
-function trafficBetween(before: Traffic | undefined, now: Traffic | undefined, seconds: number): { traffic?: Traffic } {
+function trafficBetween(
+  before: Traffic | undefined,
+  now: Traffic | undefined,
+  seconds: number,
+): { traffic?: Traffic } {
   if (before === undefined || now === undefined) return {};
   const receivedBytes = rate(before.receivedBytes, now.receivedBytes, seconds);
   return { traffic: { receivedBytes, sentBytes: rate(before.sentBytes, now.sentBytes, seconds) } };

@@ -4,6 +4,7 @@ import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
+import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';
 import { printJson } from './output.ts';
 import { printTasks } from './tasks.ts';
@@ -44,6 +45,7 @@ export function nodeCommand(): Command {
       );
       await printTasks(client, { node: nodes.map(({ ID }) => ID) }, opts);
     });
+  addNodeLoad(node);
   addChanges(node);
   return node;
 }

@@ -10,6 +10,11 @@ const NO_BORDERS = Object.fromEntries(
 
 /** Prints a table in Docker's format: headings, columns separated by three spaces, no borders. Cells are `printable`. */
 export function printTable(headings: readonly string[], rows: readonly (readonly string[])[]): void {
+  console.log(tableLines(headings, rows).join('\n'));
+}
+
+/** Returns the lines that `printTable` prints. */
+export function tableLines(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {
   // Loaded on demand: most commands print no table.
   const Table = createRequire(import.meta.url)('cli-table3') as typeof import('cli-table3');
   const table = new Table({
@@ -19,7 +24,7 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
   });
   table.push(...rows.map((row) => row.map((cell) => printable(cell))));
   const lines = table.toString().split('\n');
-  console.log(lines.map((line) => line.trimEnd()).join('\n'));
+  return lines.map((line) => line.trimEnd());
 }
 
 export function printJson(value: unknown): void {

@@ -9,6 +9,7 @@ import { doctorCommand } from './doctor/doctor.ts';
 import { examplesHelp } from './help/examples.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
+import { topCommand } from './load/top.ts';
 import { localCommands } from './local.ts';
 import { logsCommand } from './logs/logs.ts';
 import { machineCommands } from './machine.ts';
@@ -54,7 +55,7 @@ export function clientCommand(): Command {
 function commandGroups(): Readonly<Record<string, readonly Command[]>> {
   return {
     Applications: [deployCommand(), stackCommand(), serviceCommand(), runCommand()],
-    Monitoring: [statusCommand(), alertCommand(), logsCommand(), doctorCommand()],
+    Monitoring: [statusCommand(), topCommand(), alertCommand(), logsCommand(), doctorCommand()],
     'Traffic and data': [
       routeCommand(),
       certificateCommand(),

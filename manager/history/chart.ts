@@ -10,7 +10,9 @@ const POINTS_DEFAULT = 300;
 const POINTS_MAX = 1_000;
 const RANGE_DEFAULT_MS = 3_600_000;
 /** In minutes. From a quarter on, they are whole quarters. */
-const STEPS = [1, 2, 3, 5, 10, 15, 30, 45, 60, 90, 120, 180, 240, 360, 480, 720, 1_440, 2_880, 10_080, 44_640];
+const STEPS = [
+  1, 2, 3, 5, 10, 15, 30, 45, 60, 90, 120, 180, 240, 360, 480, 720, 1_440, 2_880, 10_080, 44_640,
+];
 const KEPT = 'the history of load is kept for 30 days';
 
 /** Times are minutes since 1970. `from` is a multiple of a frame's length. */

@@ -74,7 +74,10 @@ export class Copier {
     const found: Entry[] = [];
     for await (const { entries } of client.readFrame(frame, { signal }))
       for (const { kind, id, name, project, values } of entries)
-        found.push({ subject: { kind: kind as Subject['kind'], id, name, project }, sample: sampleOf(values) });
+        found.push({
+          subject: { kind: kind as Subject['kind'], id, name, project },
+          sample: sampleOf(values),
+        });
     // A stream that was cut short must not count as a whole frame.
     signal.throwIfAborted();
     return found;

@@ -128,7 +128,15 @@ export class Frames implements Disposable {
       'SELECT key, id, name, project, first, last FROM series WHERE kind = ?1 AND (id = ?2 OR name = ?2) ORDER BY last DESC',
       ...[kind, idOrName],
     );
-    return rows.map(([key, id, name, project, first, last]) => ({ key, kind, id, name, project, first, last }));
+    return rows.map(([key, id, name, project, first, last]) => ({
+      key,
+      kind,
+      id,
+      name,
+      project,
+      first,
+      last,
+    }));
   }
 
   /** Calls `take` with each sample of a series in the frames of one length that start from `from` and before `until`. */
@@ -139,7 +147,13 @@ export class Frames implements Disposable {
   ): Promise<void> {
     const [end, slice] = [Math.min(until, last), SLICE_ROWS * minutes];
     for (let at = Math.max(from, first); at < end; at += slice) {
-      for (const row of this.#database.query<[number]>(OF_SERIES, key, minutes, at, Math.min(end, at + slice)))
+      for (const row of this.#database.query<[number]>(
+        OF_SERIES,
+        key,
+        minutes,
+        at,
+        Math.min(end, at + slice),
+      ))
         take(row[0], sampleOf(row, 1));
       await yieldToEventLoop();
     }

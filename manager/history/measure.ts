@@ -52,7 +52,12 @@ export function nodeSubject({ id, description }: Node): Subject {
 }
 
 export function serviceSubject(view: StoreView, service: Service): Subject {
-  return { kind: 'service', id: service.id, name: service.spec.name, project: projectOf(view, 'service', service) };
+  return {
+    kind: 'service',
+    id: service.id,
+    name: service.spec.name,
+    project: projectOf(view, 'service', service),
+  };
 }
 
 function pacer(): (tasks: number) => Promise<void> {
@@ -66,7 +71,12 @@ function pacer(): (tasks: number) => Promise<void> {
 }
 
 /** Adds the loads of a node's tasks to the sums of their services, and returns their number. A node speaks only for its own. */
-function addTasks(view: StoreView, nodeId: NodeId, loads: readonly TaskLoad[], sums: Map<string, Sample>): number {
+function addTasks(
+  view: StoreView,
+  nodeId: NodeId,
+  loads: readonly TaskLoad[],
+  sums: Map<string, Sample>,
+): number {
   let count = 0;
   for (const { taskId, nanoCpus, memoryBytes, traffic } of loads) {
     const task = view.tasks.get(taskId);

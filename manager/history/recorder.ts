@@ -94,7 +94,10 @@ export class Recorder {
         ...{ restarts: counts.restarts.get(id) ?? 0, ...counts.requests.get(id)?.sample() },
       };
       samples.set(id, sample);
-      this.#minute.sums.set(id, { subject, sum: (this.#minute.sums.get(id)?.sum ?? new RollUp()).add(sample) });
+      this.#minute.sums.set(id, {
+        subject,
+        sum: (this.#minute.sums.get(id)?.sum ?? new RollUp()).add(sample),
+      });
     }
     this.#minute.seconds += seconds;
     this.current = { atMs: clock.wallMs(), samples, restarts: this.#restarts };

@@ -19,7 +19,10 @@ export class RequestTally {
     const counts = { requests: this.#requests, errors: this.#errors };
     const answers = this.#latencies.reduce((sum, count) => sum + count, 0);
     if (answers === 0) return counts;
-    const totalMs = this.#latencies.reduce((sum, count, bucket) => sum + count * bucketLimitMs(bucket - 0.5), 0);
+    const totalMs = this.#latencies.reduce(
+      (sum, count, bucket) => sum + count * bucketLimitMs(bucket - 0.5),
+      0,
+    );
     let faster = 0;
     const p95 = this.#latencies.findIndex((count) => {
       faster += count;

@@ -21,7 +21,10 @@ const RANGE = 'from `since` to `until`, in at most `points` points';
 const SERIES_MAX = 200;
 
 /** Returns the routes of the current load, which the leader has, and of its history, which every manager has. */
-export function historyRoutes({ reads, writes }: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
+export function historyRoutes(
+  { reads, writes }: Handlers,
+  { clock }: Pick<ClusterApiModules, 'clock'>,
+): Route[] {
   const chart = (kind: Subject['kind']): ApiHandler =>
     reads(async (view, request, { history }) => {
       if (history === undefined) throw new ShoalError('UNAVAILABLE', 'this manager keeps no history');
@@ -42,12 +45,21 @@ export function historyRoutes({ reads, writes }: Handlers, { clock }: Pick<Clust
       chart('service'),
       `Returns the load of a service, also of a removed one, ${RANGE}.`,
     ),
-    route('GET /shoal/history/nodes/{id}', 'view', chart('node'), `Returns the load of a node’s machine ${RANGE}.`),
+    route(
+      'GET /shoal/history/nodes/{id}',
+      'view',
+      chart('node'),
+      `Returns the load of a node’s machine ${RANGE}.`,
+    ),
   ];
 }
 
 function clusterLoad(view: StoreView, current: CurrentLoad | undefined): ClusterLoadView {
-  const named = ({ id, name }: Subject) => ({ ID: id, Name: name, ...loadView(current?.samples.get(id) ?? {}) });
+  const named = ({ id, name }: Subject) => ({
+    ID: id,
+    Name: name,
+    ...loadView(current?.samples.get(id) ?? {}),
+  });
   const services = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
   return {
     ...(current && { At: timestamp(current.atMs) }),
@@ -78,13 +90,17 @@ function findSeries(
   // A service that exists belongs to its present project, whichever was recorded.
   const isVisible = ({ id, project }: Series): boolean => {
     const service = wholeOf(view).services.get(id as ServiceId);
-    return kind === 'node' || mayTake(caller, 'view', service ? serviceSubject(wholeOf(view), service).project : project);
+    return (
+      kind === 'node' ||
+      mayTake(caller, 'view', service ? serviceSubject(wholeOf(view), service).project : project)
+    );
   };
   const recorded = frames.seriesOf(kind, ref).filter(isVisible);
   const present = findPresent(view, kind, ref);
   const isExact = present?.id === ref || present?.name === ref;
   const subject = isExact ? present : (recorded[0] ?? present);
-  if (subject === undefined) throw new ShoalError('NOT_FOUND', `${kind} ${ref} not found, nor any history of it`);
+  if (subject === undefined)
+    throw new ShoalError('NOT_FOUND', `${kind} ${ref} not found, nor any history of it`);
   const earlier = recorded.filter(({ id, project }) => id !== subject.id && project === subject.project);
   const own = frames.seriesOf(kind, subject.id).filter(({ id }) => id === subject.id);
   const series = [...own, ...earlier].slice(0, SERIES_MAX);
@@ -93,7 +109,9 @@ function findSeries(
 
 function findPresent(view: StoreView, kind: Subject['kind'], ref: string): Subject | undefined {
   try {
-    return kind === 'node' ? nodeSubject(findNode(view, ref)) : serviceSubject(wholeOf(view), findService(view, ref));
+    return kind === 'node'
+      ? nodeSubject(findNode(view, ref))
+      : serviceSubject(wholeOf(view), findService(view, ref));
   } catch (error) {
     if (codeOf(error) !== 'NOT_FOUND') throw error;
     return undefined;

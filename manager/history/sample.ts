@@ -63,7 +63,9 @@ export class RollUp {
   }
 
   sample(): Sample {
-    return sampleOf(this.#weights.map((weight, index) => (weight ? (this.#totals[index] ?? 0) / weight : null)));
+    return sampleOf(
+      this.#weights.map((weight, index) => (weight ? (this.#totals[index] ?? 0) / weight : null)),
+    );
   }
 }
 

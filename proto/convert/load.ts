@@ -13,7 +13,10 @@ const connectionCounts = messageConverter<ConnectionCounts, wire.ConnectionCount
   reset: uint64,
 });
 
-const traffic = messageConverter<Traffic, wire.Traffic>('traffic', { receivedBytes: uint64, sentBytes: uint64 });
+const traffic = messageConverter<Traffic, wire.Traffic>('traffic', {
+  receivedBytes: uint64,
+  sentBytes: uint64,
+});
 
 export const machineLoad = messageConverter<MachineLoad, wire.MachineLoad>('machine load', {
   nanoCpus: uint64,

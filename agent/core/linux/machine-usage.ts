@@ -15,7 +15,9 @@ export interface MachineUsage extends Omit<MachineLoad, 'nanoCpus'> {
  */
 export async function readMachineUsage(folder: string, devices: readonly string[]): Promise<MachineUsage> {
   const { blocks, bfree, bavail, bsize } = await statfs(folder);
-  const defaults = readFileSync('/proc/self/net/route', 'latin1').matchAll(/^(\S+)\t0{8}\t(?:\S+\t){5}0{8}\t/gm);
+  const defaults = readFileSync('/proc/self/net/route', 'latin1').matchAll(
+    /^(\S+)\t0{8}\t(?:\S+\t){5}0{8}\t/gm,
+  );
   const counted = new Set([...devices, ...Array.from(defaults, ([, device]) => device)]);
   const interfaces = Object.entries(readInterfaceStats(process.pid)).filter(([name]) => counted.has(name));
   const { busyNs, cpus } = machineBusy();

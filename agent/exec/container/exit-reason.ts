@@ -22,7 +22,8 @@ const OUTPUT_TAIL_CHARS = 200;
 export function exitReason({ exitCode, oomKilled, error }: ContainerExit): string | undefined {
   if (oomKilled && exitCode === KILLED) return `container was killed${OUT_OF_MEMORY_ERROR}`;
   // The kernel killed another process of the container, perhaps long before.
-  if (oomKilled && exitCode !== 0) return `a process of the container was killed before${OUT_OF_MEMORY_ERROR}`;
+  if (oomKilled && exitCode !== 0)
+    return `a process of the container was killed before${OUT_OF_MEMORY_ERROR}`;
   const signal = Object.entries(constants.signals).find(([, number]) => BY_SIGNAL + number === exitCode);
   return error ?? CODES[exitCode] ?? (signal && `ended by ${signal[0]}`);
 }

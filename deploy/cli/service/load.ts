@@ -2,18 +2,20 @@ import type { Command } from 'commander';
 import type { ServiceLoadView, TaskLoadView } from '#manager/api/load.ts';
 import type { ScalingView } from '#manager/orchestrator/autoscale/view.ts';
 import { clientFor } from '../context.ts';
-import { addList, type ListOpts, printList } from '../list.ts';
+import { addList, printList } from '../list.ts';
+import { addChartOptions, asksForChart, type ChartOpts, printChart } from '../load/chart.ts';
 import { humanSize } from '../output.ts';
 
 const HEADINGS = ['NAME', 'NODE', 'CPU', 'MEMORY', 'CONNECTIONS/S'];
 
 /** `shoal service load`. */
 export function addLoad(service: Command): void {
-  addList(service, 'load <service>', 'ids of the tasks')
+  addChartOptions(addList(service, 'load <service>', 'ids of the tasks, or the times of the points'))
     .description(
-      'Show what the running tasks of a service use, measured every 10 seconds; CPU 100% is one core',
+      'Show what the running tasks of a service use, or with --since its load over time; CPU 100% is one core',
     )
-    .action(async (name: string, opts: ListOpts, command: Command) => {
+    .action(async (name: string, opts: ChartOpts, command: Command) => {
+      if (asksForChart(opts)) return await printChart(clientFor(command), 'service', name, opts);
       const path = `/shoal/services/${encodeURIComponent(name)}/load`;
       const load = await clientFor(command).call<ServiceLoadView>('GET', path);
       const hasRequests = load.Tasks.some(({ RequestsPerSecond }) => RequestsPerSecond !== undefined);

@@ -135,7 +135,9 @@ export async function startManager(
     openDispatcher({ ...modules, nodeId, store, consensus, clock: store.clock, storeClock: store.clock }),
   );
   const { loads, requests } = dispatcher;
-  const history = stack.use(new History(opts.historyDir, { ...modules, nodeId, store, consensus, loads, requests }));
+  const history = stack.use(
+    new History(opts.historyDir, { ...modules, nodeId, store, consensus, loads, requests }),
+  );
   const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));

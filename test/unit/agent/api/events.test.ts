@@ -1,6 +1,7 @@
+import { Readable } from 'node:stream';
 import test from 'ava';
 import { eventRoutes } from '#agent/api/events.ts';
-import { EventBus } from '#agent/core/events.ts';
+import { type EngineEvent, EventBus } from '#agent/core/events.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { callRoutes } from '#test/support/routes.ts';
 
@@ -19,7 +20,12 @@ const OBJECT_TYPES = [
 function routesWithEvents(): ReturnType<typeof eventRoutes> {
   let nowMs = 0;
   const clock = { wallMs: () => (nowMs += 1000) };
-  const events = new EventBus({ clock });
+  const all: EngineEvent[] = [];
+  const kept = {
+    add: (event: EngineEvent) => void all.push(event),
+    since: (fromNs: bigint) => Readable.from(all.filter(({ timeNs }) => timeNs >= fromNs)),
+  };
+  const events = new EventBus({ clock, kept });
   for (const type of OBJECT_TYPES) {
     const own = type === 'container' ? { image: 'host:5000/box:1', key: 'a=b' } : {};
     const scope = type === 'node' ? 'swarm' : 'local';
@@ -57,6 +63,7 @@ test('events: each filter selects its events', async (t) => {
 
 test('events: since and until limit the time', async (t) => {
   t.deepEqual(await typesOf({ since: '2', until: '3' }), ['network', 'volume']);
+  t.deepEqual(await typesOf({ since: '2.000000001', until: '3.999999999' }), ['volume']);
   t.like(await ask({ since: '3', until: '2' }), {
     status: 400,
     lines: ['{"message":"`since` time (3) cannot be after `until` time (2)"}'],

@@ -14,7 +14,6 @@ import { VolumeClaims } from '#agent/core/files/volume-claims.ts';
 import { LocalVolumes } from '#agent/core/files/volumes.ts';
 import { LocalNetworks } from '#agent/core/networks/networks.ts';
 import { EngineState } from '#agent/core/state.ts';
-import { LIMITS } from '#proto/base/limits.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
@@ -105,13 +104,13 @@ test.serial(
   },
 );
 
-test.serial('events: the latest are kept with unique times; listeners receive new ones', async (t) => {
+test.serial('events: each has a time of its own; listeners receive new ones', async (t) => {
   const events = new EventBus({ clock: { wallMs: () => 5 } });
-  for (let count = 0; count < LIMITS.eventsKept + 10; count += 1)
-    events.emit('container', 'start', String(count), {});
-  const kept = events.since(0n);
-  t.is(kept.length, LIMITS.eventsKept);
-  t.is(new Set(kept.map(({ timeNs }) => timeNs)).size, kept.length);
+  const times = new Set<bigint>();
+  const unlisten = events.on(({ timeNs }) => times.add(timeNs));
+  for (let count = 0; count < 10; count += 1) events.emit('container', 'start', String(count), {});
+  unlisten();
+  t.is(times.size, 10);
   const stop = new AbortController();
   const received: string[] = [];
   const stream = events.stream(undefined, stop.signal);

@@ -7,11 +7,15 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const tasks = { all: () => [...records.values()], delete: (id: string) => records.delete(id) };
   const applied: unknown[] = [];
   const kept = new Set(['sha256:1']);
+  let hasEvents = true;
   const machine = {
     images: { kept: { releaseAll: async () => kept.clear() } },
     ingress: { folder: '/nonexistent', group: '' },
     engine: {
-      modules: { state: { tasks, facts: new Map() } },
+      modules: {
+        state: { tasks, facts: new Map() },
+        keptEvents: { forgetCluster: () => (hasEvents = false) },
+      },
       membership: { leaveCluster: () => Promise.reject(new Error('it did not leave')) },
     },
     network: { applyCluster: async (state: unknown) => void applied.push(state) },
@@ -19,6 +23,7 @@ test('leaving: a container that can’t be removed or disconnected does not keep
   const executor = { sweep: () => Promise.reject(new Error('it did not end')) };
   await clearTasks(executor, { machine: machine as never, log: nullLog }, new AbortController().signal);
   t.is(records.size, 0, 'no task is remembered');
+  t.false(hasEvents);
   t.is(kept.size, 0, 'no image is kept for its services');
   t.deepEqual(applied, [undefined], 'nothing is left of its networks');
 });

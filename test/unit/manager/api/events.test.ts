@@ -3,6 +3,7 @@ import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { DeploymentStatus } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { createOverlay, nodeState, placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, node, web } from './lab.ts';
 
@@ -133,5 +134,28 @@ test('events: each has the project of its object, also if the owner is removed w
     'network create default',
     'node create undefined',
     'network remove shop',
+  ]);
+});
+
+test('events: a task that fails reports its node, exit code and lack of memory; one that is stopped does not', async (t) => {
+  const { lab, told } = await listening(node('n1'));
+  await using _ = lab;
+  const id = await lab.create(web());
+  const failing = await placeTask(lab.opened, { service: id, slot: 1, node: 'n1' });
+  const stopped = await placeTask(lab.opened, { service: id, slot: 2, node: 'n1' });
+  told();
+  const error = 'task: non-zero exit (137): container was killed: out of memory';
+  const status = {
+    state: TaskState.Failed,
+    atMs: 1,
+    message: '',
+    error,
+    container: { id: 'c', exitCode: 137 },
+  };
+  await lab.write({ kind: 'setDesired', taskId: stopped, desired: TaskState.Shutdown });
+  for (const taskId of [failing, stopped]) await lab.write({ kind: 'setTaskStatus', taskId, status });
+  await lab.write({ kind: 'setDesired', taskId: failing, desired: TaskState.Shutdown });
+  t.deepEqual(told(), [
+    `task fail name=web.1.${failing} service.id=${id} service.name=web node.id=n1 node.name=n1 exitCode=137 error=${error} oomKilled=true`,
   ]);
 });

@@ -75,7 +75,7 @@ class FakeLifecycle implements SwarmLifecycle {
 
 /** Parts of a manager that a test replaces. */
 export interface LabModules
-  extends Partial<Pick<ManagerApiModules, 'dialer' | 'callReceiver' | 'logs' | 'loads'>> {
+  extends Partial<Pick<ManagerApiModules, 'dialer' | 'callReceiver' | 'logs' | 'loads' | 'history'>> {
   readonly consensus?: Consensus;
   readonly membership?: Pick<Membership, 'removeMember' | 'transferLeadership'>;
 }
