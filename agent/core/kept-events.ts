@@ -1,14 +1,14 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { ExpendableDatabase } from '#proto/base/expendable-database.ts';
 import type { Log } from '#proto/base/log.ts';
+import { ExpendableDatabase } from '#proto/base/sqlite/expendable-database.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { EngineEvent } from './events.ts';
 
 export interface KeptEventsOpts {
   readonly folder: string;
-  /** Of all events, as text. */
+  /** The size of all events as text. */
   readonly bytesMax?: number;
 }
 

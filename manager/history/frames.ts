@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { ExpendableDatabase } from '#proto/base/expendable-database.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { ExpendableDatabase } from '#proto/base/sqlite/expendable-database.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Entry, FIELDS, RollUp, type Sample, type Subject, sampleOf, valuesOf } from './sample.ts';
 

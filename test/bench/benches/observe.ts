@@ -1,4 +1,5 @@
 import type { Bench, Sample, Subject } from '../subject.ts';
+import { IDLE_MEMORY, KEEPING_HISTORY } from './observe/history.ts';
 import { KEEPING_LOGS, SEARCHING_LOGS } from './observe/logs.ts';
 import type { Part } from './observe/part.ts';
 
@@ -6,6 +7,8 @@ const PARTS: readonly Part[] = [
   // One part a line.
   KEEPING_LOGS,
   SEARCHING_LOGS,
+  KEEPING_HISTORY,
+  IDLE_MEMORY,
 ];
 
 export const bench: Bench = {

@@ -8,38 +8,75 @@ import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 // A minute of history takes a minute.
-releaseTest('history: load and events reach a manager that was away, and outlive the leader and their service', async (t) => {
-  await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
-    t.is(await cluster.leader('m1'), 'm1');
-    await buildWebImage(cluster, 'm1', '1');
-    await cluster.kill('m3');
-    await createServices(cluster);
-    await showsCurrentLoad(t, cluster);
-    const point = await waitFor('a minute with requests', async () =>
-      (await pointsOn(cluster, 'm1')).find(({ Requests }) => Requests),
-    );
-    await cluster.start('m3');
-    await waitFor('m3 has the minute', async () => (await pointsOn(cluster, 'm3')).some(({ At }) => At === point.At));
-    await cluster.kill('m1');
-    await waitFor('a new leader answers', () => cluster.docker('m3', 'service', 'rm', 'web'));
-    for (const node of ['m2', 'm3']) {
-      t.deepEqual((await pointsOn(cluster, node)).find(({ At }) => At === point.At), point);
-      const ends = await eventsOn(cluster, node, 'service=hog', 'type=task');
-      t.like(ends, [{ Action: 'fail', Actor: { Attributes: { 'node.name': 'm2', exitCode: '137', oomKilled: 'true' } } }]);
-      t.is(ends.length, 1);
-    }
-    await showsCharts(t, cluster);
-    await cluster.start('m1');
-    t.is((await eventsOn(cluster, 'm1', 'type=container', 'event=start', 'image=web:1')).length, 1);
-    await waitFor('m1 has the removal', async () => (await eventsOn(cluster, 'm1', 'service=web', 'event=remove')).length === 1);
-    await waitFor('the new leader measures', async () => (await cluster.get<ClusterLoadView>('m3', '/shoal/load')).At);
-  });
-});
+releaseTest(
+  'history: load and events reach a manager that was away, and outlive the leader and their service',
+  async (t) => {
+    await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
+      t.is(await cluster.leader('m1'), 'm1');
+      await buildWebImage(cluster, 'm1', '1');
+      await cluster.kill('m3');
+      await createServices(cluster);
+      await showsCurrentLoad(t, cluster);
+      const point = await waitFor('a minute with requests', async () =>
+        (await pointsOn(cluster, 'm1')).find(({ Requests }) => Requests),
+      );
+      await cluster.start('m3');
+      await waitFor('m3 has the minute', async () =>
+        (await pointsOn(cluster, 'm3')).some(({ At }) => At === point.At),
+      );
+      await cluster.kill('m1');
+      await waitFor('a new leader answers', () => cluster.docker('m3', 'service', 'rm', 'web'));
+      for (const node of ['m2', 'm3']) {
+        t.deepEqual(
+          (await pointsOn(cluster, node)).find(({ At }) => At === point.At),
+          point,
+        );
+        const ends = await eventsOn(cluster, node, 'service=hog', 'type=task');
+        t.like(ends, [
+          {
+            Action: 'fail',
+            Actor: { Attributes: { 'node.name': 'm2', exitCode: '137', oomKilled: 'true' } },
+          },
+        ]);
+        t.is(ends.length, 1);
+      }
+      await showsCharts(t, cluster);
+      await cluster.start('m1');
+      t.is((await eventsOn(cluster, 'm1', 'type=container', 'event=start', 'image=web:1')).length, 1);
+      await waitFor(
+        'm1 has the removal',
+        async () => (await eventsOn(cluster, 'm1', 'service=web', 'event=remove')).length === 1,
+      );
+      await waitFor(
+        'the new leader measures',
+        async () => (await cluster.get<ClusterLoadView>('m3', '/shoal/load')).At,
+      );
+    });
+  },
+);
 
 async function createServices(cluster: E2eCluster): Promise<void> {
   const create = (name: string, node: string, ...rest: string[]): Promise<string> =>
-    cluster.docker('m1', 'service', 'create', '-d', '--name', name, '--constraint', `node.hostname==${node}`, ...rest);
-  await create('web', 'm1', '--label', 'shoal.http.host=web.test', '--label', 'shoal.http.port=80', 'web:1');
+    cluster.docker(
+      'm1',
+      'service',
+      'create',
+      '-d',
+      '--name',
+      name,
+      '--constraint',
+      `node.hostname==${node}`,
+      ...rest,
+    );
+  await create(
+    'web',
+    'm1',
+    '--label',
+    'shoal.http.host=web.test',
+    '--label',
+    'shoal.http.https=off',
+    'web:1',
+  );
   const limits = ['--limit-memory', '8m', '--restart-condition', 'none'];
   await create('hog', 'm2', ...limits, 'web:1', 'sh', '-c', 'a=1; while :; do a=$a$a; done');
 }
@@ -53,7 +90,11 @@ async function showsCurrentLoad(t: ExecutionContext, cluster: E2eCluster): Promi
     const now = await cluster.get<ClusterLoadView>('m2', '/shoal/load');
     return now.Services.some(({ Requests, SentBytesPerSecond }) => Requests && SentBytesPerSecond) && now;
   });
-  const { DiskBytes = 0, DiskTotalBytes = 0, SentBytesPerSecond = 0 } = load.Nodes.find(({ Name }) => Name === 'm1') ?? {};
+  const {
+    DiskBytes = 0,
+    DiskTotalBytes = 0,
+    SentBytesPerSecond = 0,
+  } = load.Nodes.find(({ Name }) => Name === 'm1') ?? {};
   t.true(DiskBytes > 0 && DiskTotalBytes > DiskBytes && SentBytesPerSecond > 0);
   const top = await cluster.shoal('m2', ['top']);
   t.log(top);
@@ -73,10 +114,20 @@ async function showsCharts(t: ExecutionContext, cluster: E2eCluster): Promise<vo
 }
 
 async function pointsOn(cluster: E2eCluster, node: string): Promise<ChartView['Points']> {
-  return (await cluster.get<ChartView>(node, '/shoal/history/services/web')).Points.filter(({ Seconds }) => Seconds);
+  return (await cluster.get<ChartView>(node, '/shoal/history/services/web')).Points.filter(
+    ({ Seconds }) => Seconds,
+  );
 }
 
 async function eventsOn(cluster: E2eCluster, node: string, ...filters: string[]): Promise<ApiEvent[]> {
-  const options = ['--since', '1h', '--until', '-1s', '--format', 'json', ...filters.flatMap((each) => ['-f', each])];
+  const options = [
+    '--since',
+    '1h',
+    '--until',
+    '-1s',
+    '--format',
+    'json',
+    ...filters.flatMap((each) => ['-f', each]),
+  ];
   return (await cluster.lines(node, 'events', ...options)).map((line) => JSON.parse(line) as ApiEvent);
 }

@@ -25,8 +25,18 @@ const IDLE_MS = 75_000;
 export const KEEPING_HISTORY: Part = {
   slice: 'history',
   figures: [
-    { name: 'history-size', meaning: 'history of 1,000 services over 30 days; 477 MiB are 500 MB', unit: 'MiB', bar: 477 },
-    { name: 'history-chart', meaning: 'median answer for a chart of 300 points, in the slowest range', unit: 'ms', bar: 50 },
+    {
+      name: 'history-size',
+      meaning: 'history of 1,000 services over 30 days; 477 MiB are 500 MB',
+      unit: 'MiB',
+      bar: 477,
+    },
+    {
+      name: 'history-chart',
+      meaning: 'median answer for a chart of 300 points, in the slowest range',
+      unit: 'ms',
+      bar: 50,
+    },
     { name: 'history-write', meaning: 'storing one minute of all services', unit: 'ms' },
   ],
   async measure(signal) {
@@ -58,7 +68,10 @@ async function fill(folder: string, services: number, signal: AbortSignal): Prom
     const entries = Array.from({ length: services }, (_, index) => busyService(index, minutes));
     for (let ago = FRAMES_KEPT; ago > 0; ago--) {
       signal.throwIfAborted();
-      await frames.put({ minutes, at: now - (now % minutes) - ago * minutes, seconds: 60 * minutes }, entries);
+      await frames.put(
+        { minutes, at: now - (now % minutes) - ago * minutes, seconds: 60 * minutes },
+        entries,
+      );
     }
   }
   return (performance.now() - startMs) / (2 * FRAMES_KEPT);
@@ -67,9 +80,21 @@ async function fill(folder: string, services: number, signal: AbortSignal): Prom
 /** A service that has all values, and large ones. */
 function busyService(index: number, minutes: number): Entry {
   return {
-    subject: { kind: 'service', id: String(index).padStart(25, 'x'), name: `web${index}`, project: 'default' },
+    subject: {
+      kind: 'service',
+      id: String(index).padStart(25, 'x'),
+      name: `web${index}`,
+      project: 'default',
+    },
     sample: {
-      ...{ seconds: 60 * minutes, tasks: 10, milliCpus: 2_500, milliCpusMax: 4_000, memoryKib: 4e6, memoryKibMax: 5e6 },
+      ...{
+        seconds: 60 * minutes,
+        tasks: 10,
+        milliCpus: 2_500,
+        milliCpusMax: 4_000,
+        memoryKib: 4e6,
+        memoryKibMax: 5e6,
+      },
       ...{ receivedBytes: 2e6, sentBytes: 2e7, restarts: 2, requests: 60_000 * minutes, errors: 200 },
       ...{ latencyUs: 40_000, latencyP95Us: 300_000 },
     },
@@ -79,10 +104,14 @@ function busyService(index: number, minutes: number): Entry {
 async function timeCharts(lab: SwarmLab, since: string, services: number): Promise<number> {
   const times: number[] = [];
   for (let count = 0; count < CHARTS; count++) {
-    const [path, startMs] = [`/shoal/history/services/web${Math.floor((count * services) / CHARTS)}`, performance.now()];
+    const [path, startMs] = [
+      `/shoal/history/services/web${Math.floor((count * services) / CHARTS)}`,
+      performance.now(),
+    ];
     const { Points } = await lab.client('m1').call<ChartView>('GET', path, { query: { since } });
     times.push(performance.now() - startMs);
-    if (Points.filter(({ Requests }) => Requests).length < 0.8 * Points.length) throw new Error(`${path} has gaps`);
+    if (Points.filter(({ Requests }) => Requests).length < 0.8 * Points.length)
+      throw new Error(`${path} has gaps`);
   }
   return times.toSorted((a, b) => a - b)[CHARTS >> 1] ?? Number.NaN;
 }
@@ -91,7 +120,12 @@ export const IDLE_MEMORY: Part = {
   slice: 'idle-memory',
   figures: [
     { name: 'idle-memory', meaning: 'resident memory of an idle manager with one service', unit: 'MiB' },
-    { name: 'idle-growth', meaning: 'more than that of the checkout in SHOAL_OLD_RELEASE', unit: 'MiB', bar: 10 },
+    {
+      name: 'idle-growth',
+      meaning: 'more than that of the checkout in SHOAL_OLD_RELEASE',
+      unit: 'MiB',
+      bar: 10,
+    },
   ],
   async measure(signal) {
     const other = process.env['SHOAL_OLD_RELEASE'];
@@ -120,7 +154,10 @@ async function runOneService(node: LocalNode, program: string): Promise<void> {
   await importImage(client, await imageRoot());
   const ContainerSpec = { Image: IMAGE, Command: ['/bin/busybox', 'sleep', '1000'] };
   await client.call('POST', '/services/create', { body: { Name: 'idle', TaskTemplate: { ContainerSpec } } });
-  await waitFor('the task runs', async () => (await client.call<unknown[]>('GET', '/containers/json')).length > 0);
+  await waitFor(
+    'the task runs',
+    async () => (await client.call<unknown[]>('GET', '/containers/json')).length > 0,
+  );
   await signalDaemon(node, 'SIGTERM');
   await waitFor('the daemon stops', async () => (await daemonPid(node)) === undefined);
   await startDaemon(node, program);

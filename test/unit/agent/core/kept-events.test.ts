@@ -111,11 +111,16 @@ test('kept events: a viewer reads those of its project, also of removed services
   using daemon = new Daemon();
   for (const project of ['shop', 'blog']) {
     daemon.bus.emit('task', 'fail', `task of ${project}`, {}, 'swarm', { project });
-    daemon.bus.emit('container', 'die', `removed of ${project}`, {}, 'local', { serviceId: 's', firstProject: project });
+    daemon.bus.emit('container', 'die', `removed of ${project}`, {}, 'local', {
+      serviceId: 's',
+      firstProject: project,
+    });
   }
   daemon.bus.emit('container', 'start', 'moved', {}, 'local', { serviceId: 's', firstProject: 'shop' });
   await daemon.clock.advance(1_000);
-  const engine = { modules: { events: daemon.bus, clock: daemon.clock, containers: new Map([['moved', {}]]) } };
+  const engine = {
+    modules: { events: daemon.bus, clock: daemon.clock, containers: new Map([['moved', {}]]) },
+  };
   const caller = { rights: { isAdministrator: false, grants: [{ role: 'viewer', project: 'shop' }] } };
   const ownership = () => ({ projectsOf: async () => [''] });
   const events = route('GET /events', 'view', (request) =>

@@ -36,9 +36,15 @@ test('loads: a task that ended and returned in between is not compared with its 
 test('load meter: the machine’s counters become rates, and one that falls becomes 0', (t) => {
   const meter = new LoadMeter();
   const levels = { cpus: 2, memoryBytes: 1, memoryTotalBytes: 2, diskBytes: 3, diskTotalBytes: 4 };
-  t.is(meter.machineLoad({ ...levels, cpuNs: 1e9, traffic: { receivedBytes: 5, sentBytes: 50 } }, 0), undefined);
-  t.deepEqual(meter.machineLoad({ ...levels, cpuNs: 16e9, traffic: { receivedBytes: 105, sentBytes: 0 } }, 10_000), {
-    ...{ ...levels, nanoCpus: 15e8 },
-    traffic: { receivedBytes: 10, sentBytes: 0 },
-  });
+  t.is(
+    meter.machineLoad({ ...levels, cpuNs: 1e9, traffic: { receivedBytes: 5, sentBytes: 50 } }, 0),
+    undefined,
+  );
+  t.deepEqual(
+    meter.machineLoad({ ...levels, cpuNs: 16e9, traffic: { receivedBytes: 105, sentBytes: 0 } }, 10_000),
+    {
+      ...{ ...levels, nanoCpus: 15e8 },
+      traffic: { receivedBytes: 10, sentBytes: 0 },
+    },
+  );
 });

@@ -64,7 +64,11 @@ test('chart: a gap is no zero, and the minutes after the last quarter count once
 test('chart: any range has at most the requested points, or is refused with the reason', (t) => {
   const rangeOf = (query: Record<string, string>, now = 0) =>
     chartRangeOf(new URLSearchParams(query), (START + now) * MINUTE_MS + 1_234);
-  const given = [fc.integer({ min: 1, max: 600_000 }), fc.integer({ min: 1, max: 1_000 }), fc.nat(99)] as const;
+  const given = [
+    fc.integer({ min: 1, max: 600_000 }),
+    fc.integer({ min: 1, max: 1_000 }),
+    fc.nat(99),
+  ] as const;
   fc.assert(
     fc.property(...given, (ago, points, now) => {
       const { from, until, step, isCut } = rangeOf({ since: `${ago}m`, points: String(points) }, now);
@@ -73,7 +77,9 @@ test('chart: any range has at most the requested points, or is refused with the 
       t.true(step < 15 ? ago <= 2_880 : step % 15 === 0 && from % 15 === 0);
     }),
   );
-  t.throws(() => rangeOf({ since: '365d', until: '40d' }), { message: /kept for 30 days: choose a range after/ });
+  t.throws(() => rangeOf({ since: '365d', until: '40d' }), {
+    message: /kept for 30 days: choose a range after/,
+  });
   t.throws(() => rangeOf({ since: '1h', until: '2h' }), { message: /since must be before until/ });
   t.throws(() => rangeOf({ points: '1001' }), { message: /from 1 to 1000/ });
   t.throws(() => rangeOf({ since: 'noon' }), { message: /failed to parse/ });
@@ -106,7 +112,9 @@ const NO_EVENTS: SharedEvents = {
 };
 
 function copy(from: FramesLab, to: FramesLab): Promise<void> {
-  const dialer = { client: () => historyService({ frames: from.frames, events: NO_EVENTS }) } as RpcDialer;
+  const dialer = {
+    client: () => historyService({ frames: from.frames, events: NO_EVENTS }),
+  } as unknown as RpcDialer;
   const copier = new Copier({ frames: to.frames, events: NO_EVENTS, dialer });
   return copier.copyFrom({ nodeId: 'm' as NodeId, controlAddr: '' }, NEVER);
 }
@@ -114,15 +122,24 @@ function copy(from: FramesLab, to: FramesLab): Promise<void> {
 test('copies: two managers fill each other’s gaps, and keep the fuller part of a minute that both have led', async (t) => {
   using one = new FramesLab();
   using other = new FramesLab();
-  const many = Array.from({ length: 600 }, (_, n) => ({ subject: { ...WEB, id: `${n}`, name: '' }, sample: {} }));
-  await one.frames.put({ minutes: 1, at: START - 3, seconds: 60 }, [...many, { subject: WEB, sample: { restarts: 1 } }]);
+  const many = Array.from({ length: 600 }, (_, n) => ({
+    subject: { ...WEB, id: `${n}`, name: '' },
+    sample: {},
+  }));
+  await one.frames.put({ minutes: 1, at: START - 3, seconds: 60 }, [
+    ...many,
+    { subject: WEB, sample: { restarts: 1 } },
+  ]);
   await one.put(-2, { restarts: 2, seconds: 40 });
   await other.put(-2, { restarts: 9, seconds: 10 });
   await other.put(-1, { restarts: 3 }, { ...WEB, project: 'moved' });
   await copy(one, other);
   await copy(other, one);
   for (const lab of [one, other]) {
-    t.deepEqual((await lab.chart({ since: '3m' })).Points.map(({ Restarts }) => Restarts), [1, 2, 3]);
+    t.deepEqual(
+      (await lab.chart({ since: '3m' })).Points.map(({ Restarts }) => Restarts),
+      [1, 2, 3],
+    );
     t.like(lab.frames.seriesOf('service', 'web'), [{ project: 'moved' }]);
   }
 });

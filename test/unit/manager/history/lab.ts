@@ -22,7 +22,9 @@ export class FramesLab implements Disposable {
   /** Stores a minute with one sample. */
   put(minute: number, sample: Sample, subject = WEB): Promise<void> {
     const { seconds = 60 } = sample;
-    return this.frames.put({ minutes: 1, at: START + minute, seconds }, [{ subject, sample: { seconds, ...sample } }]);
+    return this.frames.put({ minutes: 1, at: START + minute, seconds }, [
+      { subject, sample: { seconds, ...sample } },
+    ]);
   }
 
   chart(query: Record<string, string>): ReturnType<typeof chartOf> {

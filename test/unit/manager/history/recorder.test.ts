@@ -16,7 +16,14 @@ import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { ApiLab, node, web } from '../api/lab.ts';
 import { FramesLab, START, WEB } from './lab.ts';
 
-const MACHINE = { nanoCpus: 13e8, cpus: 4, memoryBytes: 2 ** 30, memoryTotalBytes: 2 ** 32, diskBytes: 2 ** 33, diskTotalBytes: 2 ** 35 };
+const MACHINE = {
+  nanoCpus: 13e8,
+  cpus: 4,
+  memoryBytes: 2 ** 30,
+  memoryTotalBytes: 2 ** 32,
+  diskBytes: 2 ** 33,
+  diskTotalBytes: 2 ** 35,
+};
 const ROUTE = { 'shoal.http.host': 'web.test', 'shoal.http.port': '80' };
 
 /** A leader whose node w1 reports `tasks`, and whose other nodes are silent. */
@@ -61,7 +68,9 @@ class Leader {
 
 test('recorder: a minute has the sums of tasks, requests and restarts; what was not measured is absent', async (t) => {
   using frames = new FramesLab();
-  await using lab: ApiLab = await ApiLab.open({ history: { frames: frames.frames, current: () => leader.recorder.current } });
+  await using lab: ApiLab = await ApiLab.open({
+    history: { frames: frames.frames, current: () => leader.recorder.current },
+  });
   const leader: Leader = new Leader(lab);
   await lab.write(node('w1'), node('w2'));
   const serviceId = (await lab.create(web({ Labels: ROUTE }))) as ServiceId;
@@ -78,30 +87,41 @@ test('recorder: a minute has the sums of tasks, requests and restarts; what was 
   leader.tasks.push({ ...load, taskId: await place(silent, 1, 'w2') });
   const taskId = await place(serviceId, 3, 'w1', TaskState.Failed);
   const answer = async (ms: number, requests: number, serverErrors: number): Promise<void> => {
-    const latencies = Array.from({ length: 50 }, (_, bucket) => (bucket === latencyBucketOf(ms) ? requests : 0));
-    leader.report('w1' as NodeId, [{ serviceId, open: 0, tasks: [{ taskId, requests, serverErrors, latencies }] }]);
+    const latencies = Array.from({ length: 50 }, (_, bucket) =>
+      bucket === latencyBucketOf(ms) ? requests : 0,
+    );
+    leader.report('w1' as NodeId, [
+      { serviceId, open: 0, tasks: [{ taskId, requests, serverErrors, latencies }] },
+    ]);
     await leader.wait(30);
   };
   await answer(1_024, 2, 2);
   await answer(8, 98, 0);
-  t.deepEqual(leader.stored.map(({ frame }) => frame), [{ minutes: 1, at: START, seconds: 60 }]);
-  const sampleOf = (name: string) => leader.stored[0]?.entries.find(({ subject }) => subject.name === name)?.sample;
+  t.deepEqual(
+    leader.stored.map(({ frame }) => frame),
+    [{ minutes: 1, at: START, seconds: 60 }],
+  );
+  const sampleOf = (name: string) =>
+    leader.stored[0]?.entries.find(({ subject }) => subject.name === name)?.sample;
   const requests = { requests: 100, errors: 2, latencyP95Us: 8_000, restarts: 1 };
   t.like(sampleOf('web'), { tasks: 2, milliCpus: 1_000, memoryKib: 2_048, sentBytes: 40, ...requests });
   t.like(sampleOf('w1'), { tasks: 2, milliCpus: 1_300, diskMib: 8_192, ...requests });
   t.like(sampleOf('silent'), { tasks: 1, milliCpus: undefined, requests: undefined });
   t.like(sampleOf('stopped'), { tasks: 0, milliCpus: 0 });
   const lines = topLines((await lab.get('/shoal/load')).body as ClusterLoadView, 3);
-  t.deepEqual(lines.map((line) => line.replace(/ {2,}/g, '|')), [
-    'NODE|TASKS|CPU|MEMORY|DISK|NET IN|NET OUT',
-    'w1|2|1.3 of 4 cores|1.07GB of 4.29GB|8.59GB of 34.4GB|-|-',
-    'and 2 more',
-    '',
-    'SERVICE|TASKS|CPU|MEMORY|NET IN|NET OUT|REQ/S|5XX|P95',
-    'web|2/1|100.0%|2.1MB|20B/s|40B/s|0|0.0%|-',
-    'stopped|0/1|0.0%|0B|0B/s|0B/s|-|-|-',
-    'and 1 more',
-  ]);
+  t.deepEqual(
+    lines.map((line) => line.replace(/ {2,}/g, '|')),
+    [
+      'NODE|TASKS|CPU|MEMORY|DISK|NET IN|NET OUT',
+      'w1|2|1.3 of 4 cores|1.07GB of 4.29GB|8.59GB of 34.4GB|-|-',
+      'and 2 more',
+      '',
+      'SERVICE|TASKS|CPU|MEMORY|NET IN|NET OUT|REQ/S|5XX|P95',
+      'web|2/1|100.0%|2.1MB|20B/s|40B/s|0|0.0%|-',
+      'stopped|0/1|0.0%|0B|0B/s|0B/s|-|-|-',
+      'and 1 more',
+    ],
+  );
   await leader.stepDown();
 });
 
@@ -114,11 +134,18 @@ test('recorder: a new leader waits for all nodes, and one that steps down stores
   leader.loads.isComplete = true;
   await leader.wait(20);
   await leader.stepDown();
-  t.deepEqual(leader.stored.map(({ frame }) => frame), [{ minutes: 1, at: START, seconds: 40 }]);
+  t.deepEqual(
+    leader.stored.map(({ frame }) => frame),
+    [{ minutes: 1, at: START, seconds: 40 }],
+  );
 });
 
 function viewerOf(project: string): Caller {
-  return { ...ADMINISTRATOR, name: 'ann', rights: { isAdministrator: false, grants: [{ role: 'viewer', project }] } };
+  return {
+    ...ADMINISTRATOR,
+    name: 'ann',
+    rights: { isAdministrator: false, grants: [{ role: 'viewer', project }] },
+  };
 }
 
 test('history: a removed service stays with its project, also when another project takes its name', async (t) => {

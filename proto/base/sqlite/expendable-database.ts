@@ -1,7 +1,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
-import type { Log } from './log.ts';
+import type { Log } from '../log.ts';
 
 /** A commit does not wait for the disk: a power loss may undo the last ones, but leaves the file whole. The cache is 256 KiB. */
 const SETTINGS = `
