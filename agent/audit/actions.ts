@@ -28,7 +28,7 @@ export function isRecorded(route: Pick<Route, 'line' | 'action'>, query: URLSear
 }
 
 export function onlyReads({ line }: Pick<Route, 'line'>): boolean {
-  return /^(GET|HEAD) /.test(line) && !line.endsWith('/attach/ws');
+  return /^(GET|HEAD) /.test(line) && !line.endsWith('/ws');
 }
 
 const VERBS: Readonly<Record<string, string>> = { GET: 'read', HEAD: 'read', PUT: 'write', DELETE: 'remove' };
@@ -38,6 +38,7 @@ const FILLER = /^(shoal|access|json|\{.*\}|)$/;
 const RENAMED: Readonly<Record<string, string>> = {
   grpc: 'build',
   'container.attach.ws.read': 'container.attach',
+  'exec.ws.read': 'exec.start',
   'image.create': 'image.pull',
   'port.disable': 'access.disable',
   'port.enable': 'access.enable',

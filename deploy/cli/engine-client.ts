@@ -32,6 +32,7 @@ export interface CallOpts {
   readonly signal?: AbortSignal;
 }
 
+const SWITCHING_PROTOCOLS = 101;
 const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 
 /** A client for the Engine API over a Unix socket, TCP, TLS or SSH, used by all of Shoal's tools. */
@@ -87,6 +88,15 @@ export class EngineClient {
     throw new ApiError(status, messageOf(await readBodyText(response), status));
   }
 
+  /** Returns the raw connection of a request that takes it over, such as the start of an exec. Each direction ends separately. */
+  async hijack(path: string, opts: Pick<CallOpts, 'query' | 'body'>): Promise<Duplex> {
+    const headers = { Connection: 'Upgrade', Upgrade: 'tcp' };
+    const response = await this.#send('POST', path, { ...opts, headers });
+    const status = response.statusCode ?? 500;
+    if (status === SWITCHING_PROTOCOLS) return response.socket;
+    throw new ApiError(status, messageOf(await readBodyText(response), status));
+  }
+
   #send(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const query = opts.query === undefined ? '' : `?${new URLSearchParams(opts.query)}`;
@@ -102,6 +112,11 @@ export class EngineClient {
         ...(opts.signal ? { signal: opts.signal } : {}),
       });
       call.on('response', resolve).on('error', reject);
+      call.on('upgrade', (response, socket, early) => {
+        socket.allowHalfOpen = true;
+        if (early.length > 0) socket.unshift(early);
+        resolve(response);
+      });
       sendBody(call, opts).catch(reject);
     });
   }

@@ -25,6 +25,7 @@ import { runCommand } from './run/run.ts';
 import { secretOrConfigCommand } from './secret-or-config.ts';
 import { serviceCommand } from './service.ts';
 import { deployCommand, stackCommand } from './stack/commands.ts';
+import { dfCommand } from './status/df.ts';
 import { statusCommand } from './status/status.ts';
 import { swarmCommand } from './swarm.ts';
 import { upgradeCommand } from './upgrade/upgrade.ts';
@@ -55,7 +56,7 @@ export function clientCommand(): Command {
 function commandGroups(): Readonly<Record<string, readonly Command[]>> {
   return {
     Applications: [deployCommand(), stackCommand(), serviceCommand(), runCommand()],
-    Monitoring: [statusCommand(), topCommand(), alertCommand(), logsCommand(), doctorCommand()],
+    Monitoring: [statusCommand(), dfCommand(), topCommand(), alertCommand(), logsCommand(), doctorCommand()],
     'Traffic and data': [
       routeCommand(),
       certificateCommand(),

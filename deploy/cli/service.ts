@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { clientFor, pathOf, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
+import { logsCommand } from './logs/logs.ts';
 import { printJson } from './output.ts';
 import { addServicePlan } from './plan/plan.ts';
 import { followProgress } from './progress/service.ts';
@@ -13,6 +14,9 @@ import { addSchedule } from './service/schedule.ts';
 import { addUpdate } from './service/update.ts';
 import { addRebalance } from './service-rebalance.ts';
 import type { ApiPort, ApiService, ApiServiceSpec } from './service-spec.ts';
+import { addCopy } from './task/copy.ts';
+import { addExec } from './task/exec.ts';
+import { addPortForward } from './task/port-forward.ts';
 import { printTasks } from './tasks.ts';
 import { volumeStatusOf } from './volume/service-status.ts';
 
@@ -21,6 +25,10 @@ export function serviceCommand(): Command {
   const service = new Command('service').description('Manage services').enablePositionalOptions();
   addCreate(service);
   addReads(service);
+  service.addCommand(logsCommand());
+  addExec(service);
+  addCopy(service);
+  addPortForward(service);
   addExplain(service);
   addSchedule(service);
   addLoad(service);

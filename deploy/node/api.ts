@@ -14,6 +14,7 @@ import { imageRoutes } from '#agent/api/images/images.ts';
 import { metricsRoutes } from '#agent/api/metrics.ts';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { networkRoutes } from '#agent/api/networks.ts';
+import { withClusterTasks } from '#agent/api/relay/other-nodes.ts';
 import { systemRoutes } from '#agent/api/system.ts';
 import { volumeRoutes } from '#agent/api/volumes.ts';
 import { buildkitRoutes } from '#agent/buildkit/upgrade.ts';
@@ -23,7 +24,9 @@ import { CacheFolders } from '#agent/core/build/cache/folders.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { Route } from '#proto/http/router.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { DISK_ROUTE } from '#proto/http/task-relay.ts';
+import { json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
 import type { Machine } from './machine.ts';
@@ -31,7 +34,7 @@ import type { LazySwarm } from './swarm/lazy-swarm.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;
-  readonly swarm: Pick<LazySwarm, 'info' | 'networks' | 'ownership'>;
+  readonly swarm: Pick<LazySwarm, 'info' | 'networks' | 'ownership' | 'taskRelay'>;
   /** Returns the metrics in Prometheus' text format. */
   readonly scrape: () => Promise<string>;
   readonly builder: BuilderModules;
@@ -57,11 +60,12 @@ export function builderModules(
 export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: NodeApiModules): Route[] {
   const { engine, images, registries } = machine;
   const cluster = (caller: Caller) => swarm.networks(caller);
+  const imageInfo = imageStoreInfo(images, builder.cache);
   const ofMachine = [
     ...systemRoutes({
       engine,
       swarm: () => swarm.info(),
-      images: imageStoreInfo(images, builder.cache),
+      images: imageInfo,
       get opts() {
         return machine.info;
       },
@@ -76,10 +80,20 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...metricsRoutes(scrape),
     ...connectionRoutes(engine.modules.net),
     ...networkRoutes({ engine, cluster }),
+    route(
+      DISK_ROUTE,
+      'engine',
+      async ({ version }) => {
+        const { measureDisk } = await import('./data-root/usage.ts');
+        return json(await measureDisk({ engine, images: imageInfo }, version));
+      },
+      'Returns what fills the disk of this node, with the largest items.',
+    ),
   ];
+  const guarded = guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() });
   return [
     ...missingFeatureRoutes(),
-    ...guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() }),
+    ...withClusterTasks(guarded, () => swarm.taskRelay()),
     ...buildRoutes(builder, buildkit),
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),

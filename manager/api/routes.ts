@@ -4,6 +4,7 @@ import { oidcRoutes } from '../access/oidc/routes.ts';
 import { projectRoutes } from '../access/projects/routes.ts';
 import { alertRoutes } from '../alerts/routes.ts';
 import { historyRoutes } from '../history/routes.ts';
+import { diskRoutes } from '../relay/routes.ts';
 import { statusRoutes } from '../status/routes.ts';
 import { attachmentCallRoutes } from './attachments.ts';
 import { certificateRoutes } from './certificates/routes.ts';
@@ -72,6 +73,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...explainRoutes(handlers, modules),
     ...loadRoutes(handlers),
     ...historyRoutes(handlers, modules),
+    ...diskRoutes(modules),
     ...statusRoutes(handlers, modules),
     ...alertRoutes(handlers, modules),
     ...httpRouteListRoutes(handlers, modules),

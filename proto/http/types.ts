@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { AuditFacts } from '../types/access/audit.ts';
 import type { Caller } from '../types/access/caller.ts';
 import type { Action } from './access.ts';
+import type { Ownership } from './ownership.ts';
 
 /** A version of the Engine API from 1.24. Versions are compared by the minor number. */
 export interface ApiVersion {
@@ -50,6 +51,8 @@ export interface ApiRequest extends RawRequest {
   readonly note: (facts: AuditFacts) => void;
   /** Records a call that has arrived on the connection after the handler took it over, with the HTTP status of its outcome. */
   readonly recordCall?: ((object: string, status: number) => void) | undefined;
+  /** The answers of the manager that has relayed the request to this node. */
+  readonly ownership?: Ownership;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */
   readonly version: ApiVersion;

@@ -13,8 +13,11 @@ interface Data {
   readonly data: Uint8Array;
 }
 
-/** Returns a connection to the other node's API. If the call fails, the connection is destroyed with its error. */
-export function openRelay(client: Client<'ApiRelay'>, start: RelayStart): Duplex {
+/**
+ * Returns a connection to the other node's API, and calls `onAccepted` when that node serves it. If the call fails, the
+ * connection is destroyed with its error.
+ */
+export function openRelay(client: Client<'ApiRelay'>, start: RelayStart, onAccepted?: () => void): Duplex {
   const [connection, far] = connectedPair();
   const closed = new AbortController();
   connection.once('close', () => closed.abort());
@@ -22,7 +25,7 @@ export function openRelay(client: Client<'ApiRelay'>, start: RelayStart): Duplex
     yield { start };
     yield* messagesFrom(far);
   }
-  receive(client.connect(requests(), { signal: closed.signal }), far, connection);
+  receive(client.connect(requests(), { signal: closed.signal }), far, connection, onAccepted);
   return connection;
 }
 
@@ -43,6 +46,7 @@ export function relayService(
         call.signal.addEventListener('abort', () => connection.destroy(), { once: true });
         await serve(connection, first.value.start, call);
         receive({ [Symbol.asyncIterator]: () => rest }, far, connection);
+        yield { data: new Uint8Array() };
         yield* messagesFrom(far);
       } finally {
         connection.destroy();
@@ -71,11 +75,13 @@ async function* messagesFrom(far: Duplex): AsyncGenerator<Data> {
 }
 
 /** Passes the messages to the reader of `connection`. */
-function receive(messages: AsyncIterable<Data>, far: Duplex, connection: Duplex): void {
+function receive(messages: AsyncIterable<Data>, far: Duplex, connection: Duplex, onEmpty?: () => void): void {
   async function* bytes(): AsyncGenerator<Uint8Array> {
     try {
       // A pair of streams never completes an empty write.
-      for await (const { data } of messages) if (data.length > 0) yield data;
+      for await (const { data } of messages)
+        if (data.length > 0) yield data;
+        else onEmpty?.();
     } catch (error) {
       connection.destroy(error as Error);
     }

@@ -125,6 +125,9 @@ operator:
   - GET /exec/{id}/json
   - POST /exec/{id}/resize
   - POST /exec/{id}/start
+  - POST /shoal/containers/{id}/connect
+  - POST /shoal/exec/{id}/kill
+  - GET /shoal/exec/{id}/ws
 administrator:
   - POST /commit
   - POST /containers/create
@@ -184,6 +187,8 @@ administrator:
   - POST /shoal/alert-silences
   - DELETE /shoal/alert-silences/{id}
   - GET /shoal/backup
+  - GET /shoal/disk
+  - GET /shoal/disks
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
   - POST /shoal/projects

@@ -64,6 +64,9 @@ const RULES: Readonly<Partial<Record<RequestLine, Rule>>> = {
   'POST /exec/{id}/start': useExec,
   'POST /exec/{id}/resize': useExec,
   'GET /exec/{id}/json': useExec,
+  'GET /shoal/exec/{id}/ws': useExec,
+  'POST /shoal/exec/{id}/kill': useExec,
+  'POST /shoal/containers/{id}/connect': ofOwnContainer,
 
   'GET /images/{name*}/json': findNoImage,
 
@@ -85,5 +88,5 @@ export function answerByRule(
 ): Promise<Reply> | Reply {
   const rule = RULES[line];
   if (rule === undefined) throw onlyAdministrators(line);
-  return rule({ ...modules, request, handle });
+  return rule({ ...modules, request, handle, ownership: () => request.ownership ?? modules.ownership() });
 }

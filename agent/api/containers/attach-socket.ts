@@ -1,5 +1,6 @@
+import type { Duplex } from 'node:stream';
 import { messageOf } from '#proto/base/errors.ts';
-import { type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
+import { type ApiRequest, boolQuery, type Reply, type UpgradeEvent } from '#proto/http/types.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { type AttachOptions, connectClient, readAttachOptions } from './container-streams.ts';
 
@@ -11,10 +12,18 @@ const INTERNAL_ERROR = 1011;
 const CHOICE_SINCE_MINOR = 42;
 
 /** Serves a container's streams over a WebSocket, which browsers use. stdout and stderr are combined. */
-export async function attachWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
+export function attachWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
   const connection = request.upgrade('websocket');
   const wants = wanted(request);
   const container = engine.containers.find(request.ref);
+  return serveWebSocket(connection, (open) => connectClient(engine, container, wants, open));
+}
+
+/** Accepts a WebSocket. `serve` gets a function that returns it as a stream; a failure of `serve` closes it with the reason. */
+export async function serveWebSocket(
+  connection: UpgradeEvent,
+  serve: (open: () => Duplex) => void,
+): Promise<Reply> {
   // Loaded on first use, because few daemons ever need it and it takes memory.
   const { createWebSocketStream, WebSocketServer } = await import('ws');
   const server = new WebSocketServer({
@@ -25,7 +34,7 @@ export async function attachWebSocket(engine: Engine, request: ApiRequest): Prom
   server.handleUpgrade(...connection, (client) => {
     client.on('error', () => client.terminate());
     try {
-      connectClient(engine, container, wants, () => {
+      serve(() => {
         const stream = createWebSocketStream(client);
         return stream.on('error', () => stream.destroy());
       });

@@ -7,21 +7,42 @@ import { emitContainer } from '../../core/containers/container-events.ts';
 import type { Exec, ExecConfig } from '../../core/execs/execs.ts';
 import type { ExecProcess } from '../../core/linux/processes/exec-process.ts';
 import { RuntimeFailure } from '../../core/linux/processes/runtime-failure.ts';
+import { requestedSignal } from '../../core/linux/processes/signals.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { checkedBody } from '../body-shape.ts';
+import { serveWebSocket } from './attach-socket.ts';
+import { connect } from './connect.ts';
 import { EXEC, EXEC_START } from './container-shape.ts';
 import { terminalSize } from './containers.ts';
 import { parseDetachKeys } from './detach-keys.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
 import { pumpInput, writeTo } from './pump.ts';
 
-/** Routes for commands in running containers. */
+/** Routes for commands in running containers, and for connections to their ports. */
 export function execRoutes({ engine }: { engine: Engine }): Route[] {
   return [
     route('POST /containers/{id}/exec', 'exec', (request) => create(engine, request)),
     route('POST /exec/{id}/start', 'exec', (request) => start(engine, request)),
     route('POST /exec/{id}/resize', 'exec', (request) => resize(engine, request)),
     route('GET /exec/{id}/json', 'exec', ({ ref }) => json(execView(engine.execs.find(ref)))),
+    route(
+      'GET /shoal/exec/{id}/ws',
+      'exec',
+      (request) => startOnWebSocket(engine, request),
+      'Starts an exec on a WebSocket, which carries its input and its combined output.',
+    ),
+    route(
+      'POST /shoal/exec/{id}/kill',
+      'exec',
+      (request) => kill(engine, request),
+      'Sends `signal`, by default SIGTERM, to the command of an exec.',
+    ),
+    route(
+      'POST /shoal/containers/{id}/connect',
+      'exec',
+      (request) => connect(engine, request),
+      'Takes over the connection like an attach, and joins it to the TCP `port` of the container.',
+    ),
   ];
 }
 
@@ -67,8 +88,7 @@ interface StartBody {
 
 async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
   const body = hasBody(request.headers) ? checkedBody(await request.json<StartBody>(), EXEC_START) : {};
-  const exec = engine.execs.findInRunning(request.ref);
-  if (exec.started) throw new ShoalError('CONFLICT', `exec command ${exec.id} has already run`);
+  const exec = findUnstarted(engine, request.ref);
   const [rows = 0, columns = 0] = body.ConsoleSize ?? [];
   if (rows > 0 && columns > 0) engine.execs.resize(exec, rows, columns);
   if (body.Detach) {
@@ -80,6 +100,20 @@ async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
   const client = request.hijack(streamMediaType(raw, request.version.minor));
   void runWithClient(engine, exec, client, raw).catch(() => client.destroy());
   return { kind: 'hijacked' };
+}
+
+function startOnWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
+  const exec = findUnstarted(engine, request.ref);
+  return serveWebSocket(request.upgrade('websocket'), (open) => {
+    const client = open();
+    void runWithClient(engine, exec, client, true).catch(() => client.destroy());
+  });
+}
+
+function findUnstarted({ execs }: Engine, id: string): Exec {
+  const exec = execs.findInRunning(id);
+  if (exec.started) throw new ShoalError('CONFLICT', `exec command ${exec.id} has already run`);
+  return exec;
 }
 
 async function startDetached({ execs }: Engine, exec: Exec): Promise<void> {
@@ -156,6 +190,11 @@ function resize({ execs }: Engine, { ref, query }: ApiRequest): Reply {
   const size = terminalSize(query);
   execs.resize(execs.findInRunning(ref), ...size);
   return emptyReply(200);
+}
+
+function kill({ execs }: Engine, { ref, query }: ApiRequest): Reply {
+  execs.signal(execs.find(ref), requestedSignal(query.get('signal') ?? 'TERM'));
+  return emptyReply();
 }
 
 function execView(exec: Exec): Record<string, unknown> {

@@ -13,8 +13,11 @@ export interface ImageStoreInfo {
   buildCache(): Promise<readonly CacheUsage[]>;
 }
 
-/** The fields of an image's summary that the totals of GET /system/df are computed from. */
-type ImageUsage = Readonly<Record<'Size' | 'SharedSize' | 'Containers', number>>;
+/** The fields of an image's summary from which the use of the disk is computed. */
+interface ImageUsage extends Readonly<Record<'Size' | 'SharedSize' | 'Containers', number>> {
+  readonly Id?: string;
+  readonly RepoTags?: readonly string[] | null;
+}
 
 /** A record of the build cache as the API shows it. */
 interface CacheUsage extends Readonly<Record<string, unknown>> {

@@ -50,6 +50,8 @@ export interface Exec {
   process?: ExecProcess;
   exitCode?: number;
   size?: readonly [rows: number, columns: number];
+  /** A signal that has arrived while the command was starting. */
+  earlySignal?: number;
 }
 
 const SIGKILL = 9;
@@ -139,6 +141,7 @@ export class Execs {
       const process = await this.#run(exec, signal);
       exec.process = process;
       if (exec.size) process.terminal?.resize(...exec.size);
+      if (exec.earlySignal !== undefined) this.signal(exec, exec.earlySignal);
       void process.exit.then((code) => this.#recordExit(exec, code));
       return process;
     } catch (error) {
@@ -156,6 +159,14 @@ export class Execs {
     if (oldest === undefined) return;
     oldest.container.execs.delete(oldest.id);
     this.#byId.delete(oldest.id);
+  }
+
+  /** Sends a signal to the command, but not to its children. Throws CONFLICT unless it was started and has not ended. */
+  signal(exec: Exec, signal: number): void {
+    if (!exec.started || exec.exitCode !== undefined)
+      throw new ShoalError('CONFLICT', `exec command ${exec.id} is not running`);
+    if (exec.process === undefined) exec.earlySignal = signal;
+    else if (exec.process.process) signalProcess(exec.process.process, signal);
   }
 
   resize(exec: Exec, rows: number, columns: number): void {

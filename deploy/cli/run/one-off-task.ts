@@ -3,7 +3,7 @@ import { errorText, pathOf } from '../context.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { unlessNotFound } from '../volume/requests.ts';
-import { framesOf } from './frames.ts';
+import { copyFrames } from './copy-output.ts';
 
 /** The exit status of `docker run` if the engine failed, and not the command. */
 export const NOT_RUN = 125;
@@ -108,10 +108,7 @@ export class OneOffTask {
     const query = { stdout: '1', stderr: '1', follow: '1', 'as-written': '1' };
     try {
       const response = await whenLed(() => this.#client.open('GET', `/tasks/${taskId}/logs`, { query }));
-      for await (const { stream, data } of framesOf(response)) {
-        if (stream === 'error') throw new Error(data.toString().trim());
-        await write(stream === 'stderr' ? process.stderr : process.stdout, data);
-      }
+      await copyFrames(response);
     } catch (error) {
       throw new Error(`cannot read all output of the command: ${errorText(error)}`, { cause: error });
     }
@@ -141,11 +138,6 @@ function exitStatusOf({ State, Err = '', ContainerStatus }: ApiTask['Status']): 
     );
   const isOwnCode = Err.startsWith('task: non-zero exit') || START_FAILURES.includes(code);
   return State === 'failed' && isOwnCode ? code : NOT_RUN;
-}
-
-/** Resolves when the data is written, so that a slow reader slows the copy down. A failure goes to the stream's listeners. */
-function write(stream: NodeJS.WriteStream, data: Buffer): Promise<void> {
-  return new Promise((resolve) => void stream.write(data, () => resolve()));
 }
 
 /** Repeats a request while the cluster has no leader. */

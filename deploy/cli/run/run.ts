@@ -34,7 +34,7 @@ export function runCommand(): Command {
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
     .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
       try {
-        checkWhole(args, command.parent?.args ?? []);
+        checkWhole('shoal run', args, command.parent?.args ?? []);
         process.exitCode = await run(clientFor(command), service, bodyOf(args, opts));
       } catch (error) {
         console.error(errorText(error));
@@ -44,17 +44,17 @@ export function runCommand(): Command {
 }
 
 /** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
-function checkWhole(args: readonly string[], words: readonly string[]): void {
+export function checkWhole(name: string, args: readonly string[], words: readonly string[]): void {
   if (args.some((arg, at) => arg !== words.at(at - args.length)))
     throw new Error(
-      `put -- before the command, and shoal's options before that: shoal run SERVICE -- ${args[0]} …`,
+      `put -- before the command, and shoal's options before that: ${name} SERVICE -- ${args[0]} …`,
     );
 }
 
 function bodyOf(args: readonly string[], opts: RunOpts): object {
   if (opts.interactive || opts.tty)
     throw new Error(
-      'shoal run -i and -t: not implemented. For a command that reads input, use "docker exec" on the node of a task',
+      'shoal run -i and -t: not implemented. For a command that reads input, use "shoal service exec"',
     );
   return {
     Args: args,

@@ -25,6 +25,7 @@ import type { AuditSource } from '#proto/http/audit.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
+import type { TaskRelay } from '#proto/http/task-relay.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { AuditFacts } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -58,6 +59,8 @@ interface OfferedManager {
   readonly of: LocalManager;
   readonly api: ManagerApiModules;
   readonly operator: OperatorModules;
+  /** Loaded on demand. */
+  relay?: Promise<TaskRelay>;
 }
 
 /** The cluster part of this node's Engine API. */
@@ -126,6 +129,16 @@ export class ClusterApi {
 
   ownership(): Ownership {
     return managerOwnership(this.#cluster());
+  }
+
+  /** Returns undefined unless this node runs a manager. */
+  taskRelay(): Promise<TaskRelay> | undefined {
+    const manager = this.#managerNow();
+    if (typeof manager === 'string') return undefined;
+    manager.relay ??= import('#manager/relay/task-relay.ts').then(({ openTaskRelay }) =>
+      openTaskRelay({ ...manager.api, clock: this.#modules.clock }),
+    );
+    return manager.relay;
   }
 
   /** Returns undefined unless this node runs a manager. */

@@ -8,6 +8,7 @@ import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
+import type { TaskRelay } from '#proto/http/task-relay.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { withRoomForRemovals } from '../data-root/full-disk.ts';
@@ -75,6 +76,10 @@ export class LazySwarm implements AsyncDisposable {
     const found = swarm?.manager ? api?.ownership() : swarm?.ownership;
     if (found === undefined) throw new ShoalError('NOT_MANAGER', 'This node is not part of a swarm.');
     return found;
+  }
+
+  taskRelay(): Promise<TaskRelay> | undefined {
+    return this.#loaded?.api.taskRelay();
   }
 
   objects(): ClusterObjects | undefined {

@@ -1,3 +1,4 @@
+import { managerRelayService } from '#agent/api/relay/service.ts';
 import { ContentPeers } from '#agent/core/image/cluster/content-peers.ts';
 import { contentService } from '#agent/core/image/cluster/content-service.ts';
 import type { Peer } from '#agent/core/image/cluster/fetch-coordinators.ts';
@@ -90,7 +91,7 @@ export async function startSwarmServices(
     'node',
     contentService({ hostname: daemon.hostname }, { images: machine.images, leases }),
   );
-  offerLogs(peers, daemon, modules);
+  offerToManagers(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
   const { events, keptEvents } = machine.engine.modules;
   const onEvent = ({ type, action, id, attributes, project, key }: ClusterEvent): void =>
@@ -157,13 +158,14 @@ function portKeeper(
     });
 }
 
-/** Lets managers read the output of this node's tasks, and its access log. */
-function offerLogs(
+/** Lets managers reach this node's tasks, and read their output and the access log. */
+function offerToManagers(
   peers: AgentModules['peerServer'],
   { hostname }: DaemonOpts,
-  { machine, folder }: SwarmServicesModules,
+  { machine, folder, wholeApi, log }: SwarmServicesModules,
 ): void {
   const { containers, modules } = machine.engine;
+  peers.add('ApiRelay', 'manager', managerRelayService({ wholeApi, log }));
   peers.add('NodeLogs', 'manager', taskLogs(hostname, { containers, keptLogs: modules.keptLogs }));
   peers.add('AccessLogs', 'manager', accessLogService({ folder: folder.accessLog, hostname }));
 }

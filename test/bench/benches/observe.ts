@@ -1,4 +1,5 @@
 import type { Bench, Sample, Subject } from '../subject.ts';
+import { RELAYED_EXEC } from './observe/exec.ts';
 import { IDLE_MEMORY, KEEPING_HISTORY } from './observe/history.ts';
 import { KEEPING_LOGS, SEARCHING_LOGS } from './observe/logs.ts';
 import type { Part } from './observe/part.ts';
@@ -7,6 +8,7 @@ const PARTS: readonly Part[] = [
   // One part a line.
   KEEPING_LOGS,
   SEARCHING_LOGS,
+  RELAYED_EXEC,
   KEEPING_HISTORY,
   IDLE_MEMORY,
 ];

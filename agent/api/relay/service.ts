@@ -1,0 +1,51 @@
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
+import type { RelayStart } from '#proto/gen/shoal.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import type { Ownership } from '#proto/http/ownership.ts';
+import type { Route } from '#proto/http/router.ts';
+import { serveConnection } from '#proto/http/server.ts';
+import { DISK_ROUTE, isAboutContainer } from '#proto/http/task-relay.ts';
+import { relayService } from '#proto/rpc/relay.ts';
+import type { Implementation } from '#proto/rpc/types.ts';
+
+interface Modules {
+  /** The API of this node, once the daemon has started. */
+  readonly wholeApi: Promise<Api>;
+  readonly log: Log;
+}
+
+/**
+ * Serves the requests that managers pass to this node, under the rules for their callers. Offer it to managers only. It
+ * writes no audit records: the manager does.
+ */
+export function managerRelayService(modules: Modules): Implementation<'ApiRelay'> {
+  return relayService(async (connection, start, { peer }) => {
+    if (start.caller === null || peer === undefined)
+      throw invalid('the relay of a manager must name its caller');
+    const { routes, permits } = await modules.wholeApi;
+    const origin = { forwardedBy: peer.nodeId, ownership: ownershipIn(start) };
+    const offered = routes
+      .filter((route) => isAboutContainer(route) || route.line === DISK_ROUTE)
+      .map((route): Route => ({ ...route, handle: (request) => route.handle({ ...request, ...origin }) }));
+    const caller = callerConverter.fromWire(start.caller);
+    serveConnection({ routes: offered, permits, caller }, connection, modules);
+  });
+}
+
+/** The manager has answered in advance, for the one task that the request names. */
+function ownershipIn({ task }: RelayStart): Ownership {
+  return {
+    projectsOf: (_caller, kind, names) =>
+      Promise.resolve(
+        names.map((name) => (kind === 'service id' && name === task?.serviceId ? task.project : '')),
+      ),
+    checkEntry: (_caller, taskId) =>
+      task?.mayEnter && task.id === taskId
+        ? Promise.resolve()
+        : Promise.reject(
+            new ShoalError('FORBIDDEN', `the manager has not admitted the caller to task ${taskId}`),
+          ),
+  };
+}

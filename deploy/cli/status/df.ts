@@ -1,0 +1,98 @@
+import { Command } from 'commander';
+import { type ClusterDisks, DISK_PARTS, type DiskPart, type DiskUsage } from '#proto/types/disk-usage.ts';
+import { clientFor } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { humanSize, printJson, printTable } from '../output.ts';
+import { printable } from '../printable.ts';
+import { withProgress } from '../progress/waiting.ts';
+
+interface DfOpts {
+  readonly local?: true;
+  readonly json?: true;
+  readonly quiet?: true;
+}
+
+type NodeDisk = ClusterDisks['Nodes'][number];
+
+const LABELS: Readonly<Record<DiskPart, string>> = {
+  Images: 'images',
+  Containers: 'containers',
+  ContainerLogs: 'logs',
+  KeptLogs: 'kept logs',
+  Volumes: 'volumes',
+  BuildCache: 'build cache',
+  Raft: 'raft',
+  Audit: 'audit',
+  History: 'history',
+  Other: 'other',
+};
+
+const NOTE = `
+The exit status is 1 if a node did not answer.`;
+
+/** `shoal df`. */
+export function dfCommand(): Command {
+  return new Command('df')
+    .description(
+      "Show what fills each node's disk; for one node, also the largest items and how to free them",
+    )
+    .argument('[node]')
+    .option('--local', 'only the node of this daemon; the default on a node that is no manager')
+    .option('--json', 'print the reply of the API')
+    .option('-q, --quiet', 'print only the names of the nodes that have answered')
+    .addHelpText('after', NOTE)
+    .action(async (node: string | undefined, opts: DfOpts, command: Command) => {
+      if (opts.local && node !== undefined) throw new Error('give either a node or --local');
+      const disks = await withProgress('measuring the disks', readDisks(clientFor(command), node, opts));
+      if (opts.json) printJson(disks);
+      else if (opts.quiet) for (const { Node } of disks.Nodes) console.log(printable(Node));
+      else printDisks(disks.Nodes);
+      for (const missing of disks.Missing)
+        console.error(`WARNING: ${printable(missing.Error, process.stderr)}`);
+      if (disks.Missing.length > 0) process.exitCode = 1;
+    });
+}
+
+async function readDisks(
+  client: EngineClient,
+  node: string | undefined,
+  opts: DfOpts,
+): Promise<ClusterDisks> {
+  if (node !== undefined) return client.call('GET', '/shoal/disks', { query: { node } });
+  const { Name, Swarm } = await client.call<{ Name: string; Swarm: { ControlAvailable: boolean } }>(
+    'GET',
+    '/info',
+  );
+  if (Swarm.ControlAvailable && !opts.local) return client.call('GET', '/shoal/disks');
+  return { Nodes: [{ Node: Name, ...(await client.call<DiskUsage>('GET', '/shoal/disk')) }], Missing: [] };
+}
+
+function printDisks(disks: readonly NodeDisk[]): void {
+  const [first] = disks;
+  if (first === undefined) return;
+  printTable(
+    ['NODE', 'SIZE', 'FREE', ...DISK_PARTS.map((part) => LABELS[part].toUpperCase())],
+    disks.map(({ Node, Size, Free, Parts }) => [
+      Node,
+      ...[Size, Free, ...DISK_PARTS.map((part) => Parts[part])].map(humanSize),
+    ]),
+  );
+  if (disks.length > 1) console.log('\nThe largest items of a node: shoal df NODE');
+  else printLargest(first);
+}
+
+function printLargest({ Node, Path, Largest }: NodeDisk): void {
+  if (Largest.length === 0) return;
+  console.log(
+    `\n${printable(`The largest items in ${Path}. Run the commands on ${Node}, and "docker service" on a manager.`)}`,
+  );
+  printTable(
+    ['SIZE', 'PART', 'NAME', 'TO FREE IT'],
+    Largest.map(({ Size, Part, Name, Command = '(a container uses it)' }) => [
+      humanSize(Size),
+      LABELS[Part],
+      Name,
+      Command,
+    ]),
+  );
+}

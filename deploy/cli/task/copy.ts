@@ -1,0 +1,143 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import type { Command } from 'commander';
+import { clientFor } from '../context.ts';
+import { ApiError, type EngineClient } from '../engine-client.ts';
+import { printable } from '../printable.ts';
+import { withProgress } from '../progress/waiting.ts';
+import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
+
+/** The bit of a folder in Go's file modes, which the Engine API reports. */
+const FOLDER_MODE = 2 ** 31;
+
+const NOTE = `
+A target that is a folder receives the source under its own name; a source that ends in /. is only its content.`;
+
+/** The files of one task. */
+interface Archive {
+  readonly client: EngineClient;
+  readonly route: string;
+}
+
+/** `shoal service cp`. */
+export function addCopy(service: Command): void {
+  service
+    .command('cp <source> <target>')
+    .description('Copy a file or folder from or to SERVICE[.SLOT]:PATH, on any node')
+    .addOption(nodeOption())
+    .addHelpText('after', NOTE)
+    .action(async (source: string, target: string, opts: ChoiceOpts, command: Command) => {
+      const [from, to] = [inTask(source), inTask(target)];
+      const remote = from ?? to;
+      if (remote === undefined || (from && to))
+        throw new Error('one of source and target must be SERVICE[.SLOT]:PATH, and the other a local path');
+      const client = clientFor(command);
+      const archive = { client, route: `/containers/${await chooseTask(client, remote.name, opts)}/archive` };
+      await withProgress(
+        'copying',
+        from ? download(archive, remote.path, target) : upload(archive, source, remote.path),
+      );
+    });
+}
+
+/** A local path with a colon begins with `.` or `/`. */
+function inTask(argument: string): { readonly name: string; readonly path: string } | undefined {
+  const [, name, path] = /^([^./:][^/:]*):(.+)$/s.exec(argument) ?? [];
+  return name === undefined || path === undefined ? undefined : { name, path };
+}
+
+/** Returns the path that the copy of `source` gets. */
+function placeOf(source: string, target: string, isFolder: boolean): string {
+  if (/(^|\/)\.$/.test(source)) return target;
+  if (!isFolder && target.endsWith('/')) throw new Error(`${target} is no folder: create it first`);
+  return isFolder ? join(target, basename(resolve('/', source))) : target;
+}
+
+/** Unpacks into a new folder first: a broken copy changes nothing, and the task chooses no path outside the target. */
+async function download({ client, route }: Archive, source: string, target: string): Promise<void> {
+  const path = resolve('/', source);
+  if (path === '/')
+    throw new Error('cannot copy the root folder: use "docker export" with the id of the task');
+  const isFolder = (await stat(target).catch(() => undefined))?.isDirectory() ?? false;
+  const place = placeOf(source, target, isFolder);
+  const staging = await mkdtemp(join(isFolder ? target : dirname(target), '.shoal-cp-'));
+  try {
+    const response = await client.open('GET', route, { query: { path } });
+    const tar = spawn('tar', [
+      '--extract',
+      '--no-same-owner',
+      '--no-same-permissions',
+      '--directory',
+      staging,
+    ]);
+    const [copied, unpacked] = await Promise.allSettled([pipeline(response, tar.stdin), success(tar)]);
+    if (copied.status === 'rejected' && (copied.reason as NodeJS.ErrnoException).code === 'ECONNRESET')
+      // A second request tells which node is lost.
+      throw await client.open('GET', route, { query: { path } }).then(
+        () => new Error(`the connection was lost while ${path} was copied: try again`),
+        (error: unknown) => error,
+      );
+    if (unpacked.status === 'rejected') throw unpacked.reason;
+    await moveOrMerge(join(staging, basename(path)), place);
+  } finally {
+    await rm(staging, { recursive: true, force: true });
+  }
+}
+
+async function moveOrMerge(from: string, to: string): Promise<void> {
+  const exists = (await lstat(to).catch(() => undefined)) !== undefined;
+  if (exists) await cp(from, to, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true });
+  else await rename(from, to);
+}
+
+async function upload(archive: Archive, source: string, target: string): Promise<void> {
+  const from = resolve(source);
+  await lstat(from);
+  const folder = await folderAt(archive, resolve('/', target));
+  const place = resolve('/', placeOf(source, folder ?? target, folder !== undefined));
+  await archive.client.call('PUT', archive.route, {
+    query: { path: dirname(place), noOverwriteDirNonDir: '1' },
+    content: { type: 'application/x-tar', data: packed(from, basename(place) || '.') },
+  });
+}
+
+/** Returns the folder that a path names, also through a link; undefined if there is none. */
+async function folderAt(
+  { client, route }: Archive,
+  path: string,
+  isTarget = false,
+): Promise<string | undefined> {
+  try {
+    const { headers } = (await client.open('HEAD', route, { query: { path } })).resume();
+    const found = Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString();
+    const { mode, linkTarget } = JSON.parse(found) as { mode: number; linkTarget: string };
+    if (mode >= FOLDER_MODE) return path;
+    return linkTarget === '' || isTarget ? undefined : await folderAt({ client, route }, linkTarget, true);
+  } catch (error) {
+    // The reply to HEAD has no message. That to the upload will.
+    if (error instanceof ApiError) return undefined;
+    throw error;
+  }
+}
+
+/** Yields an archive of `path` under the name `name`, with files that belong to root. */
+async function* packed(path: string, name: string): AsyncGenerator<Uint8Array> {
+  // tar has no escape for the separator, so that is a control character. S: the targets of symbolic links stay.
+  const renaming = ['--transform=s', '^\\./[^/]*', name.replace(/[\\&]/g, '\\$&'), 'S'].join('\x01');
+  const owner = ['--owner=0', '--group=0', '--numeric-owner'];
+  const source = ['--directory', dirname(path), '--no-unquote', `./${basename(path)}`];
+  const tar = spawn('tar', ['--create', ...owner, renaming, ...source]);
+  const failure = success(tar).catch((error: unknown) => error as Error);
+  yield* tar.stdout as AsyncIterable<Buffer>;
+  const error = await failure;
+  if (error) throw error;
+}
+
+async function success(tar: ChildProcessWithoutNullStreams): Promise<void> {
+  const [message, [code]] = await Promise.all([text(tar.stderr), once(tar, 'close')]);
+  if (code !== 0) throw new Error(printable(message.split('\n', 1)[0] ?? '', process.stderr));
+}

@@ -1,0 +1,128 @@
+import { constants } from 'node:os';
+import type { Duplex } from 'node:stream';
+import type { Command } from 'commander';
+import { clientFor, collectValues, errorText } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { parseVariable } from '../option-values.ts';
+import { copyFrames, write } from '../run/copy-output.ts';
+import { NOT_RUN } from '../run/one-off-task.ts';
+import { checkWhole } from '../run/run.ts';
+import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
+
+interface ExecOpts extends ChoiceOpts {
+  readonly env?: readonly string[];
+  readonly user?: string;
+  readonly workdir?: string;
+  readonly tty?: boolean;
+  readonly interactive?: boolean;
+}
+
+const PASSED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+
+const NOTE = `
+The exit status is the command's, or ${NOT_RUN} if that is not known.`;
+
+/** `shoal service exec`. */
+export function addExec(service: Command): void {
+  service
+    .command('exec')
+    .description('Run a command in a running task, on any node')
+    .usage('[options] <service[.slot]> -- <command...>')
+    .argument('<service[.slot]>')
+    .argument('<command...>')
+    .addOption(nodeOption())
+    .option('-e, --env <key=value>', 'add or change an environment variable', collectValues)
+    .option('-u, --user <name>', 'user[:group] of the command')
+    .option('-w, --workdir <path>', 'working folder of the command')
+    .option('-i, --interactive', 'pass the input to the command (default)')
+    .option('--no-interactive', 'give the command no input')
+    .option('-t, --tty', 'give the command a terminal (default if input and output are one)')
+    .option('-T, --no-tty', 'give the command no terminal')
+    .addHelpText('after', NOTE)
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
+    .action(async (name: string, args: string[], opts: ExecOpts, command: Command) => {
+      try {
+        checkWhole('shoal service exec', args, command.parent?.args ?? []);
+        const client = clientFor(command);
+        process.exitCode = await run(client, await chooseTask(client, name, opts), args, opts);
+      } catch (error) {
+        console.error(errorText(error));
+        process.exitCode = NOT_RUN;
+      }
+    });
+}
+
+/** Returns the command's exit status. */
+async function run(client: EngineClient, taskId: string, Cmd: string[], opts: ExecOpts): Promise<number> {
+  const { stdin, stdout } = process;
+  const { interactive = true, tty: Tty = stdin.isTTY && stdout.isTTY } = opts;
+  if (Tty && interactive && !stdin.isTTY)
+    throw new Error('the input is no terminal: leave out -t, or add --no-interactive');
+  const terminal = { Tty, ...(Tty && stdout.isTTY && { ConsoleSize: [stdout.rows, stdout.columns] }) };
+  const { Id } = await client.call<{ Id: string }>('POST', `/containers/${taskId}/exec`, {
+    body: {
+      ...{ Cmd, Env: opts.env?.map(parseVariable), User: opts.user, WorkingDir: opts.workdir },
+      ...{ AttachStdin: interactive, AttachStdout: true, AttachStderr: true, ...terminal },
+    },
+  });
+  const connection = await client.hijack(`/exec/${Id}/start`, { body: terminal });
+  passSignals(client, Id);
+  if (Tty) passSize(client, Id);
+  const failure = await converse(connection, { Tty, interactive }).catch((error: unknown) => error);
+  // If the connection has broken, the manager knows why.
+  const { ExitCode } = await client.call<{ ExitCode: number | null }>('GET', `/exec/${Id}/json`);
+  if (ExitCode === null) throw new Error('the connection has ended, and the command still runs');
+  if (failure !== undefined) throw new Error(`cannot read all output of the command: ${errorText(failure)}`);
+  return ExitCode;
+}
+
+/** Resolves at the end of the output. */
+async function converse(
+  connection: Duplex,
+  { Tty, interactive }: Readonly<Record<'Tty' | 'interactive', boolean>>,
+): Promise<void> {
+  const { stdin } = process;
+  const isRaw = Tty && interactive;
+  // Ctrl-C then is a byte, which the command's terminal turns into a signal.
+  if (isRaw) stdin.setRawMode(true);
+  try {
+    if (interactive) stdin.pipe(connection);
+    if (!Tty) return await copyFrames(connection);
+    for await (const data of connection as AsyncIterable<Buffer>) await write(process.stdout, data);
+  } finally {
+    if (isRaw) stdin.setRawMode(false);
+  }
+}
+
+/** A signal that cannot be passed on ends this process, as does a closed output. */
+function passSignals(client: EngineClient, id: string): void {
+  const send = (signal: NodeJS.Signals): Promise<unknown> =>
+    client.call('POST', `/shoal/exec/${id}/kill`, { query: { signal } });
+  const exit = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal]);
+  for (const signal of PASSED_SIGNALS)
+    process.on(signal, () => {
+      send(signal).catch((error: unknown) => {
+        console.error(`cannot pass ${signal} to the command: ${errorText(error)}`);
+        exit(signal);
+      });
+    });
+  const onBrokenPipe = (): void => {
+    const end = (): never => exit('SIGPIPE');
+    send('SIGPIPE').then(end, end);
+  };
+  process.stdout
+    .removeAllListeners('error')
+    .on('error', () => undefined)
+    .once('error', onBrokenPipe);
+}
+
+/** Sends one size after the other, so that the last one stays. */
+function passSize(client: EngineClient, id: string): void {
+  const { stdout } = process;
+  let sent: Promise<unknown> = Promise.resolve();
+  const send = (): Promise<unknown> =>
+    client.call('POST', `/exec/${id}/resize`, { query: { h: `${stdout.rows}`, w: `${stdout.columns}` } });
+  stdout.on('resize', () => {
+    sent = sent.then(send).catch(() => undefined);
+  });
+}

@@ -1,0 +1,77 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import type { Command } from 'commander';
+import { splice } from '#proto/http/splice.ts';
+import { clientFor, errorText } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { printable } from '../printable.ts';
+import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
+
+const LOOPBACK = '127.0.0.1';
+const PORT_MAX = 65_535;
+/** A manager relays no more for one user to one node. */
+const CONNECTIONS_MAX = 256;
+
+interface Ports {
+  readonly local: number;
+  readonly remote: number;
+}
+
+/** `shoal service port-forward`. */
+export function addPortForward(service: Command): void {
+  service
+    .command('port-forward <service[.slot]> <local:remote...>')
+    .description(`Forward TCP ports of ${LOOPBACK} to a running task, on any node, until Ctrl-C`)
+    .addOption(nodeOption())
+    .action(async (name: string, pairs: string[], opts: ChoiceOpts, command: Command) => {
+      const all = pairs.map(portsOf);
+      const client = clientFor(command);
+      const choose = (): Promise<string> => chooseTask(client, name, opts);
+      await choose();
+      await Promise.all(all.map((ports) => serve(client, name, ports, choose)));
+    });
+}
+
+function portsOf(pair: string): Ports {
+  const [, local, remote] = /^(?:(\d+):)?([1-9]\d*)$/.exec(pair) ?? [];
+  const ports = { local: Number(local ?? remote), remote: Number(remote) };
+  if (ports.local <= PORT_MAX && ports.remote <= PORT_MAX) return ports;
+  throw new Error(
+    `invalid ports ${JSON.stringify(pair)}: expected LOCAL:REMOTE, such as 8080:80, with numbers up to ${PORT_MAX}`,
+  );
+}
+
+/** Chooses the task for each connection, so that the forwarding outlasts an update. Does not resolve. */
+async function serve(
+  client: EngineClient,
+  name: string,
+  { local, remote }: Ports,
+  choose: () => Promise<string>,
+): Promise<void> {
+  const report = (error: unknown): void => console.error(printable(errorText(error), process.stderr));
+  const forward = async (socket: Socket): Promise<void> => {
+    const query = { port: String(remote) };
+    const taskId = await choose();
+    const connection = await client.hijack(`/shoal/containers/${taskId}/connect`, { query });
+    splice(socket, connection);
+    // The loss of the node looks like the end of the connection. Another request tells them apart.
+    connection.once('close', () => void client.call('GET', `/containers/${taskId}/json`).catch(report));
+  };
+  const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy());
+    forward(socket).catch((error: unknown) => {
+      report(error);
+      socket.resetAndDestroy();
+    });
+  });
+  server.maxConnections = CONNECTIONS_MAX;
+  await once(server.listen(local, LOOPBACK), 'listening').catch((cause: unknown) =>
+    Promise.reject(
+      new Error(`${errorText(cause)}: choose another local port, or 0 for a free one`, { cause }),
+    ),
+  );
+  console.log(
+    `Forwarding ${LOOPBACK}:${(server.address() as AddressInfo).port} to port ${remote} of ${name}`,
+  );
+  await once(server, 'close');
+}

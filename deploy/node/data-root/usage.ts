@@ -1,0 +1,95 @@
+import { statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { ImageStoreInfo } from '#agent/api/images/image-facts.ts';
+import type { Container } from '#agent/core/containers/container.ts';
+import { folderBytes } from '#agent/core/linux/files/folder.ts';
+import { logBytes } from '#agent/core/logs/reader.ts';
+import type { Engine } from '#agent/core/open-engine.ts';
+import type { ApiVersion } from '#proto/http/types.ts';
+import type { DiskItem, DiskPart, DiskUsage } from '#proto/types/disk-usage.ts';
+
+const LARGEST_MAX = 10;
+
+interface Modules {
+  readonly engine: Engine;
+  readonly images: ImageStoreInfo;
+}
+
+/** Returns what fills the file system of the data root. */
+export async function measureDisk({ engine, images }: Modules, version: ApiVersion): Promise<DiskUsage> {
+  const Path = engine.modules.opts.dataRoot;
+  const below = (folder: string): Promise<number> => folderBytes(join(Path, folder));
+  const { LayersSize, Images } = images.usage(version);
+  const cache = (await images.buildCache()).filter(({ Shared }) => !Shared);
+  const cachedLayers = cache.filter(({ Type }) => Type === 'regular');
+  const items = [...(await containerItems(engine)), ...(await volumeItems(engine))];
+  const total = (part: DiskPart): number => sizeOf(items.filter(({ Part }) => Part === part));
+  const parts = {
+    // The store has each layer unpacked and as a blob, also those of the build cache.
+    Images: Math.max(0, LayersSize + (await below('image/blobs')) - sizeOf(cachedLayers)),
+    Containers: total('Containers'),
+    ContainerLogs: total('ContainerLogs'),
+    KeptLogs: engine.modules.keptLogs.bytes(),
+    Volumes: total('Volumes'),
+    BuildCache: sizeOf(cache),
+    Raft: await below('swarm/raft'),
+    Audit: await below('audit'),
+    History: await below('swarm/history'),
+  };
+  const { blocks, bfree, bavail, bsize } = await statfs(Path);
+  const rest = Object.values(parts).reduce((left, size) => left - size, (blocks - bfree) * bsize);
+  const Command = 'docker builder prune --all';
+  items.push(...Images.map(imageItem), { Part: 'BuildCache', Name: 'all', Size: parts.BuildCache, Command });
+  return {
+    ...{ Path, Size: blocks * bsize, Free: bavail * bsize },
+    Parts: { ...parts, Other: Math.max(0, rest) },
+    Largest: items
+      .filter(({ Size }) => Size > 0)
+      .sort((a, b) => b.Size - a.Size)
+      .slice(0, LARGEST_MAX),
+  };
+}
+
+function sizeOf(items: readonly { readonly Size: number }[]): number {
+  return items.reduce((sum, { Size }) => sum + Size, 0);
+}
+
+function imageItem(image: ReturnType<ImageStoreInfo['usage']>['Images'][number]): DiskItem {
+  const { Id = '', RepoTags, Size, SharedSize, Containers } = image;
+  const names = RepoTags?.length ? RepoTags : [Id.replace('sha256:', '').slice(0, 12)];
+  return {
+    ...{ Part: 'Images', Name: names[0] ?? Id, Size: Size - Math.max(0, SharedSize) },
+    ...(Containers === 0 && { Command: `docker image rm ${names.join(' ')}` }),
+  };
+}
+
+/** One container after the other, so that other requests get the threads for files, too. */
+async function containerItems({ containers, modules: { rootfs } }: Engine): Promise<DiskItem[]> {
+  const items: DiskItem[] = [];
+  for (const container of containers.all()) {
+    const shared = { Name: container.name, Command: removalOf(container) };
+    items.push(
+      { Part: 'Containers', ...shared, Size: await rootfs.changedBytes(container.id) },
+      { Part: 'ContainerLogs', ...shared, Size: await logBytes(rootfs.logPath(container.id)) },
+    );
+  }
+  return items;
+}
+
+/** A task that is replaced leaves its container, which is then listed as stopped. */
+function removalOf({ id, isRunning, spec }: Container): string {
+  const service = spec.config.Labels?.['com.docker.swarm.service.name'] ?? '';
+  // The label of a plain container can be any text.
+  if (isRunning && /^\w[\w-]*$/.test(service)) return `docker service update --force ${service}`;
+  return `docker rm ${isRunning ? '--force ' : ''}${id.slice(0, 12)}`;
+}
+
+async function volumeItems({ modules: { volumes } }: Engine): Promise<DiskItem[]> {
+  const items: DiskItem[] = [];
+  for (const { name } of volumes.list())
+    items.push({
+      ...{ Part: 'Volumes', Name: name, Size: Math.max(0, await volumes.bytes(name)) },
+      ...(volumes.users(name).length === 0 && { Command: `docker volume rm ${name}` }),
+    });
+  return items;
+}

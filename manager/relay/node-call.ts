@@ -1,0 +1,126 @@
+import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
+import { type Duplex, Readable } from 'node:stream';
+import type { Clock } from '#proto/base/clock.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { caller as callerConverter } from '#proto/convert/access/caller.ts';
+import type { RelayedTask } from '#proto/gen/shoal.ts';
+import { readAll } from '#proto/http/body.ts';
+import { openRelay } from '#proto/rpc/relay.ts';
+import type { RpcDialer } from '#proto/rpc/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import type { Node } from '#proto/types/objects.ts';
+import { isOlderEngine } from '#proto/types/version.ts';
+import type { OpenCalls } from './open-calls.ts';
+
+/* One request to the API of a node, on a relayed connection of its own. */
+
+const SINCE = '0.4.0';
+/** A machine that is off refuses nothing. Once a node has accepted, the pings of the connection notice its loss. */
+const ACCEPT_MS_MAX = 5_000;
+const REPLY_BYTES_MAX = 16 * 1024 * 1024;
+
+export interface NodeCallModules {
+  readonly dialer: Pick<RpcDialer, 'client'>;
+  readonly clock: Pick<Clock, 'timer'>;
+  readonly calls?: OpenCalls;
+}
+
+export interface NodeRequest {
+  readonly caller: Caller;
+  readonly task?: RelayedTask;
+  readonly method: string;
+  readonly target: string;
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
+  /** Closes the connection. */
+  readonly signal: AbortSignal;
+}
+
+export interface NodeResponse {
+  readonly head: IncomingMessage;
+  /** The connection, if the node has switched protocols. */
+  readonly upgraded?: Duplex;
+}
+
+export function nameOf(node: Node): string {
+  return node.description?.hostname ?? node.id;
+}
+
+/** Resolves when the head of the response has arrived. Its failures name the node. */
+export async function callNode(
+  node: Node,
+  call: NodeRequest,
+  modules: NodeCallModules,
+): Promise<NodeResponse> {
+  call.signal.throwIfAborted();
+  const addr = addressOf(node);
+  const ended = modules.calls?.add(nameOf(node), call.caller.name);
+  const connection = connect(addr, call, modules).once('close', () => ended?.());
+  try {
+    return await exchange(connection, call);
+  } catch (cause) {
+    connection.destroy();
+    if (codeOf(cause) === 'NOT_IMPLEMENTED') throw tooOld(node);
+    throw new ShoalError(
+      'UNAVAILABLE',
+      `node ${nameOf(node)} does not answer: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${messageOf(cause)})`,
+      { cause },
+    );
+  }
+}
+
+/** Returns the body of a response that is no stream. */
+export function wholeBody(node: Node, head: IncomingMessage): Promise<Buffer> {
+  return readAll(head, REPLY_BYTES_MAX).catch((cause: unknown) => Promise.reject(lostError(node, cause)));
+}
+
+export function lostError(node: Node, cause: unknown): ShoalError {
+  const message = `the connection to node ${nameOf(node)} was lost before the end: see "shoal status"`;
+  return new ShoalError('UNAVAILABLE', message, { cause });
+}
+
+function addressOf(node: Node): string {
+  const { status, description } = node;
+  if (status.state === 'down' || !description?.peerAddr)
+    throw new ShoalError('UNAVAILABLE', `node ${nameOf(node)} is down: see "shoal status"`);
+  if (isOlderEngine(description.engine.version, SINCE)) throw tooOld(node);
+  return description.peerAddr;
+}
+
+function tooOld(node: Node): ShoalError {
+  return new ShoalError(
+    'NOT_IMPLEMENTED',
+    `node ${nameOf(node)} is too old: upgrade it to Shoal ${SINCE} or later, or use docker on that node`,
+  );
+}
+
+function connect(addr: string, { caller, task, signal }: NodeRequest, modules: NodeCallModules): Duplex {
+  const start = { taskId: '', caller: callerConverter.toWire(caller), ...(task && { task }) };
+  const cancel = modules.clock.timer(ACCEPT_MS_MAX, () =>
+    connection.destroy(new Error(`no answer within ${ACCEPT_MS_MAX / 1_000} seconds`)),
+  );
+  const connection = openRelay(modules.dialer.client('ApiRelay', addr, 'node'), start, cancel);
+  const close = (): void => void connection.destroy();
+  signal.addEventListener('abort', close, { once: true });
+  return connection.once('close', () => {
+    cancel();
+    signal.removeEventListener('abort', close);
+  });
+}
+
+function exchange(connection: Duplex, { method, target, headers, body }: NodeRequest): Promise<NodeResponse> {
+  return new Promise((resolve, reject) => {
+    const outgoing = request({ method, path: target, headers, createConnection: () => connection });
+    outgoing.on('error', reject);
+    outgoing.once('response', (head) => resolve({ head: head.once('close', () => connection.destroy()) }));
+    outgoing.once('upgrade', (head, upgraded, early) => {
+      if (early.length > 0) upgraded.unshift(early);
+      resolve({ head, upgraded });
+    });
+    if (body === undefined || body instanceof Uint8Array) return void outgoing.end(body);
+    const source = Readable.from(body, { objectMode: false }).on('error', (error) => outgoing.destroy(error));
+    // The node may answer before it has the whole body. The client reads that answer only after it has sent all.
+    connection.once('close', () => source.unpipe().resume());
+    source.pipe(outgoing);
+  });
+}
