@@ -65,7 +65,7 @@ export class DockerCli implements Disposable {
   async runShoal(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
     const answer = await this.#runProgram(SHOAL, socket, args, opts);
     // Which lines of progress appear depends on the speed of the machine.
-    return { ...answer, err: answer.err.replace(/^.* \[[\d.m]+s\]$\n?/gm, '').trim() };
+    return { ...answer, err: answer.err.replace(/^.* \[[\d.m]+s\]$\n?/gm, '') };
   }
 
   /** Runs a script that calls `docker` or `shoal`, in a folder and a network namespace. Ends at the first failed command. */
