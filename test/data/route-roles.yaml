@@ -59,6 +59,7 @@ viewer:
   - GET /shoal/stacks
   - GET /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}
+  - GET /shoal/status
   - GET /shoal/volumes
   - GET /shoal/volumes/{name}
   - GET /shoal/volumes/{name}/backups

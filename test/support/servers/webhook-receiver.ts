@@ -7,7 +7,7 @@ export interface ReceivedCall {
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
-  /** Of `performance.now()`. */
+  /** A time of `performance.now()`. */
   readonly atMs: number;
 }
 
