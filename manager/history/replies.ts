@@ -1,3 +1,5 @@
+import type { Idleness } from '../status/service-health.ts';
+
 import type { Sample } from './sample.ts';
 
 /** The load of a service or a node in some time. An absent value is unknown. */
@@ -30,7 +32,11 @@ export interface LoadView {
 export interface ClusterLoadView {
   /** Absent until a new leader has heard the nodes. */
   readonly At?: string;
-  readonly Services: readonly (NamedLoad & { readonly Project: string; readonly DesiredTasks: number })[];
+  readonly Services: readonly (NamedLoad & {
+    readonly Project: string;
+    readonly DesiredTasks: number;
+    readonly Idle?: Idleness;
+  })[];
   readonly Nodes: readonly (NamedLoad & { readonly State: string })[];
 }
 

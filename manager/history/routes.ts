@@ -7,6 +7,7 @@ import { timestamp } from '../api/convert/time.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
 import { findNode, findService } from '../control/lookup.ts';
+import { idlenessOf } from '../status/service-health.ts';
 import { taskCounts } from '../status/task-counts.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 import { chartOf, chartRangeOf } from './chart.ts';
@@ -66,8 +67,10 @@ function clusterLoad(view: StoreView, current: CurrentLoad | undefined): Cluster
     Services: services
       .map((service) => {
         const subject = serviceSubject(wholeOf(view), service);
-        const { running, desired } = taskCounts(view, view.nodes, service);
-        return { ...named(subject), Project: subject.project, Tasks: running, DesiredTasks: desired };
+        const counts = taskCounts(view, view.nodes, service);
+        const Idle = idlenessOf(view, service, counts);
+        const tasks = { Tasks: counts.running, DesiredTasks: counts.desired, ...(Idle && { Idle }) };
+        return { ...named(subject), Project: subject.project, ...tasks };
       })
       .sort(byLoad),
     Nodes: [...view.nodes.all()]

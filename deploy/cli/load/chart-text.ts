@@ -100,6 +100,7 @@ function summaryOf(
   const max = Math.max(...Points.map((point) => point[peak] ?? 0));
   const total = limit && Summary[limit];
   const highest = `max ${total === undefined ? format(max) : partOf(max, total, format)}`;
-  const cores = field === 'CPUPercent' && Summary.Cores !== undefined ? ` of ${Summary.Cores} cores` : '';
+  const cores =
+    field === 'CPUPercent' && Summary.Cores !== undefined ? ` (all cores are ${Summary.Cores * 100}%)` : '';
   return summary === 'max' ? highest : `mean ${cell(Summary[field], format)}, ${highest}${cores}`;
 }

@@ -101,7 +101,7 @@ function nodeRow(node: ClusterLoadView['Nodes'][number]): string[] {
 function serviceRow(service: ClusterLoadView['Services'][number]): string[] {
   return [
     service.Name,
-    `${service.Tasks}/${service.DesiredTasks}`,
+    service.Idle ?? `${service.Tasks}/${service.DesiredTasks}`,
     cell(service.CPUPercent, percent),
     cell(service.MemoryBytes, humanSize),
     ...trafficCells(service),
