@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 
-export interface Example {
+interface Example {
   readonly purpose: string;
   /** A line for a shell. */
   readonly line: string;
@@ -12,7 +12,7 @@ export interface Example {
 const FILE = join(import.meta.dirname, 'examples.txt');
 const GROUP_EXAMPLES_MAX = 3;
 
-export function allExamples(): Example[] {
+function allExamples(): Example[] {
   const pairs = readFileSync(FILE, 'utf8').matchAll(/^# (.+)\n(.+)$/gm);
   return [...pairs].map(([, purpose = '', line = '']) => ({ purpose, line }));
 }

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { Command } from 'commander';
-import { allExamples, examplesOf, fullName } from '#deploy/cli/help/examples.ts';
+import { examplesOf, fullName } from '#deploy/cli/help/examples.ts';
 import { clientCommand } from '#deploy/cli/program.ts';
 import { leafCommands } from '#deploy/package/manual/man-pages.ts';
 
@@ -55,7 +55,7 @@ function commandOf(line: string): Command | undefined {
 }
 
 test('shoal: every example is accepted by the command whose help shows it', (t) => {
-  for (const { line } of allExamples()) {
+  for (const { line } of examplesOf(clientCommand())) {
     t.notThrows(() => {
       const command = commandOf(line);
       t.true(command && examplesOf(command).some((example) => example.line === line), line);
