@@ -78,7 +78,7 @@ export class KeptEvents implements Disposable {
   }
 
   add(event: EngineEvent): void {
-    if (this.#unwritten.push(event) > UNWRITTEN_MAX) this.#unwritten.shift();
+    if (this.#unwritten.push(withoutArguments(event)) > UNWRITTEN_MAX) this.#unwritten.shift();
     this.#writeAfter(WRITE_AFTER_MS);
   }
 
@@ -222,6 +222,12 @@ export class KeptEvents implements Disposable {
     );
     return row?.[0];
   }
+}
+
+/** The arguments of `docker exec` may contain a password, which must not stay on disk. */
+function withoutArguments(event: EngineEvent): EngineEvent {
+  if (event.type !== 'container' || event.owner?.isRoutine) return event;
+  return { ...event, action: event.action.replace(/^(exec_\w+: [^ ]*) .*/s, '$1 …') };
 }
 
 function shareOf({ type, id, attributes, scope, owner }: EngineEvent): string {

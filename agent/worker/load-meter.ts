@@ -29,7 +29,8 @@ export class LoadMeter {
     if (before === undefined || nowMs <= before.atMs) return undefined;
     const seconds = (nowMs - before.atMs) / MS_PER_SECOND;
     const { cpuNs, traffic, ...levels } = usage;
-    const nanoCpus = rate(before.usage.cpuNs, cpuNs, seconds);
+    // The kernel's ticks and this clock are not read at the same moment.
+    const nanoCpus = Math.min(usage.cpus * 1e9, rate(before.usage.cpuNs, cpuNs, seconds));
     return { ...levels, nanoCpus, ...trafficBetween(before.usage.traffic, traffic, seconds) };
   }
 }

@@ -98,8 +98,9 @@ function clusterEventsOf(event: StoreEvent, store: Pick<Store, 'view'>): readonl
   return objectEvent === undefined ? [] : [objectEvent];
 }
 
-function keyOf({ row, previous }: StoreEvent): string {
-  const stored = row ?? previous;
+/** A task ends only once. Its version would differ on a manager that learns of the end from a snapshot. */
+function keyOf({ table, row, previous }: StoreEvent): string {
+  const stored = table === 'task' ? undefined : (row ?? previous);
   return stored && 'updatedAtMs' in stored ? `${stored.version}/${stored.updatedAtMs}` : '';
 }
 

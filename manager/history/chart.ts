@@ -4,7 +4,7 @@ import { parseMoment } from '#proto/http/filters.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { FRAMES_KEPT, type Frames, MINUTE_MS, QUARTER, type Series } from './frames.ts';
 import { type ChartView, loadView } from './replies.ts';
-import { RollUp, type Sample } from './sample.ts';
+import { RollUp, type Values } from './sample.ts';
 
 const POINTS_DEFAULT = 300;
 const POINTS_MAX = 1_000;
@@ -60,9 +60,9 @@ export async function chartOf(
 ): Promise<Omit<ChartView, 'ID' | 'Name' | 'Removed'>> {
   const points = Array.from({ length: Math.ceil((until - from) / step) }, () => new RollUp());
   const summary = new RollUp();
-  const take = (at: number, sample: Sample): void => {
-    points[Math.floor((at - from) / step)]?.add(sample);
-    summary.add(sample);
+  const take = (at: number, values: Values): void => {
+    points[Math.floor((at - from) / step)]?.addValues(values);
+    summary.addValues(values);
   };
   // The newest minutes are in no quarter yet.
   const minutesFrom = step < QUARTER ? from : Math.max(from, frames.quartersEnd(until));

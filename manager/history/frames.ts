@@ -4,7 +4,7 @@ import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { ExpendableDatabase } from '#proto/base/sqlite/expendable-database.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import { type Entry, FIELDS, RollUp, type Sample, type Subject, sampleOf, valuesOf } from './sample.ts';
+import { type Entry, FIELDS, RollUp, type Subject, sampleOf, type Values, valuesOf } from './sample.ts';
 
 export const MINUTE_MS = 60_000;
 export const QUARTER = 15;
@@ -61,7 +61,7 @@ const OF_FRAME = `
   SELECT key, kind, id, name, project, ${VALUES} FROM samples s JOIN series ON key = series
   WHERE minutes = ? AND at = ? AND series > ? ORDER BY series LIMIT ${SLICE_ROWS}`;
 const OF_SERIES = `
-  SELECT s.at, ${VALUES} FROM frames f CROSS JOIN samples s ON s.minutes = f.minutes AND s.at = f.at AND series = ?
+  SELECT ${VALUES}, s.at FROM frames f CROSS JOIN samples s ON s.minutes = f.minutes AND s.at = f.at AND series = ?
   WHERE f.minutes = ? AND f.at >= ? AND f.at < ?`;
 const QUARTERS_DUE = `
   SELECT start, measured FROM (
@@ -143,18 +143,12 @@ export class Frames implements Disposable {
   async read(
     { key, first, last }: Series,
     { minutes, from, until }: { readonly minutes: number; readonly from: number; readonly until: number },
-    take: (at: number, sample: Sample) => void,
+    take: (at: number, values: Values) => void,
   ): Promise<void> {
     const [end, slice] = [Math.min(until, last), SLICE_ROWS * minutes];
     for (let at = Math.max(from, first); at < end; at += slice) {
-      for (const row of this.#database.query<[number]>(
-        OF_SERIES,
-        key,
-        minutes,
-        at,
-        Math.min(end, at + slice),
-      ))
-        take(row[0], sampleOf(row, 1));
+      for (const row of this.#database.query<Values>(OF_SERIES, key, minutes, at, Math.min(end, at + slice)))
+        take(row[FIELDS.length] ?? 0, row);
       await yieldToEventLoop();
     }
   }

@@ -31,6 +31,8 @@ export interface CurrentLoad {
 
 /** The interval of the agents' measurements. */
 const EVERY_MS = 10_000;
+/** The longest wait of a new leader. After a longer pause, as in a frozen daemon, most of the time was not measured. */
+const COVERED_MS_MAX = 40_000;
 
 /** The requests and restarts of some time, by the id of the service or node. */
 class Counts {
@@ -61,7 +63,7 @@ export class Recorder {
 
   /** Records until the signal aborts, and then stores the part of the last minute. */
   async run(signal: AbortSignal): Promise<void> {
-    const { store, requests, clock } = this.#modules;
+    const { store, requests, clock, log } = this.#modules;
     using stack = new DisposableStack();
     stack.defer(store.subscribe((batch) => this.#countRestarts(batch)));
     stack.defer(requests.onMeasured((nodeId, services) => this.#countRequests(nodeId, services)));
@@ -70,7 +72,8 @@ export class Recorder {
     for (let at = minuteNow(), isOver = false; !isOver; ) {
       await clock.sleep(EVERY_MS - (clock.wallMs() % EVERY_MS), signal).catch(() => undefined);
       isOver = signal.aborted;
-      if (!isOver) await this.#measure();
+      if (!isOver)
+        await this.#measure().catch((err: unknown) => log.warn('cannot add up the load, retrying', { err }));
       if (!isOver && at === minuteNow()) continue;
       await this.#store(at);
       at = minuteNow();
@@ -80,7 +83,7 @@ export class Recorder {
   async #measure(): Promise<void> {
     const { store, clock } = this.#modules;
     const view = store.view();
-    const seconds = Math.round((clock.monotonicMs() - this.#measuredMs) / 1_000);
+    const seconds = Math.round(Math.min(COVERED_MS_MAX, clock.monotonicMs() - this.#measuredMs) / 1_000);
     // Timers may fire a moment early. Counts wait for the next measurement.
     if (seconds < EVERY_MS / 2_000 || !this.#hasHeardAll(view)) return;
     const counts = this.#counts;

@@ -45,21 +45,39 @@ export interface Entry {
   readonly sample: Sample;
 }
 
+const WAYS = FIELDS.map((field) => COMBINED[field]);
+const [SECONDS, REQUESTS] = [FIELDS.indexOf('seconds'), FIELDS.indexOf('requests')];
+
+/** The values of a sample in the order of FIELDS. */
+export type Values = readonly (number | null | undefined)[];
+
 /** Combines the samples of consecutive times into one. An unknown value does not count as zero. */
 export class RollUp {
   readonly #totals = FIELDS.map(() => 0);
   readonly #weights = FIELDS.map(() => 0);
 
   add(sample: Sample): this {
-    FIELDS.forEach((field, index) => {
-      const value = sample[field];
-      if (value === undefined) return;
-      const [how, total] = [COMBINED[field], this.#totals[index] ?? 0];
-      const weight = how === 'mean' ? (sample.seconds ?? 0) : how === 'latency' ? (sample.requests ?? 0) : 1;
-      this.#totals[index] = how === 'max' ? Math.max(total, value) : total + value * weight;
-      this.#weights[index] = how === 'max' || how === 'sum' ? 1 : (this.#weights[index] ?? 0) + weight;
-    });
+    this.addValues(FIELDS.map((field) => sample[field]));
     return this;
+  }
+
+  /** For charts, which add thousands of rows: making a sample of each would double their time. */
+  addValues(values: Values): void {
+    const [totals, weights] = [this.#totals, this.#weights];
+    for (let index = 0; index < WAYS.length; index++) {
+      const value = values[index];
+      if (typeof value !== 'number') continue;
+      const way = WAYS[index];
+      const total = totals[index] ?? 0;
+      if (way === 'sum' || way === 'max') {
+        totals[index] = way === 'sum' ? total + value : Math.max(total, value);
+        weights[index] = 1;
+      } else {
+        const weight = values[way === 'mean' ? SECONDS : REQUESTS] ?? 0;
+        totals[index] = total + value * weight;
+        weights[index] = (weights[index] ?? 0) + weight;
+      }
+    }
   }
 
   sample(): Sample {

@@ -79,7 +79,9 @@ export function eventLine({ Type, Action, Actor, time }: ApiEvent): string {
     ...changes.map(([key, value]) => `${key.split('.')[0]}=${value}`),
   ];
   const at = minuteOf(new Date(time * 1_000).toISOString());
-  return printable(`${at}  ${[`${Type} ${Action} ${name}`, ...details.filter(Boolean)].join(', ')}`);
+  return printable(
+    `${at}  ${[`${Type} ${Action} ${name}`.trimEnd(), ...details.filter(Boolean)].join(', ')}`,
+  );
 }
 
 function rowsOf({ Summary }: ChartView): Row[] {

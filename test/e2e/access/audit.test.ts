@@ -233,7 +233,8 @@ async function hasNoPlantedValue(t: ExecutionContext, scene: Scene): Promise<voi
   const secretParts = Object.entries(codes).map(([name, code]) => [name, code.split('_')[3] ?? ''] as const);
   for (const [name, value] of [...Object.entries(PLANTED), ...secretParts])
     t.deepEqual(holders(value), [], name);
-  t.true(holders(ARGUMENT).includes('m1 /events'), 'the search finds what is there');
+  t.true(holders('exec_start').includes('m1 /events'), 'the search finds what is there');
+  t.false(holders(ARGUMENT).some((place) => place.includes('/events')));
   t.true(
     holders('watcher').some((place) => place.endsWith('.jsonl')),
     'the search covers the audit files',

@@ -42,7 +42,7 @@ releaseTest(
       }
       await showsCharts(t, cluster);
       await cluster.start('m1');
-      t.is((await eventsOn(cluster, 'm1', 'type=container', 'event=start', 'image=web:1')).length, 1);
+      t.is((await eventsOn(cluster, 'm1', 'type=container', 'event=start', 'image=web')).length, 1);
       await waitFor(
         'm1 has the removal',
         async () => (await eventsOn(cluster, 'm1', 'service=web', 'event=remove')).length === 1,

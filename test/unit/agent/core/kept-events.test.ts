@@ -49,6 +49,15 @@ test('kept events: survive a restart, for 30 days', async (t) => {
   t.deepEqual(await daemon.ids(), ['new']);
 });
 
+test('kept events: the arguments of a command reach only the listeners', async (t) => {
+  using daemon = new Daemon();
+  const live: string[] = [];
+  daemon.bus.on(({ action }) => live.push(action));
+  daemon.bus.emit('container', 'exec_start: mysql -psecret\n-e x', 'a', {});
+  t.deepEqual(live, ['exec_start: mysql -psecret\n-e x']);
+  t.like(await Array.fromAsync(daemon.bus.since(0n)), [{ action: 'exec_start: mysql …' }]);
+});
+
 test('kept events: a stream goes from stored over unwritten to new events without a gap or a repeat', async (t) => {
   using daemon = new Daemon();
   let count = 0;
