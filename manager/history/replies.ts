@@ -56,7 +56,7 @@ export interface ChartView {
   readonly StepSeconds: number;
   /** Present if less than the requested range is kept. */
   readonly Warning?: string;
-  /** Of the whole range. */
+  /** The load in the whole range. */
   readonly Summary: LoadView;
   /** One for each step. In a gap it has only the time. */
   readonly Points: readonly (LoadView & { readonly At: string })[];

@@ -17,7 +17,7 @@ type Kind = 'service' | 'node';
 
 const POINTS = 60;
 /** The columns beside the bars. */
-const TEXT_COLUMNS = 56;
+const TEXT_COLUMNS = 60;
 const EVENTS_SHOWN = 10;
 
 /** `shoal node load`. */
@@ -53,7 +53,7 @@ export async function printChart(
   const { since = '', until = '', json, quiet, table } = opts;
   const showsBars = !(json || quiet || table);
   const room =
-    showsBars && process.stdout.isTTY ? Math.max(24, process.stdout.columns - TEXT_COLUMNS) : POINTS;
+    showsBars && process.stdout.isTTY ? Math.max(20, process.stdout.columns - TEXT_COLUMNS) : POINTS;
   const query = { since, until, points: opts.points ?? String(Math.min(room, 1_000)) };
   const chart = await client.call<ChartView>('GET', `/shoal/history/${kind}s/${encodeURIComponent(name)}`, {
     query,

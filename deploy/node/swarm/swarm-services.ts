@@ -10,7 +10,6 @@ import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
-import type { ClusterEvent } from '#manager/api/events.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -28,7 +27,7 @@ import type { AttachableSwitch } from './attachable-switch.ts';
 import { describeNode } from './describe.ts';
 import { keepGatewayNetwork } from './gateway-network.ts';
 import { knownManagers } from './known-managers.ts';
-import type { LocalManager, ManagerStart } from './manager.ts';
+import type { LocalManager, ManagerModules, ManagerStart } from './manager.ts';
 import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
 import { isPeer } from './peer-admission.ts';
@@ -93,16 +92,13 @@ export async function startSwarmServices(
   );
   offerToManagers(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
-  const { events, keptEvents } = machine.engine.modules;
-  const onEvent = ({ type, action, id, attributes, project, key }: ClusterEvent): void =>
-    events.emit(type, action, id, attributes, 'swarm', { project, key });
   const manager = stack.use(
     new ManagerSwitch(settings, {
       ...modules,
       dialer,
       host: machineHost(
         { ...settings, ...(daemon.release && { release: daemon.release }) },
-        { ...modules, dialer, onEvent, events: keptEvents, keepPort: portKeeper(opts, modules) },
+        { ...modules, dialer, ...eventsOf(modules), keepPort: portKeeper(opts, modules) },
       ),
       onStarted: modules.onManager,
       onRefused: () => agent?.membership.renewNow(),
@@ -220,4 +216,14 @@ function areOthersOff(own: LocalManager | undefined): boolean {
   const others = nodes.filter(({ id, status }) => id !== own?.nodeId && status.state === 'ready');
   const off = others.filter((node) => clockOffIn(conditionsOf(node)) !== undefined);
   return off.length > Math.max(1, others.length / 2);
+}
+
+/** The cluster's events join those of this machine, and are kept with them. */
+function eventsOf({ machine }: SwarmServicesModules): Pick<ManagerModules, 'onEvent' | 'events'> {
+  const { events, keptEvents } = machine.engine.modules;
+  return {
+    onEvent: ({ type, action, id, attributes, project, key }) =>
+      events.emit(type, action, id, attributes, 'swarm', { project, key }),
+    events: keptEvents,
+  };
 }
