@@ -72,6 +72,7 @@ function counterOver(counter: prom.Counter<string>): Counter {
   return {
     inc: (by = 1, labels = {}) => counter.inc(labels, by),
     remove: (labels) => counter.remove(labels),
+    reset: () => counter.reset(),
   };
 }
 

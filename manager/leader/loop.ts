@@ -3,7 +3,7 @@ import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
-import type { Histogram, Metrics } from '#proto/base/metrics.ts';
+import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { Observations, Scope, Usage } from '../orchestrator/controller.ts';
@@ -12,6 +12,7 @@ import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
 import { CONTROLLERS } from './controllers.ts';
 import { deploymentResultRecorder } from './deployment-results.ts';
+import { PassMetrics } from './pass-metrics.ts';
 import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
@@ -51,7 +52,7 @@ export class LeaderLoop {
   readonly #modules: LeaderLoopModules;
   readonly #work: PendingWork;
   readonly #usage: UsageCounters;
-  readonly #passSeconds: Histogram;
+  readonly #metrics: PassMetrics;
   #wake = (): void => undefined;
 
   constructor(opts: ReconcileOpts, modules: LeaderLoopModules) {
@@ -60,11 +61,7 @@ export class LeaderLoop {
     this.#modules = { ...modules, log: log.child('leader') };
     this.#work = new PendingWork(opts.tasksMax);
     this.#usage = new UsageCounters((id, version) => store.view().revision(id, version), measuredCpus);
-    this.#passSeconds = metrics.histogram(
-      'shoal_reconcile_pass_seconds',
-      'Time in which the leader planned one reconcile pass',
-      [0.001, 0.005, 0.025, 0.1, 0.25, 1],
-    );
+    this.#metrics = new PassMetrics(metrics);
   }
 
   /** What the tasks use. Complete from the first pass on. */
@@ -103,6 +100,7 @@ export class LeaderLoop {
       }),
     );
     stack.defer(store.subscribe(deploymentResultRecorder(log, metrics)));
+    stack.defer(this.#metrics.observeQueues(() => this.#work.lengths));
     for (const input of inputs)
       stack.defer(
         input.subscribe((affected) => {
@@ -116,15 +114,21 @@ export class LeaderLoop {
 
   /** Reconciles one scope and commits the plan. Returns false if the scope was queued again because of a failure. */
   async #runPass(signal: AbortSignal): Promise<boolean> {
-    const { store, log } = this.#modules;
+    const { store, clock, log } = this.#modules;
     const { scope, outcome, ...planned } = this.#plan();
     if (outcome === 'endless') log.error('controllers do not stop planning changes');
     try {
+      const startedMs = clock.monotonicMs();
       await commit(store, planned, signal);
+      this.#metrics.committed(planned.changes.length, clock.monotonicMs() - startedMs);
+      this.#metrics.ended(outcome === 'endless' ? 'failed' : 'committed');
       return outcome !== 'endless';
     } catch (err) {
       this.#work.putBack(scope);
-      if (signal.aborted || codeOf(err) === 'OUT_OF_SEQUENCE') return false;
+      if (signal.aborted) return false;
+      const isConflict = codeOf(err) === 'OUT_OF_SEQUENCE';
+      this.#metrics.ended(isConflict ? 'conflict' : 'failed');
+      if (isConflict) return false;
       log.warn('cannot commit planned changes, planning again', { err });
       // The failed write may still commit, and a new plan would then repeat its changes. The log keeps the order of writes,
       // so once this empty write is applied, the outcome of the failed write is in the store.
@@ -144,11 +148,12 @@ export class LeaderLoop {
     const scope = this.#work.take(draft, nowMs);
     const context = { nowMs, scope, usage: this.#usage };
     for (const input of inputs) Object.assign(context, input.observations());
-    const result = reconcile(this.#opts, draft, context, (controller, err) =>
-      log.error('controller failed', { controller, err }),
-    );
+    const result = reconcile(this.#opts, draft, context, (controller, err) => {
+      log.error('controller failed', { controller, err });
+      this.#metrics.controllerFailed();
+    });
     this.#work.passEnded(draft, scope, result);
-    this.#passSeconds.observe((clock.monotonicMs() - startedMs) / 1_000);
+    this.#metrics.planned(clock.monotonicMs() - startedMs);
     return { ...result, scope, services, volumes: volumeExpectations(volumes, draft, result.changes) };
   }
 

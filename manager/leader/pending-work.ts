@@ -69,6 +69,10 @@ export class PendingWork {
     return !this.#isPassDue && this.#urgent.isEmpty && this.#queue.isEmpty;
   }
 
+  get lengths(): Readonly<Record<'normal' | 'urgent', number>> {
+    return { normal: this.#queue.length, urgent: this.#urgent.length };
+  }
+
   /** Wall-clock time of the earliest timer; Infinity when none is set. */
   get nextAtMs(): number {
     return Math.min(

@@ -15,13 +15,12 @@ export class WorkQueue {
   readonly #volumes = new Set<string>();
   readonly #stacks = new Set<string>();
 
+  get length(): number {
+    return this.#services.size + this.#nodes.size + this.#volumes.size + this.#stacks.size;
+  }
+
   get isEmpty(): boolean {
-    return (
-      this.#services.size === 0 &&
-      this.#nodes.size === 0 &&
-      this.#volumes.size === 0 &&
-      this.#stacks.size === 0
-    );
+    return this.length === 0;
   }
 
   add(services: Iterable<ServiceId>, nodes: Iterable<NodeId> = [], volumes: Iterable<string> = []): void {

@@ -5,6 +5,8 @@ export interface Counter {
   inc(by?: number, labels?: Labels): void;
   /** Forgets the sample of an object that was removed. Absent in the Raft thread. */
   remove?(labels: Labels): void;
+  /** As for a gauge. */
+  reset?(): void;
 }
 
 export interface Gauge {

@@ -18,6 +18,7 @@ import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open
 import type { SharedEvents } from '#manager/history/copies.ts';
 import { History } from '#manager/history/history.ts';
 import { LogBroker } from '#manager/logs/broker.ts';
+import { observeAsLeader } from '#manager/metrics/leader.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
@@ -141,6 +142,7 @@ export async function startManager(
   const feed = stack.use(new Feed({ clock, store, leader: () => consensus.leadership().leader?.nodeId }));
   stack.use(new ClusterEvents({ store, clock, tell: modules.onEvent }));
   stack.use(observeCluster({ store, consensus, metrics }));
+  stack.use(observeAsLeader({ store, consensus, history, requests, metrics }));
   const ca = new CaService({ ...modules, nodeId, store, consensus });
   const server = stack.use(
     await serveManager(opts, modules, { store, consensus, membership, dispatcher, ca }),

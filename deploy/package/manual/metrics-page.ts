@@ -5,7 +5,8 @@ import { code, table } from './configuration.ts';
 const REPO = join(import.meta.dirname, '../../..');
 const SOURCES = '{agent,deploy,manager,proto,scheduler}/**/*.ts';
 /** A call of a method of `Metrics`: type, name, help text, and the names of labels if they follow as the next argument. */
-const DECLARATION = /\b(counter|gauge|histogram)\(\s*'(\w+)',\s*'([^']+)'(?:,\s*\w+)?(?:,\s*\[('[^\]]+)\])?/g;
+const DECLARATION =
+  /\b(counter|gauge|histogram)\(\s*'(\w+)',\s*'([^']+)'(?:,\s*(\w+))?(?:,\s*\[\s*('[^\]]+)\])?/g;
 const METRIC_NAME = /'((?:shoal|swarm)_\w+)'/g;
 
 /**
@@ -35,7 +36,7 @@ export function metricsPage(): string {
     '# Metrics\n',
     "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. The API has them, too, as",
     '`GET /metrics`: a [token](access.md) with the role viewer gets the series of its projects, and the totals of the node and the cluster. Every node has',
-    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`. [Ingress nodes](https.md) have `shoal_http_*`;\nthe other metrics are those of managers.\n",
+    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`. [Ingress nodes](https.md) have `shoal_http_*`;\nnodes that [export by OTLP](prometheus.md#export-by-otlp) have `shoal_export_*`. The other metrics are those of managers, and those with the label `project` or\n`node` are only the leader's. [Prometheus, Grafana and OpenTelemetry](prometheus.md) has a configuration, alert rules and a dashboard.\n",
     "## Shoal's own\n",
     ...tableOf('shoal_'),
     "## With Docker Swarm's names\n",
@@ -46,6 +47,11 @@ export function metricsPage(): string {
     .concat('\n');
 }
 
-function rowOf([, type = '', name = '', help = '', labels = '']: RegExpExecArray): string[] {
-  return [code(name), type, labels.replaceAll("'", '`'), help];
+/** The labels may also be an earlier constant whose name ends in `_LABELS`. */
+function rowOf(match: RegExpExecArray): string[] {
+  const [, type = '', name = '', help = '', constant = '', list = ''] = match;
+  const at = match.input.lastIndexOf(`const ${constant} = [`, match.index);
+  const text = constant.endsWith('_LABELS') ? match.input.slice(at, match.input.indexOf(']', at)) : list;
+  const labels = text.match(/(?<=')\w+(?=')/g) ?? [];
+  return [code(name), type, labels.map(code).join(', '), help];
 }

@@ -40,12 +40,18 @@ test('metrics: a series is left out if a label names an object of another projec
     'shoal_volume_size_bytes{volume="shop_data"} 2',
     'shoal_certificate_valid{host="shop.test",source="acme"} 1',
     'shoal_raft_term 3',
+    'shoal_service_cpus{service="web",stack="",project="shop"} 1',
+    'shoal_node_cpus{node="w1",node_id="a"} 1',
+    'shoal_problem{kind="node-down",type="node",subject="w1",stack="",project=""} 1',
   ];
   const hidden = [
     'shoal_http_requests_total{service="blog_web",route="shop",status="2xx"} 1',
     'shoal_volume_size_bytes{volume="blog_data"} 2',
     'shoal_certificate_valid{host="blog.test",source="acme"} 1',
     'shoal_new{stack="shop"} 1',
+    'shoal_service_cpus{service="shop_web",stack="shop",project="blog"} 1',
+    'shoal_problem{kind="crash-loop",type="service",subject="web",stack="",project="blog"} 1',
+    'shoal_problem{kind="new",type="volume",subject="data",stack="",project=""} 1',
   ];
   const all = [...hidden, ...shown, ''].join('\n');
   const routes = metricsRoutes(() => Promise.resolve(all));
