@@ -3,6 +3,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
+import { exportSettings } from '#proto/convert/export.ts';
 import { encodeLoads } from '#proto/convert/load.ts';
 import { encodeRequests } from '#proto/convert/measured-requests.ts';
 import { nodeDescription, nodeRole } from '#proto/convert/node.ts';
@@ -20,6 +21,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { MeasuredRequests } from '#proto/types/ingress/measured-requests.ts';
 import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
+import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { applyDiff, networksOf } from './assigned.ts';
 import type { KnownManager } from './managers.ts';
 import type { WantedCertificate } from './renewal.ts';
@@ -52,6 +54,7 @@ export interface ClusterUpdate {
   /** PEM. */
   readonly roots: string;
   readonly refusesWorkerImages: boolean;
+  readonly export?: ExportSettings;
 }
 
 export type Welcome = Pick<ManagerMessageWelcome, 'epoch' | 'resumed'>;
@@ -203,6 +206,7 @@ export class ManagerStream {
         certificate: { role: nodeRole.fromWire(role), spreadMs, ...(issuer && { issuer }) },
         roots: rootCertificates,
         refusesWorkerImages: message.cluster.refusesWorkerImages,
+        ...(message.cluster.export && { export: exportSettings.fromWire(message.cluster.export) }),
       });
     }
   }

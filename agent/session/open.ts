@@ -33,6 +33,8 @@ export interface MembershipModules
    * connection, so it also works with an expired certificate.
    */
   readonly ownCa: () => ((csr: string) => Promise<IssueCertificateReply>) | undefined;
+  /** Called with the settings of the export, also if they are unchanged. */
+  readonly onExport?: (settings: ClusterUpdate['export']) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -82,7 +84,8 @@ export async function openMembership(opts: MembershipOpts, modules: MembershipMo
   };
   const newestRoots = new NewestRoots();
   let allowsWorkerImages = false;
-  const onCluster = ({ certificate, roots, refusesWorkerImages }: ClusterUpdate): void => {
+  const onCluster = ({ certificate, roots, refusesWorkerImages, export: settings }: ClusterUpdate): void => {
+    modules.onExport?.(settings);
     allowsWorkerImages = !refusesWorkerImages;
     renewal.follow(certificate);
     if (roots !== '') newestRoots.learn(roots);

@@ -6,6 +6,7 @@ import { auditCommand } from './audit/audit.ts';
 import { certificateCommand } from './certificate/certificate.ts';
 import { completionCommand } from './completion/completion.ts';
 import { doctorCommand } from './doctor/doctor.ts';
+import { exportCommand } from './export/export.ts';
 import { examplesHelp } from './help/examples.ts';
 import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
@@ -56,7 +57,15 @@ export function clientCommand(): Command {
 function commandGroups(): Readonly<Record<string, readonly Command[]>> {
   return {
     Applications: [deployCommand(), stackCommand(), serviceCommand(), runCommand()],
-    Monitoring: [statusCommand(), dfCommand(), topCommand(), alertCommand(), logsCommand(), doctorCommand()],
+    Monitoring: [
+      statusCommand(),
+      dfCommand(),
+      topCommand(),
+      alertCommand(),
+      logsCommand(),
+      exportCommand(),
+      doctorCommand(),
+    ],
     'Traffic and data': [
       routeCommand(),
       certificateCommand(),

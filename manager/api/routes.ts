@@ -3,6 +3,7 @@ import { accessRoutes } from '../access/login/routes.ts';
 import { oidcRoutes } from '../access/oidc/routes.ts';
 import { projectRoutes } from '../access/projects/routes.ts';
 import { alertRoutes } from '../alerts/routes.ts';
+import { exportRoutes } from '../export/routes.ts';
 import { historyRoutes } from '../history/routes.ts';
 import { diskRoutes } from '../relay/routes.ts';
 import { statusRoutes } from '../status/routes.ts';
@@ -76,6 +77,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...diskRoutes(modules),
     ...statusRoutes(handlers, modules),
     ...alertRoutes(handlers, modules),
+    ...exportRoutes(handlers, modules),
     ...httpRouteListRoutes(handlers, modules),
     ...revisionRoutes(handlers),
     ...stackHistoryRoutes(handlers, modules),

@@ -3,6 +3,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
+import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
@@ -73,6 +74,25 @@ export class ClusterSettings {
       await store.update(
         withBackupState(cluster, { ...cluster.backup, startedAtMs: Math.floor(clock.wallMs()) }),
       );
+    });
+  }
+
+  /** Replaces the settings of the export with the result of `change`; undefined turns it off. */
+  async changeExport(
+    change: (stored: ExportSettings | undefined) => ExportSettings | undefined,
+  ): Promise<void> {
+    const { store } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const stored = requireCluster(store.view());
+      const { id, version, settingsVersion = version } = stored;
+      const { export: before, ...rest } = withoutStoredFields(stored);
+      const after = change(before);
+      await store.update({
+        expects: [{ table: 'cluster', id, version }],
+        changes: [
+          { kind: 'putCluster', cluster: { ...rest, settingsVersion, ...(after && { export: after }) } },
+        ],
+      });
     });
   }
 

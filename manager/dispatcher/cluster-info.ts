@@ -1,3 +1,4 @@
+import { exportSettings } from '#proto/convert/export.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -22,6 +23,7 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
     renewalSpreadMs: pacingFor(view.nodes.size).renewalSpreadMs,
     refusesWorkerImages: swarmSettingsOf(view.cluster?.spec).workerImages === 'refuse',
+    export: view.cluster?.export ? exportSettings.toWire(view.cluster.export) : null,
   };
 }
 
@@ -29,7 +31,10 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
 function sentFieldsOf(cluster: Cluster | undefined): string | undefined {
   return (
     cluster &&
-    trustedRoots(cluster) + signingRoot(cluster).digest + swarmSettingsOf(cluster.spec).workerImages
+    trustedRoots(cluster) +
+      signingRoot(cluster).digest +
+      swarmSettingsOf(cluster.spec).workerImages +
+      JSON.stringify(cluster.export)
   );
 }
 

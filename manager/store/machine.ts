@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
+import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
@@ -110,6 +111,7 @@ export class StoreMachine implements StateMachine {
     for (const provider of [...tables.all('ssoProvider')])
       if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
     for (const { secret: _secret, ...user } of [...tables.all('user')]) tables.put('user', user);
+    for (const cluster of [...tables.all('cluster')]) tables.put('cluster', withoutExportHeaders(cluster));
     dropRegistryCredentials(tables);
     for (const { secret: _secret, ...receiver } of [...tables.all('alertReceiver')])
       tables.put('alertReceiver', receiver);

@@ -13,6 +13,7 @@ export const ConditionKind = {
   IngressDown: 'IngressDown',
   RouteRejected: 'RouteRejected',
   AccessPortFailed: 'AccessPortFailed',
+  ExportFailing: 'ExportFailing',
 } as const;
 export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];
 

@@ -1,10 +1,12 @@
 import type * as wire from '../gen/shoal.ts';
 import type { ClusterId } from '../types/ids.ts';
 import type { Cluster, RootCa, RootRotation, Stored } from '../types/objects.ts';
+import { EXPORT } from '../types/settings/export.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
 import { managersBackup } from './backup.ts';
 import { driver, storedObject } from './common.ts';
+import { exportSettings } from './export.ts';
 import {
   type Converter,
   flag,
@@ -93,6 +95,7 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     backup: optional(
       since({ release: '0.4.0', what: 'backups of the managers in a repository' }, managersBackup),
     ),
+    export: optional(since(EXPORT, exportSettings)),
   },
 );
 

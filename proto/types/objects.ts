@@ -8,6 +8,7 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.ts';
+import type { ExportSettings } from './settings/export.ts';
 import type {
   ClusterSpec,
   EndpointMode,
@@ -60,6 +61,7 @@ export interface Cluster extends Stored {
   /** Whether replaced service specs are kept as revisions. Set once every node runs a release that can read them. */
   readonly keepsRevisions?: boolean;
   readonly backup?: ManagersBackup;
+  readonly export?: ExportSettings;
 }
 
 export interface RootCa {

@@ -40,6 +40,7 @@ viewer:
   - GET /secrets/{id}
   - GET /services
   - GET /services/{id}
+  - GET /shoal/status
   - GET /shoal/alerts
   - GET /shoal/certificates
   - GET /shoal/certificates/root
@@ -190,6 +191,9 @@ administrator:
   - GET /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
+  - DELETE /shoal/export
+  - GET /shoal/export
+  - POST /shoal/export
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
   - POST /shoal/projects

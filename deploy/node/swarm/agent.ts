@@ -48,7 +48,7 @@ export interface AgentOpts {
 }
 
 export interface AgentModules
-  extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa'>,
+  extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa' | 'onExport'>,
     Pick<VolumesModules, 'peerServer' | 'repositories'> {
   readonly machine: Machine;
   /** See ClockWatchModules. */

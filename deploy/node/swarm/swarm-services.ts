@@ -21,6 +21,7 @@ import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import { AccessPortKeeper } from '../access/keeper.ts';
 import type { DaemonOpts } from '../config/flags.ts';
+import { openExport } from '../export.ts';
 import type { Machine } from '../machine.ts';
 import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
@@ -78,6 +79,7 @@ export async function startSwarmServices(
 ): Promise<SwarmServices> {
   await using stack = new AsyncDisposableStack();
   const { daemon, settings, remoteAddrs, beginning } = opts;
+  const { hostname, executor } = daemon;
   const { identity, folder, machine, log, clock } = modules;
   const listen = { host: settings.listen.host, port: settings.peerPort };
   let agent: RunningAgent | undefined;
@@ -85,11 +87,7 @@ export async function startSwarmServices(
     isPeer(nodeId, () => agent?.assigned(), clock);
   const peers = stack.use(await listenRpc(listen, { identity, clock, log: log.child('peers'), accepts }));
   const leases = new FetchLeases({ clock });
-  peers.add(
-    'Content',
-    'node',
-    contentService({ hostname: daemon.hostname }, { images: machine.images, leases }),
-  );
+  peers.add('Content', 'node', contentService({ hostname }, { images: machine.images, leases }));
   offerToManagers(peers, daemon, modules);
   const dialer = stack.use(openDialer({}, modules));
   const manager = stack.use(
@@ -109,15 +107,16 @@ export async function startSwarmServices(
   if (beginning === undefined && remoteAddrs.length === 0) await manager.resume();
   else await manager.enter(beginning);
   const describe = await describer(opts, peers.port, modules);
-  const { hostname, executor } = daemon;
   const devices = [settings.advertiseDevice, settings.dataPathDevice].filter((name) => name !== undefined);
   const managers = knownManagers(manager.current, remoteAddrs);
+  const exporter = stack.use(openExport(hostname, modules));
   agent = stack.use(
     await startAgent(
       { dir: folder.path, accessLogFolder: folder.accessLog, hostname, executor, managers, devices },
       {
         ...modules,
         ...{ dialer, describe, peerServer: peers },
+        onExport: (wanted) => exporter.follow(wanted),
         localAddr: () => localManager(manager.current),
         ownCa: () => leadingCa(manager.current),
         areOthersOff: () => areOthersOff(manager.current),

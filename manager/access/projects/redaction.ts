@@ -2,6 +2,7 @@ import { memoize } from '#proto/base/memoize.ts';
 import { withoutNamesInConditions } from '#proto/types/conditions.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Cluster, Revision, SecretOrConfig, Service } from '#proto/types/objects.ts';
+import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import type { TaskSpec } from '#proto/types/specs.ts';
 
 /** Rows as a viewer sees them. */
@@ -45,5 +46,5 @@ function withoutEnv<Holder extends { readonly task: TaskSpec }>(holder: Holder):
 /** Returns the cluster without what lets a node join it, sign certificates or unlock a manager. */
 export function withoutKeys({ unlockKey: _key, rootRotation: _rotation, ...cluster }: Cluster): Cluster {
   const { key: _rootKey, ...rootCa } = cluster.rootCa;
-  return { ...cluster, rootCa, joinSecrets: { worker: '', manager: '' } };
+  return { ...withoutExportHeaders(cluster), rootCa, joinSecrets: { worker: '', manager: '' } };
 }

@@ -5,6 +5,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { ServiceState } from '../../orchestrator/service-state.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
+import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
 import { nodeProblems } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
@@ -36,6 +37,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...certificateProblems(context),
+    ...exportProblems(context),
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];
   return linked(found).sort(byUrgency);

@@ -32,6 +32,7 @@ import type {
   TaskStatus,
   UpdateStatus,
 } from '#proto/types/objects.ts';
+import type { ExportSettings } from '#proto/types/settings/export.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import type { BackupFailure, ManagersBackup, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
@@ -322,6 +323,10 @@ export const anyCluster = object<Cluster>(
     unlockKey: text,
     settingsVersion: count,
     keepsRevisions: flag,
+    export: object<ExportSettings>(
+      { url: text, headers: textMap, sendsMetrics: flag },
+      { authority: text, logsSinceMs: count },
+    ),
     backup: object<ManagersBackup>(
       {},
       {
