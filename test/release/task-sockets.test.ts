@@ -1,14 +1,13 @@
-import { existsSync, realpathSync, writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { answer, PROMETHEUS, startTool } from '#test/support/e2e/host-tools.ts';
 import { startService } from '#test/support/e2e/task-sockets.ts';
-import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Real programs on a worker, without root, with the labels of docs/task-socket.md. */
 
-const PROMETHEUS = process.env['SHOAL_TEST_PROMETHEUS'] ?? '/usr/bin/prometheus';
 const TRAEFIK = process.env['SHOAL_TEST_TRAEFIK'];
 
 const PROMETHEUS_CONFIG = `scrape_configs:
@@ -21,34 +20,9 @@ ${['tasks', 'services', 'nodes']
   .join('\n')}
 `;
 
-/** Starts a program of this machine, with its libraries, as the service `tool`. Port 8000 of the nodes leads to it. */
-async function startTool(
-  cluster: E2eCluster,
-  program: string,
-  opts: string[],
-  args: string[],
-): Promise<void> {
-  await buildWebImage(cluster, 'm1', '1');
-  await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'front');
-  const libraries = ['/lib', '/lib64'].filter((folder) => existsSync(folder));
-  const binds = [[program, '/tool'], ...libraries.map((folder) => [realpathSync(folder), folder])];
-  await startService(cluster, 'tool', 'w1', [
-    ...['--label', 'shoal.api=viewer', '--label', 'shoal.api.projects=*'],
-    ...['--user', '65534', '--cap-drop', 'ALL', '--network', 'front', '--publish', '8000:8000'],
-    ...binds.flatMap(([source, target]) => ['--mount', `type=bind,src=${source},dst=${target},ro`]),
-    ...[...opts, 'web:1', '/tool', ...args],
-  ]);
-}
-
 async function restartWorker(cluster: E2eCluster): Promise<void> {
   await cluster.stop('w1');
   await cluster.start('w1');
-}
-
-async function answer(cluster: E2eCluster, path: string): Promise<string> {
-  const url = `http://${cluster.node('w1').address}:8000${path}`;
-  const read = async (): Promise<string> => (await fetch(url, { signal: AbortSignal.timeout(2_000) })).text();
-  return await read().catch(() => '');
 }
 
 (existsSync(PROMETHEUS) ? test.serial : test.skip)(

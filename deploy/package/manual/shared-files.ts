@@ -1,4 +1,4 @@
-import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { completionScript } from '../../cli/completion/completion.ts';
@@ -12,10 +12,11 @@ const COMPLETIONS = {
 } as const;
 
 /**
- * Writes the manual pages and completion scripts to a `share` folder, where Debian's programs look for them. zsh has other
- * folders in /usr/local/share than in /usr/share.
+ * Writes the manual pages, the completion scripts and the files for Prometheus and Grafana to a `share` folder, where Debian's
+ * programs look for them. zsh has other folders in /usr/local/share than in /usr/share.
  */
 export function writeSharedFiles(share: string, zshFolder = 'vendor-completions'): void {
+  cpSync(join(import.meta.dirname, '../monitoring'), join(share, 'shoal'), { recursive: true });
   for (const [name, text] of Object.entries(manPages()))
     write(join(share, 'man', `man${name.slice(-1)}`, `${name}.gz`), gzipSync(text, { level: 9 }));
   for (const shell of ['bash', 'zsh', 'fish'] as const) {
