@@ -8,12 +8,14 @@ import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import { clientOf } from '#deploy/local/cluster.ts';
+import { signalDaemon } from '#deploy/local/daemon.ts';
 import type { ClusterDisks } from '#proto/types/disk-usage.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { containerOf, IMAGE } from '#test/support/e2e/two-projects.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { sized } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 const BIN = join(import.meta.dirname, '../../../deploy/bin');
@@ -37,8 +39,8 @@ test('relay: a manager reaches the task of a worker, under the same rules, and n
     await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
     await create(cluster, 'shop_web', { Labels: { 'com.docker.stack.namespace': 'shop' } });
     await create(cluster, 'host', {}, { Networks: [{ Target: 'host' }] });
-    for (const step of [names, streams, terminals, signals, files, ports, roles, disks, lostNode])
-      await step(lab);
+    const ofShoal = sized({ short: [], full: [signals, files, disks] });
+    for (const step of [names, streams, terminals, ports, roles, ...ofShoal, lostNode]) await step(lab);
   });
 });
 
@@ -173,6 +175,8 @@ async function files({ t, cluster }: Lab): Promise<void> {
   await cluster.shoal('m1', ['service', 'cp', 'shop_web.1:/www/a&b', cluster.folder]);
   t.true(readFileSync(at('a&b/data')).equals(content));
   t.is(readlinkSync(at('a&b/link')), './data');
+  await cluster.shoal('m1', ['service', 'cp', 'shop_web:/www/.', at('up')]);
+  t.is(readFileSync(at('up/index.html'), 'utf8'), 'version 1\n');
   const refused = await cluster.try('m1', 'cp', at('up'), 'shop_web.1:/missing/folder');
   t.regex(refused.err, /Could not find the file \/missing/);
 }
@@ -251,9 +255,18 @@ async function lostNode({ t, cluster, start }: Lab): Promise<void> {
     `docker exec shop_web.1 ${command}`,
     `shoal service exec shop_web -- ${command}`,
     'docker logs -f shop_web.1',
+    'docker attach --no-stdin --sig-proxy=false shop_web.1',
   ].map(start);
-  for (const client of clients) await client.shows(/started/);
-  await cluster.kill('w1');
+  await waitFor('all clients are connected', async () => {
+    const body = { Cmd: ['sh', '-c', 'echo started > /proc/1/fd/1'] };
+    const node = clientOf(cluster.node('w1'));
+    const id = await containerOf(cluster, 'shop_web', 'w1');
+    const { Id } = await node.call<{ Id: string }>('POST', `/containers/${id}/exec`, { body });
+    await node.call('POST', `/exec/${Id}/start`, { body: { Detach: true } });
+    return clients.every(({ output }) => output.includes('started'));
+  });
+  // A frozen daemon closes no connection, like a machine without power. Noticing that takes seconds.
+  await signalDaemon(cluster.node('w1'), sized<NodeJS.Signals>({ short: 'SIGKILL', full: 'SIGSTOP' }));
   for (const client of clients) {
     t.not(await client.status(), 0);
     t.regex(client.output, /the connection to node w1 was lost/);
@@ -262,4 +275,5 @@ async function lostNode({ t, cluster, start }: Lab): Promise<void> {
   const { code, out, err } = await cluster.tryShoal('m1', ['df', '-q']);
   t.deepEqual([code, out], [1, 'm1\n']);
   t.regex(err, /^WARNING: node w1 /);
+  await cluster.kill('w1');
 }
