@@ -22,8 +22,7 @@ interface Modules {
  */
 export function managerRelayService(modules: Modules): Implementation<'ApiRelay'> {
   return relayService(async (connection, start, { peer }) => {
-    if (start.caller === null || peer === undefined)
-      throw invalid('the relay of a manager must name its caller');
+    if (!start.caller || peer === undefined) throw invalid('the relay of a manager must name its caller');
     const { routes, permits } = await modules.wholeApi;
     const origin = { forwardedBy: peer.nodeId, ownership: ownershipIn(start) };
     const offered = routes

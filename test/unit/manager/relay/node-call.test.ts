@@ -9,6 +9,7 @@ import { route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
+import type { CallInfo } from '#proto/rpc/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { ENGINE_VERSION, engineVersionOf } from '#proto/types/version.ts';
 import { testCa } from '#test/support/certificates.ts';
@@ -63,7 +64,7 @@ test('a node that is down, too old or silent is named', async (t) => {
     message: /^node w1 is too old/,
   });
   node.server.add('ApiRelay', 'manager', {
-    async *connect(_requests, { signal }) {
+    async *connect(_requests: unknown, { signal }: CallInfo) {
       await once(signal, 'abort');
       yield { data: new Uint8Array() };
     },
