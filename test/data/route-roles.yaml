@@ -40,7 +40,6 @@ viewer:
   - GET /secrets/{id}
   - GET /services
   - GET /services/{id}
-  - GET /shoal/status
   - GET /shoal/alerts
   - GET /shoal/certificates
   - GET /shoal/certificates/root
