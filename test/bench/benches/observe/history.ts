@@ -20,7 +20,9 @@ const SERVICES = 1_000;
 const RANGES = ['1h', '47h', '30d'];
 const CHARTS = 11;
 /** Longer than a minute, so that the first minute of history has been stored. */
-const IDLE_MS = 75_000;
+const IDLE_MS = 65_000;
+/** Memory rises and falls with the collections of garbage, so the lowest of these readings, one a second, counts. */
+const READINGS = 25;
 
 export const KEEPING_HISTORY: Part = {
   slice: 'history',
@@ -136,11 +138,12 @@ export const IDLE_MEMORY: Part = {
       const name = `id${nodes.length}${process.pid.toString(36)}`;
       const cluster = await startLocalCluster({ name, managers: 1, workers: 0, program });
       stack.defer(() => removeLocalCluster(name));
-      for (const node of cluster.nodes) await runOneService(node, program);
+      for (const node of cluster.nodes) await runOneService(node);
       nodes.push(...cluster.nodes);
     }
+    await Promise.all(nodes.map((node, index) => restart(node, programs[index])));
     await sleep(IDLE_MS, undefined, { signal });
-    const [own = Number.NaN, before] = await Promise.all(nodes.map(residentMib));
+    const [own = Number.NaN, before] = await Promise.all(nodes.map(lowestResidentMib));
     return [
       { figure: 'idle-memory', value: own },
       ...(before === undefined ? [] : [{ figure: 'idle-growth', value: own - before }]),
@@ -148,8 +151,7 @@ export const IDLE_MEMORY: Part = {
   },
 };
 
-/** The daemon starts again afterwards: the first start of a checkout fills its caches of code, which takes more memory. */
-async function runOneService(node: LocalNode, program: string): Promise<void> {
+async function runOneService(node: LocalNode): Promise<void> {
   const client = clientOf(node);
   await importImage(client, await imageRoot());
   const ContainerSpec = { Image: IMAGE, Command: ['/bin/busybox', 'sleep', '1000'] };
@@ -158,12 +160,19 @@ async function runOneService(node: LocalNode, program: string): Promise<void> {
     'the task runs',
     async () => (await client.call<unknown[]>('GET', '/containers/json')).length > 0,
   );
+}
+
+/** The first start of a checkout fills its caches of code, which takes more memory. */
+async function restart(node: LocalNode, program: string | undefined): Promise<void> {
   await signalDaemon(node, 'SIGTERM');
   await waitFor('the daemon stops', async () => (await daemonPid(node)) === undefined);
   await startDaemon(node, program);
 }
 
-async function residentMib(node: LocalNode): Promise<number> {
-  const status = readFileSync(`/proc/${await daemonPid(node)}/status`, 'utf8');
-  return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]) / 1_024;
+async function lowestResidentMib(node: LocalNode): Promise<number> {
+  const path = `/proc/${await daemonPid(node)}/status`;
+  const readings: number[] = [];
+  for (; readings.length < READINGS; await sleep(1_000))
+    readings.push(Number(/VmRSS:\s+(\d+)/.exec(readFileSync(path, 'utf8'))?.[1]) / 1_024);
+  return Math.min(...readings);
 }
