@@ -18,7 +18,7 @@ import { type ChartView, type ClusterLoadView, type LoadView, loadView } from '.
 import type { Subject } from './sample.ts';
 
 const RANGE = 'from `since` to `until`, in at most `points` points';
-/** Of the subjects that had one name, a chart has the newest. */
+/** A chart has at most this many of the subjects that had one name, the newest. */
 const SERIES_MAX = 200;
 
 /** Returns the routes of the current load, which the leader has, and of its history, which every manager has. */
