@@ -9,7 +9,7 @@ import { type Entry, FIELDS, RollUp, type Subject, sampleOf, type Values, values
 export const MINUTE_MS = 60_000;
 export const QUARTER = 15;
 /**
- * Of each length: two days of minutes, and 30 days of quarters. Frames expire by their number and not by their age, so that a
+ * Two days of minutes, and as many quarters: 30 days. Frames expire by their number and not by their age, so that a
  * clock that jumps ahead deletes nothing.
  */
 export const FRAMES_KEPT = 2_880;

@@ -2,7 +2,14 @@ import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { clientOf, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
-import { daemonPid, type LocalNode, SHOALD, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
+import {
+  daemonPid,
+  type LocalNode,
+  METRICS_PORT,
+  SHOALD,
+  signalDaemon,
+  startDaemon,
+} from '#deploy/local/daemon.ts';
 import { SwarmFolder } from '#deploy/node/swarm/swarm-settings.ts';
 import { FRAMES_KEPT, Frames, MINUTE_MS, QUARTER } from '#manager/history/frames.ts';
 import type { ChartView } from '#manager/history/replies.ts';
@@ -22,7 +29,9 @@ const CHARTS = 11;
 /** Longer than a minute, so that the first minute of history has been stored. */
 const IDLE_MS = 65_000;
 /** Memory rises and falls with the collections of garbage, so the lowest of these readings, one a second, counts. */
-const READINGS = 25;
+const READINGS = 10;
+/** For each checkout. Daemons with the same code differ by up to 30 MiB, and the smallest counts. */
+const DAEMONS = 3;
 
 export const KEEPING_HISTORY: Part = {
   slice: 'history',
@@ -121,17 +130,27 @@ async function timeCharts(lab: SwarmLab, since: string, services: number): Promi
 export const IDLE_MEMORY: Part = {
   slice: 'idle-memory',
   figures: [
-    { name: 'idle-memory', meaning: 'resident memory of an idle manager with one service', unit: 'MiB' },
+    {
+      name: 'idle-memory',
+      meaning: 'resident memory, without files, of an idle manager with one service',
+      unit: 'MiB',
+    },
     {
       name: 'idle-growth',
       meaning: 'more than that of the checkout in SHOAL_OLD_RELEASE',
       unit: 'MiB',
       bar: 10,
     },
+    {
+      name: 'idle-heap-growth',
+      meaning: 'the same for the used JavaScript heap, which varies far less',
+      unit: 'MiB',
+    },
   ],
   async measure(signal) {
     const other = process.env['SHOAL_OLD_RELEASE'];
-    const programs = [SHOALD, ...(other ? [resolve(other, 'deploy/bin/shoald')] : [])];
+    const checkouts = [SHOALD, ...(other ? [resolve(other, 'deploy/bin/shoald')] : [])];
+    const programs = checkouts.flatMap((program) => Array.from({ length: DAEMONS }, () => program));
     await using stack = new AsyncDisposableStack();
     const nodes: LocalNode[] = [];
     for (const program of programs) {
@@ -143,11 +162,15 @@ export const IDLE_MEMORY: Part = {
     }
     await Promise.all(nodes.map((node, index) => restart(node, programs[index])));
     await sleep(IDLE_MS, undefined, { signal });
-    const [own = Number.NaN, before] = await Promise.all(nodes.map(lowestResidentMib));
-    return [
-      { figure: 'idle-memory', value: own },
-      ...(before === undefined ? [] : [{ figure: 'idle-growth', value: own - before }]),
+    const [own, before] = await Promise.all([
+      lowestMib(nodes.slice(0, DAEMONS)),
+      lowestMib(nodes.slice(DAEMONS)),
+    ]);
+    const growth = [
+      { figure: 'idle-growth', value: own.resident - before.resident },
+      { figure: 'idle-heap-growth', value: own.heap - before.heap },
     ];
+    return [{ figure: 'idle-memory', value: own.resident }, ...(other ? growth : [])];
   },
 };
 
@@ -169,10 +192,17 @@ async function restart(node: LocalNode, program: string | undefined): Promise<vo
   await startDaemon(node, program);
 }
 
-async function lowestResidentMib(node: LocalNode): Promise<number> {
-  const path = `/proc/${await daemonPid(node)}/status`;
-  const readings: number[] = [];
-  for (; readings.length < READINGS; await sleep(1_000))
-    readings.push(Number(/VmRSS:\s+(\d+)/.exec(readFileSync(path, 'utf8'))?.[1]) / 1_024);
-  return Math.min(...readings);
+/** Pages of files do not count: an idle daemon drops and reads them again all the time. */
+async function lowestMib(nodes: readonly LocalNode[]): Promise<{ resident: number; heap: number }> {
+  const [resident, heap]: [number[], number[]] = [[], []];
+  for (let count = 0; count < READINGS; count++, await sleep(1_000))
+    for (const node of nodes) {
+      const status = readFileSync(`/proc/${await daemonPid(node)}/status`, 'utf8');
+      resident.push(Number(/RssAnon:\s+(\d+)/.exec(status)?.[1]) / 1_024);
+    }
+  for (const { address } of nodes) {
+    const metrics = await (await fetch(`http://${address}:${METRICS_PORT}/metrics`)).text();
+    heap.push(Number(/^nodejs_heap_size_used_bytes (\d+)/m.exec(metrics)?.[1]) / 2 ** 20);
+  }
+  return { resident: Math.min(...resident), heap: Math.min(...heap) };
 }
