@@ -37,7 +37,7 @@ export interface MachineLoad {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly memoryTotalBytes: number;
-  /** Of the file system with the data root. */
+  /** The disk is the file system with the data root. */
   readonly diskBytes: number;
   readonly diskTotalBytes: number;
   /** Per second. */
