@@ -1,8 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
-import type { Problem } from '#proto/types/problem.ts';
+import { findProblemsInSlices } from '../status/in-slices.ts';
 import type { ProblemContext } from '../status/problems/context.ts';
-import { problemSearch } from '../status/problems/find.ts';
 import type { Store } from '../store/view.ts';
 import type { SenderModules } from './delivery/sender.ts';
 import { planAlerts } from './plan/changes.ts';
@@ -13,8 +11,6 @@ export interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<Problem
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
 }
 
-/** The event loop runs after this much of a search. */
-const SLICE_MS = 5;
 /** A longer time between two checks, as of a frozen daemon, shows nothing about a problem. */
 const ELAPSED_MS_MAX = 15_000;
 
@@ -36,7 +32,7 @@ export class Judge {
   async check(): Promise<void> {
     const { store, write, requests, clock } = this.#modules;
     const [view, nowMs, atMs] = [store.view(), Math.floor(clock.wallMs()), clock.monotonicMs()];
-    const problems = await this.#find({ view, nowMs, requests });
+    const problems = await findProblemsInSlices({ view, nowMs, requests }, clock);
     const elapsedMs = Math.min(atMs - this.#checkedAtMs, ELAPSED_MS_MAX);
     this.#checkedAtMs = atMs;
     this.#leadingMs += elapsedMs;
@@ -48,17 +44,5 @@ export class Judge {
     });
     this.#sightings = sightings;
     await write((newest) => planAlerts({ view: newest, problems, sightings, nowMs }));
-  }
-
-  async #find(context: ProblemContext): Promise<Problem[]> {
-    const { clock } = this.#modules;
-    const search = problemSearch(context);
-    for (let sliceStartMs = clock.monotonicMs(); ; ) {
-      const step = search.next();
-      if (step.done) return step.value;
-      if (clock.monotonicMs() - sliceStartMs < SLICE_MS) continue;
-      await yieldToEventLoop();
-      sliceStartMs = clock.monotonicMs();
-    }
   }
 }

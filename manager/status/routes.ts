@@ -4,7 +4,7 @@ import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
-import { findProblems } from './problems/find.ts';
+import { findProblemsInSlices } from './in-slices.ts';
 import { statusView } from './view.ts';
 
 /** Returns the route of the cluster's status. It runs on the leader, because only the leader knows the requests. */
@@ -12,15 +12,18 @@ export function statusRoutes(
   { reads, writes }: Handlers,
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
-  const onLeader = writes(({ store, requests }) => {
+  const onLeader = writes(async ({ store, requests }) => {
     const view = store.view();
-    return Promise.resolve(json(statusView(view, findProblems({ view, nowMs: clock.wallMs(), requests }))));
+    return json(
+      statusView(view, await findProblemsInSlices({ view, nowMs: clock.wallMs(), requests }, clock)),
+    );
   });
   const withoutLeader = (request: ApiRequest, error: unknown): Reply | Promise<Reply> => {
     if (codeOf(error) !== 'UNAVAILABLE') throw error;
-    const lastKnown = reads((view) =>
-      json(statusView(view, [noLeader(error), ...findProblems({ view, nowMs: clock.wallMs() })])),
-    );
+    const lastKnown = reads(async (view) => {
+      const problems = await findProblemsInSlices({ view, nowMs: clock.wallMs() }, clock);
+      return json(statusView(view, [noLeader(error), ...problems]));
+    });
     return lastKnown({ ...request, query: new URLSearchParams({ stale: '1' }) });
   };
   return [

@@ -25,7 +25,7 @@ export type ProblemLevel = 'error' | 'warning';
 export interface ProblemSubject {
   readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'host' | 'receiver';
   readonly name: string;
-  /** Absent for nodes, receivers of alerts and the cluster. */
+  /** Absent for nodes, receivers of alerts, the cluster and the hosts of its port for users. */
   readonly project?: string;
   readonly stack?: string;
 }

@@ -1,7 +1,8 @@
 import type { Service } from '#proto/types/objects.ts';
-import type { Problem } from '#proto/types/problem.ts';
+import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { wantedBy } from '../../certificates/plan/wanted.ts';
 import { type CertificateStatus, certificateStatuses } from '../../certificates/status.ts';
+import type { StoreView } from '../../store/view.ts';
 import { type ProblemContext, serviceSubject, timeText } from './context.ts';
 
 /** Returns a problem for each host whose certificate is missing, has expired or is not renewed. */
@@ -18,11 +19,16 @@ export function certificateProblems({ view, nowMs }: ProblemContext): Problem[] 
   return faulty.map(([host, status]) => ({
     ...{ key: `certificate/${host}`, kind: 'certificate' },
     level: status.state === 'expired' ? 'error' : 'warning',
-    subject: { ...serviceSubject(view, services.get(host) as Service), type: 'host', name: host },
+    subject: hostSubject(view, host, services.get(host)),
     summary: `host ${host}: ${stateText(status)}`,
     cause: status.message ?? 'it has not been renewed yet',
     next: 'shoal certificate ls',
   }));
+}
+
+/** A host of the port for users may have no route. */
+function hostSubject(view: StoreView, name: string, service: Service | undefined): ProblemSubject {
+  return { ...(service && serviceSubject(view, service)), type: 'host', name };
 }
 
 function stateText({ state, notAfterMs = 0 }: CertificateStatus): string {

@@ -31,7 +31,7 @@ function absenceOf(
   const { name } = subject;
   const common = { key: nodeKey(id), level: 'warning', subject } as const;
   const shutdown = conditions.find(({ kind }) => kind === ConditionKind.ShuttingDown);
-  const next = `ssh ${name} journalctl -eu shoal`;
+  const next = `ssh ${wordFor(id, name)} journalctl -eu shoal`;
   if (status.state === 'down') {
     const cause = shutdown ? 'it was shut down' : status.message || 'its daemon does not report';
     const summary = `${manager ? 'manager' : 'node'} ${name} is down`;
@@ -62,6 +62,11 @@ function conditionProblem({ id }: Node, subject: ProblemSubject, condition: Node
     subject,
     summary: `node ${name} ${disk ?? `has the condition ${condition.kind}`}`,
     cause: condition.message,
-    next: disk ? `shoal df ${name}` : `ssh ${name} shoal doctor`,
+    next: disk ? `shoal df ${wordFor(id, name)}` : `ssh ${wordFor(id, name)} shoal doctor`,
   };
+}
+
+/** A node chooses its name, and operators paste the next command into a shell. */
+function wordFor(id: string, name: string): string {
+  return /^\w[\w.-]*$/.test(name) ? name : id;
 }

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { statusLines } from '#deploy/cli/status/text.ts';
 import { LastMinute } from '#manager/dispatcher/requests/last-minute.ts';
-import type { ProblemContext } from '#manager/status/problems/context.ts';
+import { type ProblemContext, timeText } from '#manager/status/problems/context.ts';
 import { findProblems } from '#manager/status/problems/find.ts';
 import { statusView } from '#manager/status/view.ts';
 import { withConditions } from '#proto/types/conditions.ts';
@@ -275,4 +275,27 @@ test('status: a host that gets no certificate is a problem', (t) => {
     { kind: 'certificate', subject: { type: 'host', name: 'shop.example.com', stack: 'shop' } },
   ]);
   t.regex(problems(sim)[0]?.cause ?? '', /terms/);
+});
+
+test('status: a host of the port for users that gets no certificate is a problem of no project', (t) => {
+  const sim = deployed(spec('web:1'));
+  const port = { isEnabled: true, hosts: ['api.example.com'], source: 'acme' };
+  const view = Object.create(sim.view, {
+    accessPorts: { value: { get: () => port } },
+    cached: { value: (make: () => object) => make() },
+  }) as ProblemContext['view'];
+  t.deepEqual(
+    problems(sim, { view }).map(({ subject }) => subject),
+    [{ type: 'host', name: 'api.example.com' }],
+  );
+});
+
+test('status: what a node reports neither gets into a command nor breaks a time', (t) => {
+  const sim = deployed(spec('web:1'));
+  const description = { ...(nodeRow('b', {}).description as NodeDescription), hostname: 'b; reboot' };
+  sim.node('b', {}, { description, status: { state: 'down', sinceMs: Number.MAX_SAFE_INTEGER } });
+  t.like(statusView(sim.view, problems(sim)).Problems, [
+    { Next: 'ssh b journalctl -eu shoal', Since: '9999-12-31T23:59:59.999Z' },
+  ]);
+  t.is(timeText(Number.MAX_SAFE_INTEGER), '9999-12-31 23:59 UTC');
 });
