@@ -2,7 +2,7 @@ import { assert } from '#proto/base/assert.ts';
 import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
-import { isAskedToStop, isTerminal, taskStateName } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { findProblems } from '../status/problems/find.ts';
 import type { ProblemView, ServiceStatusView } from '../status/replies.ts';
@@ -21,11 +21,17 @@ export interface ClusterSummary {
   readonly nodes: readonly NodeSummary[];
   readonly services: readonly ServiceSummary[];
   /** The most urgent problems, as in `shoal status`. */
-  readonly problems: readonly ProblemView[];
+  readonly problems: readonly ProblemSummary[];
   /** Number of problems that are not in `problems`. */
   readonly moreProblems: number;
   /** Counters of a load generator that reports to this manager; undefined without one. */
   readonly load?: LoadSummary;
+}
+
+/** The page has no login, so it gets no cause that may contain the text of a user's program or of another server. */
+export interface ProblemSummary extends Pick<ProblemView, 'Key' | 'Kind' | 'Level' | 'Summary' | 'Next'> {
+  readonly Cause?: string;
+  readonly Effects: readonly Pick<ProblemView, 'Key' | 'Summary'>[];
 }
 
 export interface NodeSummary {
@@ -87,10 +93,26 @@ export function summarize(
     leader: leader === undefined ? '' : nodeName(view.nodes.get(leader)),
     nodes: nodes.sort(byName),
     services: Services.map((status) => servicePicture(status, view)),
-    problems: Problems.slice(0, PROBLEMS_SHOWN),
+    problems: Problems.slice(0, PROBLEMS_SHOWN).map((problem) => problemPicture(problem, view)),
     moreProblems: Math.max(0, Problems.length - PROBLEMS_SHOWN),
     ...(load === undefined ? {} : { load }),
   };
+}
+
+function problemPicture(problem: ProblemView, view: StoreView): ProblemSummary {
+  const { Key, Kind, Level, Summary, Next } = problem;
+  const Cause = problem.Type === 'node' ? problem.Cause : waitingReasonOf(problem, view);
+  const Effects = problem.Effects.map((effect) => ({ Key: effect.Key, Summary: effect.Summary }));
+  return { Key, Kind, Level, Summary, Next, Effects, ...(Cause && { Cause }) };
+}
+
+/** Returns the scheduler's reason for a task that has no node yet. */
+function waitingReasonOf({ Kind, Name }: ProblemView, { services, tasks }: StoreView): string | undefined {
+  const service = Kind === 'too-few-tasks' || Kind === 'job-overdue' ? services.byName(Name) : undefined;
+  const waiting =
+    service &&
+    tasks.lazyByService(service.id).find((each) => each.state < TaskState.Assigned && !isAskedToStop(each));
+  return waiting && (waiting.task.status.error ?? waiting.task.status.message);
 }
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {

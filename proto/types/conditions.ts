@@ -36,12 +36,14 @@ const OF_MACHINE: readonly string[] = [
   ConditionKind.ShuttingDown,
 ];
 
+export const HIDDEN_DETAILS = 'only administrators see the details';
+
 /** Returns the node with only those messages of its conditions that cannot name the objects of a project. */
 export function withoutNamesInConditions(node: Node): Node {
   const { description } = node;
   const hidden = conditionsIn(description?.engine.labels, 'ready')
     .filter(({ kind }) => !OF_MACHINE.includes(kind))
-    .map(({ kind }) => ({ kind, message: 'only administrators see the details' }));
+    .map(({ kind }) => ({ kind, message: HIDDEN_DETAILS }));
   return description && hidden.length > 0
     ? { ...node, description: withConditions(description, hidden) }
     : node;

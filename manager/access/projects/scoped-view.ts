@@ -3,6 +3,7 @@ import { type Action, mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Alert } from '#proto/types/alert.ts';
+import { HIDDEN_DETAILS } from '#proto/types/conditions.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, SecretOrConfig, Service, Stored } from '#proto/types/objects.ts';
@@ -170,10 +171,14 @@ class Scope {
 
   /** Alerts of nodes are visible to all, with the effects in the caller's projects. */
   readonly alert: Show<Alert> = (row) => {
-    const sees = ({ project }: { readonly project?: string }): boolean =>
-      project === undefined || this.sightOf(project) !== 'none';
-    if (row.subject.type === 'receiver' || !sees(row.subject)) return undefined;
-    return { ...row, effects: row.effects.filter(sees), deliveries: [] };
+    const sees = (of: { readonly project?: string }): boolean =>
+      of.project === undefined || this.sightOf(of.project) !== 'none';
+    const { type, project } = row.subject;
+    if (type === 'receiver' || (type === 'host' && project === undefined) || !sees(row.subject))
+      return undefined;
+    // The message of a condition can name the objects of any project.
+    const cause = row.kind === 'node-condition' ? HIDDEN_DETAILS : row.cause;
+    return { ...row, cause, effects: row.effects.filter(sees), deliveries: [] };
   };
 
   #isShared(network: Network): boolean {

@@ -1,11 +1,11 @@
 import htm from 'htm';
 import { type ComponentChildren, h, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ProblemView } from '../../status/replies.ts';
 import type {
   ClusterSummary,
   LoadSummary,
   NodeSummary,
+  ProblemSummary,
   ServiceSummary,
   TaskSummary,
 } from '../cluster-summary.ts';
@@ -85,12 +85,12 @@ function App(): ComponentChildren {
   `;
 }
 
-function Problem({ Level, Summary, Cause, Effects, Next }: ProblemView): ComponentChildren {
+function Problem({ Level, Summary, Cause, Effects, Next }: ProblemSummary): ComponentChildren {
   const more = Effects.length - EFFECTS_SHOWN;
   return html`
     <article class=${`problem ${Level}`}>
       <h2>${Level}: ${Summary}</h2>
-      <p>cause: ${Cause}</p>
+      ${Cause && html`<p>cause: ${Cause}</p>`}
       ${Effects.slice(0, EFFECTS_SHOWN).map((effect) => html`<p key=${effect.Key}>effect: ${effect.Summary}</p>`)}
       ${more > 0 && html`<p class="quiet">and ${more} more effects</p>`}
       <p>next: <code>${Next}</code></p>

@@ -213,3 +213,26 @@ test('dashboard: the check sees the page, its feed and the metrics, and can refu
   await t.throwsAsync(once(socket, 'open'), { message: /403/ });
   t.deepEqual(asked, Array(5).fill('administrator view'));
 });
+
+test('dashboard: shows a failure without the error of its task', async (t) => {
+  await using dashboard = await open();
+  const { store } = dashboard;
+  const job = 'job1' as ServiceId;
+  const mode = { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } as const;
+  const task = { container: { image: 'web:1' }, restart: { condition: 'none' } } as const;
+  await store.update({
+    changes: [{ kind: 'putService', service: { id: job, spec: { name: 'migrate', task, mode } } }],
+  });
+  await store.update({
+    changes: [{ kind: 'createTask', serviceId: job, slot: 1, nodeId: NODE, desired: TaskState.Complete }],
+  });
+  const [created] = store.view().tasks.byService(job);
+  await store.update({
+    changes: [taskStatusIs(created!.id, TaskState.Failed, { error: 'password=hidden' })],
+  });
+  const socket = new WebSocket(`${dashboard.url.replace('http', 'ws')}/feed`);
+  t.teardown(() => socket.close());
+  const picture = await pictureWith(socket, () => true);
+  t.like(picture.problems, [{ Kind: 'job-failed' }]);
+  t.notRegex(JSON.stringify(picture), /hidden/);
+});

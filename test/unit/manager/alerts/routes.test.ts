@@ -4,7 +4,10 @@ import { formatLine, formatLineAsJson } from '#deploy/cli/state/raft-lines.ts';
 import type { AddedReceiverView } from '#manager/alerts/replies.ts';
 import { encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import type { AlertReceiver } from '#proto/types/alert.ts';
+import { withConditions } from '#proto/types/conditions.ts';
+import type { NodeDescription } from '#proto/types/objects.ts';
 import { callerOf } from '#test/support/routes.ts';
+import { nodeRow } from '../leader/rows.ts';
 import { AlertLab, failure } from './lab.ts';
 
 const RECEIVERS = '/shoal/alert-receivers';
@@ -92,4 +95,16 @@ test('receivers: a test reports the failure or ends it, and users do not see its
   t.like(await lab.alerts(), [{ Kind: 'receiver-failing' }]);
   lab.api.caller = callerOf('ann', { default: 'viewer' });
   t.deepEqual(await lab.alerts(), []);
+});
+
+test('alerts: only administrators see the message of a condition, which can name any project', async (t) => {
+  await using lab = await AlertLab.open();
+  await lab.add('ops');
+  const conditions = [{ kind: 'RouteRejected', message: 'service hidden_web' }];
+  const description = withConditions(nodeRow('w1').description as NodeDescription, conditions);
+  await lab.api.write({ kind: 'putNode', node: { ...nodeRow('w1'), description } });
+  await lab.pass(60);
+  t.like(await lab.alerts(), [{ Cause: 'service hidden_web' }]);
+  lab.api.caller = callerOf('ann', { default: 'viewer' });
+  t.like(await lab.alerts(), [{ Cause: 'only administrators see the details' }]);
 });
