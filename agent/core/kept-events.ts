@@ -54,7 +54,7 @@ const BY_TIME = `
 const SHARED = `SELECT serial, octet_length(json) FROM events WHERE key NOTNULL AND serial > ? ORDER BY serial LIMIT ${SLICE_ROWS}`;
 const EXPIRE = `DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE at < ? LIMIT ${SLICE_ROWS})`;
 const DROP_OLDEST =
-  'DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE share = ? ORDER BY at LIMIT 20)';
+  'DELETE FROM events WHERE serial IN (SELECT serial FROM events WHERE share = ? ORDER BY at LIMIT 20) RETURNING 1';
 
 type Listed = readonly [serial: number, bytes: number, at?: number];
 
@@ -158,7 +158,8 @@ export class KeptEvents implements Disposable {
   }
 
   #textsOf(rows: readonly Listed[]): string[] {
-    const sql = 'SELECT json FROM events WHERE serial = ?';
+    // SQLite does not notice damage within a text.
+    const sql = 'SELECT json FROM events WHERE serial = ? AND json_valid(json)';
     return rows.flatMap(([serial]) => this.#database.query<[string]>(sql, serial).flat());
   }
 
@@ -211,7 +212,9 @@ export class KeptEvents implements Disposable {
   #trim(): void {
     this.#database.query(EXPIRE, (this.#modules.clock.wallMs() - AGE_MS_MAX) * 1_000);
     for (let share = this.#shareToTrim(); share !== undefined; share = this.#shareToTrim())
-      this.#database.query(DROP_OLDEST, share);
+      // In a damaged file a share can have bytes without events, and the loop must still end.
+      if (this.#database.query(DROP_OLDEST, share).length === 0)
+        this.#database.query('DELETE FROM shares WHERE share = ?', share);
   }
 
   #shareToTrim(): string | undefined {

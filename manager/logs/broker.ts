@@ -9,7 +9,7 @@ import { type AccessLogQuery, readAccessLogs } from './access-logs.ts';
 import { wholeLines, withClosedLines } from './lines.ts';
 import { StreamMerger } from './merge.ts';
 import type { LogOpts, LogRecord, LogSelector } from './records.ts';
-import { type LogSearchQuery, searchLogs } from './search.ts';
+import { errorLine, type LogSearchQuery, searchLogs } from './search.ts';
 import { type TaskSourceModules, taskRecords } from './task-source.ts';
 
 export interface LogBrokerModules {
@@ -23,6 +23,8 @@ export interface LogBrokerModules {
 const SOURCES_MAX = 500;
 /** Limit on the reasons for missing output that a response lists; every task may have a reason of its own. */
 const REASONS_MAX = 20;
+/** For one user. Each search takes one of the 16 threads of every node, which all users and the export share. */
+const SEARCHES_MAX = 5;
 
 /** A line of output, or the final list of reasons why some output is missing. */
 export type LogPiece = LogRecord | { readonly gaps: readonly string[] };
@@ -30,6 +32,8 @@ export type LogPiece = LogRecord | { readonly gaps: readonly string[] };
 /** Merges the output of tasks from the nodes on which they run, in order of time. */
 export class LogBroker {
   readonly #modules: LogBrokerModules;
+  /** The name of the caller of each open search. */
+  readonly #searchers: string[] = [];
 
   constructor(modules: LogBrokerModules) {
     this.#modules = modules;
@@ -63,9 +67,17 @@ export class LogBroker {
     return readAccessLogs(query, this.#modules, signal);
   }
 
-  /** See `searchLogs`. */
-  search(query: LogSearchQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-    return searchLogs(query, this.#modules, signal);
+  /** See `searchLogs`. A search above the caller's limit gives only an error line. */
+  async *search(query: LogSearchQuery, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const { name, rights } = query.caller;
+    if (!rights.isAdministrator && this.#searchers.filter((each) => each === name).length >= SEARCHES_MAX)
+      return yield errorLine(`you have ${SEARCHES_MAX} searches open on this manager: end one`);
+    this.#searchers.push(name);
+    try {
+      yield* searchLogs(query, this.#modules, signal);
+    } finally {
+      this.#searchers.splice(this.#searchers.indexOf(name), 1);
+    }
   }
 
   #follow(reading: Reading, selector: LogSelector): (() => void) | undefined {

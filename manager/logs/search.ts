@@ -44,8 +44,12 @@ export async function* searchLogs(
     }
   } catch (error) {
     if (codeOf(error) !== 'INVALID_ARGUMENT') throw error;
-    yield Buffer.from(`${JSON.stringify({ error: messageOf(error) })}\n`);
+    yield errorLine(messageOf(error));
   }
+}
+
+export function errorLine(error: string): Uint8Array {
+  return Buffer.from(`${JSON.stringify({ error })}\n`);
 }
 
 function nodeLogOf(query: LogSearchQuery, { store, dialer }: ClusterReadingModules): NodeLog {

@@ -203,8 +203,11 @@ function reportLoads(
   const meter = new LoadMeter();
   const measure = async (): Promise<void> => {
     const tasks = meter.loads(await executor.measure(), clock.monotonicMs());
-    const usage = await readMachineUsage(machine.engine.modules.opts.dataRoot, devices);
-    session.reportLoads(tasks, meter.machineLoad(usage, clock.monotonicMs()));
+    // Scaling needs the loads of tasks, also while the disk gives errors.
+    const usage = await readMachineUsage(machine.engine.modules.opts.dataRoot, devices).catch(
+      (err: unknown) => void log.debug('cannot measure the load of the machine', { err }),
+    );
+    session.reportLoads(tasks, usage && meter.machineLoad(usage, clock.monotonicMs()));
   };
   const measureAgain = (): void => {
     measure().catch((err: unknown) => log.warn('cannot measure the load of tasks, retrying', { err }));

@@ -105,14 +105,11 @@ export class BlockStore implements Disposable {
 
   /** Returns the bytes from an offset to the end of its block; undefined if that is not stored. */
   readFrom({ taskId, name }: FileKey, offset: number): Buffer | undefined {
-    const [block] = this.#all<{ start: number; data: Uint8Array }>(
-      'SELECT start, data FROM blocks WHERE task = ? AND file = ? AND start BETWEEN ? AND ? AND end > ?',
+    const [block] = this.#all<{ start: number; end: number; data: Uint8Array }>(
+      'SELECT start, end, data FROM blocks WHERE task = ? AND file = ? AND start BETWEEN ? AND ? AND end > ?',
       ...[taskId, name, offset - BLOCK_BYTES, offset, offset],
     );
-    // With room for a whole block and its end, zlib fills one buffer instead of joining many.
-    return (
-      block && zstdDecompressSync(block.data, { chunkSize: BLOCK_BYTES + 64 }).subarray(offset - block.start)
-    );
+    return block && unpacked(block.data, block.end - block.start).subarray(offset - block.start);
   }
 
   /** Applies all changes of `change`, or none. They are on disk when the call returns. */
@@ -191,6 +188,16 @@ export class BlockStore implements Disposable {
     const statement = this.#statements.get(sql) ?? this.#database.prepare(sql);
     this.#statements.set(sql, statement);
     return statement;
+  }
+}
+
+/** A damaged block reads as empty records. An error would end every search, and the export, for as long as the block is kept. */
+function unpacked(data: Uint8Array, bytes: number): Buffer {
+  try {
+    // With room for a whole block and its end, zlib fills one buffer instead of joining many.
+    return zstdDecompressSync(data, { chunkSize: BLOCK_BYTES + 64 });
+  } catch {
+    return Buffer.alloc(bytes, '\n');
   }
 }
 

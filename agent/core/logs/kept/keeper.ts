@@ -45,7 +45,6 @@ export class LogKeeper implements AsyncDisposable {
     this.#opts = opts;
     this.#modules = modules;
     this.#queue = new LogQueue(opts.folder);
-    this.#queue.removeLeftovers();
   }
 
   /** Must be called when the engine knows its containers. */
@@ -53,7 +52,12 @@ export class LogKeeper implements AsyncDisposable {
     this.#isActive = true;
     // The limits may have changed.
     if (existsSync(databaseFiles(this.#opts.folder)[0])) this.#schedule(SMALL_DELAY_MS);
-    this.#noteAdded(this.#queue.list().reduce((sum, key) => sum + this.#queue.sizeOf(key), 0));
+    try {
+      this.#queue.removeLeftovers();
+      this.#noteAdded(this.#queue.list().reduce((sum, key) => sum + this.#queue.sizeOf(key), 0));
+    } catch (err) {
+      this.#modules.log.warn('cannot resume the queue of kept logs', { err });
+    }
   }
 
   /** Takes the newest log file of a task's container before it is renamed or deleted. A failure is logged, and loses the file. */

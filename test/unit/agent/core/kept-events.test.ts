@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { streamOwnEvents } from '#agent/api/access/events.ts';
 import type { Scope } from '#agent/api/access/scope.ts';
@@ -138,4 +139,20 @@ test('kept events: a viewer reads those of its project, also of removed services
   const call = { method: 'GET', target: '/events?until=0s', headers: {}, body: Buffer.alloc(0) };
   const { body } = await callRoutes([events], call);
   t.deepEqual(body.toString().match(/(?<="ID":")[^"]+/g), ['task of shop', 'removed of shop']);
+});
+
+test('kept events: damage that SQLite does not notice stops neither readers nor the daemon', async (t) => {
+  using daemon = new Daemon();
+  for (const id of ['damaged', 'whole']) daemon.bus.emit('container', 'die', id, {});
+  daemon.kept[Symbol.dispose]();
+  {
+    using database = new DatabaseSync(join(daemon.root, 'events', 'events.db'));
+    database.exec(
+      `UPDATE events SET json = 'x' WHERE json LIKE '%damaged%'; INSERT INTO shares VALUES ('none', 1e9)`,
+    );
+  }
+  daemon.start();
+  daemon.bus.emit('container', 'die', 'new', {});
+  await daemon.clock.advance(1_000);
+  t.deepEqual(await daemon.ids(), ['whole', 'new']);
 });

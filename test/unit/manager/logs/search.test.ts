@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import test from 'ava';
+import { LogBroker } from '#manager/logs/broker.ts';
 import { type LogSearchQuery, searchLogs } from '#manager/logs/search.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
@@ -155,4 +156,28 @@ test('search: a name without lines gives a warning, unless the caller may read a
   t.regex((await search(at, {}, { names: ['wbe'] })).join(), /no service or stack has this name/);
   const caller = callerOf('ann', { shop: 'deployer' });
   t.regex((await search(at, {}, { names: ['web'], caller })).join(), /no service or stack has this name/);
+});
+
+test('search: one user cannot take all searches of the nodes', async (t) => {
+  await using at = await openTestStoreWith([nodeReady('n1')]);
+  const client = (): object => ({
+    async *search() {
+      yield sent(1, 'line');
+      yield* nothing();
+    },
+  });
+  const dialer = { client: client as RpcDialer['client'] };
+  const broker = new LogBroker({ store: at.store, clock: at.clock, dialer, random: seededRandom(1) });
+  await using searches = new AsyncDisposableStack();
+  const open = async (name: string): Promise<[string, AsyncGenerator<Uint8Array>]> => {
+    const query = { caller: callerOf(name, { default: 'deployer' }), names: [], follow: false };
+    const lines = searches.use(broker.search(query, new AbortController().signal));
+    return [Buffer.from((await lines.next()).value as Uint8Array).toString(), lines];
+  };
+  const [, first] = await open('ann');
+  for (let count = 1; count < 5; count++) t.is((await open('ann'))[0], 'line');
+  t.regex((await open('ann'))[0], /you have 5 searches open/);
+  t.is((await open('bob'))[0], 'line');
+  await first.return(undefined);
+  t.is((await open('ann'))[0], 'line');
 });

@@ -1,10 +1,14 @@
 import { createHash } from 'node:crypto';
-import { statSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { BlockStore, databaseFiles } from '#agent/core/logs/kept/block-store.ts';
+import { LogKeeper } from '#agent/core/logs/kept/keeper.ts';
 import { fairShareBytes, keptLogLimits } from '#agent/core/logs/kept/limits.ts';
+import { nullLog } from '#proto/base/log.ts';
 import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
 import fc from '#test/support/fast-check.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const [WEB, DB] = [taskOf('web'), taskOf('db')];
 const MIB = 1024 * 1024;
@@ -128,4 +132,24 @@ test('damage: a database that cannot be read is replaced, and the queue is store
   t.regex(lab.compress().losses.join(), /their database is damaged/);
   t.like(lab.compress(), { hasMore: false, losses: [] });
   t.deepEqual(lab.find(), ['line\n']);
+});
+
+test('damage: a block that cannot be unpacked loses only its own lines', (t) => {
+  using lab = new LogLab();
+  for (const line of ['first\n', 'damaged\n', 'last\n']) {
+    lab.write(WEB, line);
+    lab.rotate(WEB);
+  }
+  lab.compress();
+  using database = new DatabaseSync(databaseFiles(lab.folder)[0]);
+  database.exec(`UPDATE blocks SET data = x'0102030405060708' WHERE id = 2`);
+  t.deepEqual(lab.find(), ['first\n', 'last\n']);
+});
+
+test('damage: a queue that cannot be changed does not stop the start of the daemon', async (t) => {
+  using lab = new LogLab();
+  mkdirSync(lab.queue.pathOf({ taskId: 'web', name: 'leftover' }, 'json'), { recursive: true });
+  const modules = { clock: new VirtualClock(), log: nullLog, presentTasks: () => [] };
+  await using keeper = new LogKeeper({ folder: lab.folder, limits: keptLogLimits() }, modules);
+  t.notThrows(() => keeper.start());
 });
