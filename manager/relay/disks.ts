@@ -1,6 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
-import { type ClusterDisks, DISK_PARTS, type DiskUsage } from '#proto/types/disk-usage.ts';
+import { type ClusterDisks, DISK_PARTS, type DiskItem, type DiskUsage } from '#proto/types/disk-usage.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { findNode } from '../control/lookup.ts';
 import type { StoreView } from '../store/view.ts';
@@ -8,6 +8,9 @@ import { callNode, type NodeCallModules, nameOf, wholeBody } from './node-call.t
 
 /** A node reads the size of every file in its volumes and containers. */
 const MEASURE_MS_MAX = 60_000;
+/** The commands that nodes suggest (deploy/node/data-root/usage.ts). Operators paste them into a shell, also on a manager. */
+const COMMAND =
+  /^docker (builder prune --all|(service update --force|rm( --force)?|(image|volume) rm)( \w[\w./:@[\]-]*)+)$/;
 
 type Answer = ClusterDisks['Nodes' | 'Missing'][number];
 
@@ -52,6 +55,10 @@ function usageIn(node: string, text: string): DiskUsage {
   const reply = JSON.parse(text) as Partial<DiskUsage> & { readonly message?: string };
   const { Path = '', Size = 0, Free = 0, Parts, Largest = [], message } = reply;
   if (Parts !== undefined && DISK_PARTS.every((part) => Number.isFinite(Parts[part])))
-    return { Path, Size, Free, Parts, Largest };
+    return { Path, Size, Free, Parts, Largest: Largest.filter(isHarmless) };
   throw new Error(`node ${node} cannot measure its disk: ${message ?? 'its reply has no sizes'}`);
+}
+
+function isHarmless({ Part, Command }: DiskItem): boolean {
+  return DISK_PARTS.includes(Part) && (Command === undefined || COMMAND.test(Command));
 }
