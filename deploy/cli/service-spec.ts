@@ -18,7 +18,10 @@ export interface ApiService {
 export interface ApiServiceSpec {
   readonly Name: string;
   readonly Labels?: Record<string, string>;
-  readonly TaskTemplate: { readonly ContainerSpec: Record<string, unknown> & { readonly Image: string } };
+  readonly TaskTemplate: {
+    readonly ContainerSpec: Record<string, unknown> & { readonly Image: string };
+    readonly RestartPolicy?: { readonly Condition?: string };
+  };
   readonly EndpointSpec?: { readonly Ports?: readonly Partial<ApiPort>[] };
   readonly Mode: {
     readonly Replicated?: { readonly Replicas: number };

@@ -4,8 +4,8 @@ import { asciiJson } from '#proto/base/text.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
+import { printList } from '../list.ts';
 import { unixSecondsOf } from '../logs/log-stream.ts';
-import { printTable } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { harmless } from '../stack/terminal.ts';
 
@@ -25,13 +25,17 @@ export function auditCommand(): Command {
     .option('--until <time>', 'leave out later records', moment)
     .option('-n, --limit <count>', 'show this many of the newest records, at most 10000', '100')
     .option('--json', 'print a line of JSON for each record, with its credential', false)
-    .action(async ({ json, ...query }: { json: boolean }, command: Command) => {
+    .option('-q, --quiet', 'print only the names of the objects', false)
+    .action(async ({ json, quiet, ...query }: { json: boolean; quiet: boolean }, command: Command) => {
       const view = await withProgress(
         'asking the managers',
         clientFor(command).call<AuditView>('GET', '/shoal/audit', { query }).catch(explain),
       );
       if (json) for (const record of view.Records) console.log(asciiJson(record));
-      else printTable(HEADINGS, view.Records.map(rowOf));
+      else {
+        const records = view.Records.filter((record) => !quiet || record.Object);
+        printList({ quiet }, records, { headings: HEADINGS, row: rowOf, key: (record) => record.Object });
+      }
       for (const line of remarksOf(view)) console.error(harmless(line));
       if (view.Unanswered.length > 0) process.exitCode = 1;
     });

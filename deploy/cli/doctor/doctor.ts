@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
+import { printable } from '../printable.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { findConditions } from './conditions.ts';
 import type { Finding } from './finding.ts';
@@ -42,5 +43,5 @@ async function findAll(dataRoot: string, command: Command): Promise<Finding[]> {
 }
 
 function lineOf({ level, what, advice }: Finding): string {
-  return `${MARKS[level]} ${what}${advice === undefined ? '' : `\n        → ${advice}`}`;
+  return `${MARKS[level]} ${printable(what)}${advice === undefined ? '' : `\n        → ${printable(advice)}`}`;
 }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EngineClient } from '../engine-client.ts';
 import type { ApiService } from '../service-spec.ts';
+import { harmless } from '../stack/terminal.ts';
 import { volumeStatusOf } from '../volume/service-status.ts';
 import { ProgressDisplay } from './display.ts';
 
@@ -38,6 +39,7 @@ export async function followProgress(
     if (display && poll % DETAIL_POLLS === 0) details = await detailsOf(client, service);
     display?.show([progressLine(service), ...details]);
     if (isConverged(service) && (await isUpToDate(client, service))) break;
+    if (poll % DETAIL_POLLS === 1 && (await runsOrHasCompleted(client, service))) break;
     await sleep(POLL_MS);
     service = await statusOf(client, serviceId);
   }
@@ -72,6 +74,35 @@ async function updatedTasks(client: Client, { ID }: ApiService): Promise<number>
   const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'], 'desired-state': ['running'] });
   const tasks = await client.call<{ Status: { State: string } }[]>('GET', '/tasks', { query: { filters } });
   return tasks.filter(({ Status }) => Status.State === 'running').length;
+}
+
+interface SlotTask {
+  readonly Slot?: number;
+  readonly CreatedAt: string;
+  readonly DesiredState: string;
+  readonly Status: { readonly State: string; readonly Err?: string };
+}
+
+/** Whether each missing replica has completed, and is not restarted. Throws if one has failed, and is not restarted. */
+async function runsOrHasCompleted(client: Client, service: ApiService): Promise<boolean> {
+  const { ID, Spec, ServiceStatus, UpdateStatus } = service;
+  const { RunningTasks = 0, DesiredTasks = 0 } = ServiceStatus ?? {};
+  if (!Spec.Mode.Replicated || RunningTasks >= DesiredTasks || ACTIVITIES[UpdateStatus?.State ?? ''])
+    return false;
+  const condition = Spec.TaskTemplate.RestartPolicy?.Condition ?? 'any';
+  if (condition === 'any') return false;
+  const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'] });
+  const tasks = (await client.call<SlotTask[]>('GET', '/tasks', { query: { filters } }))
+    .filter(({ DesiredState }) => DesiredState !== 'remove')
+    .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const newest = [...new Map(tasks.map(({ Slot, Status }) => [Slot, Status])).values()];
+  const failed =
+    condition === 'none' && newest.find(({ State }) => State === 'failed' || State === 'rejected');
+  if (failed)
+    throw new Error(
+      `a task of service ${Spec.Name} has failed, and is not restarted: ${harmless(failed.Err ?? failed.State)}`,
+    );
+  return newest.filter(({ State }) => State === 'running' || State === 'complete').length >= DesiredTasks;
 }
 
 /** Returns lines that say how far an update is, and what happens to the service's volumes. */

@@ -1,21 +1,22 @@
 import type { Command } from 'commander';
 import type { RunView, ScheduleView } from '#manager/orchestrator/schedules/view.ts';
 import { clientFor } from '../context.ts';
-import { printJson, printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
 
 /** `shoal service schedule`. */
 export function addSchedule(service: Command): void {
-  service
-    .command('schedule <service>')
+  addList(service, 'schedule <service>', 'times for which the runs were scheduled')
     .description('Show when a scheduled job runs next, and its last 20 runs')
-    .option('--json', 'print the reply of the API', false)
-    .action(async (name: string, opts: { json: boolean }, command: Command) => {
+    .action(async (name: string, opts: ListOpts, command: Command) => {
       const path = `/shoal/services/${encodeURIComponent(name)}/schedule`;
       const schedule = await clientFor(command).call<ScheduleView>('GET', path);
-      if (opts.json) return printJson(schedule);
-      console.log(`${headline(schedule)}\n`);
-      const rows = schedule.Runs.map((run) => rowOf(run, schedule.TimeZone, Date.now()));
-      printTable(['SCHEDULED', 'STARTED', 'DURATION', 'RESULT', 'ERROR'], rows);
+      if (!opts.json && !opts.quiet) console.log(`${headline(schedule)}\n`);
+      printList(opts, schedule.Runs, {
+        headings: ['SCHEDULED', 'STARTED', 'DURATION', 'RESULT', 'ERROR'],
+        row: (run) => rowOf(run, schedule.TimeZone, Date.now()),
+        key: ({ Scheduled }) => Scheduled,
+        json: schedule,
+      });
     });
 }
 

@@ -16,7 +16,7 @@ test('shoal: commands have the same other names as in docker’s client', (t) =>
   }
 });
 
-const LIST_NAMES = ['ls', 'ps', 'history'];
+const LIST_NAMES = ['ls', 'ps', 'history', 'audit', 'schedule'];
 
 test('shoal: every list has --json and -q', (t) => {
   const lists = leafCommands(clientCommand()).filter(

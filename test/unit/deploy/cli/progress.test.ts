@@ -44,3 +44,25 @@ test('progress: an update that follows a rollback and is rolled back too fails t
     message: /the update failed/,
   });
 });
+
+/** Follows a service with a replica for each state, whose tasks are not restarted. */
+function followTasks(...states: readonly string[]): Promise<void> {
+  const tasks = states.map((State, Slot) => ({ Slot, Status: { State, Err: 'task: non-zero exit (3)' } }));
+  const Spec = {
+    ...{ Name: 'web', Mode: { Replicated: { Replicas: states.length } } },
+    TaskTemplate: { RestartPolicy: { Condition: 'none' } },
+  };
+  const RunningTasks = states.filter((state) => state === 'running').length;
+  const service = { ...IDLE, Spec, ServiceStatus: { RunningTasks, DesiredTasks: states.length } };
+  const call = async (_method: string, path: string): Promise<unknown> =>
+    path === '/tasks' ? tasks : [service];
+  return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
+}
+
+test('progress: a task that has ended and is not restarted ends the wait', async (t) => {
+  await t.notThrowsAsync(followTasks('complete'));
+  await t.notThrowsAsync(followTasks('running', 'complete'));
+  await t.throwsAsync(followTasks('running', 'failed'), {
+    message: 'a task of service web has failed, and is not restarted: task: non-zero exit (3)',
+  });
+});
