@@ -167,6 +167,7 @@ const MODULES: Readonly<Record<string, Module>> = {
       'manager/certificates/status.ts',
       'manager/orchestrator',
       'manager/store',
+      'proto/base/duration.ts',
       'proto/types',
       'scheduler',
     ],

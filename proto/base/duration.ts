@@ -28,3 +28,11 @@ export function parseDurationOrDays(text: string): number | undefined {
   const days = /^(\d{1,5})d$/.exec(text)?.[1];
   return days === undefined ? parseDuration(text) : Number(days) * 86_400_000;
 }
+
+/** RFC 3339 has no later time. A node can report one, on which `Date` would throw. */
+const LAST_MS = 253_402_300_799_999;
+
+/** Returns a time in RFC 3339, with milliseconds. */
+export function isoTime(ms: number): string {
+  return new Date(Math.min(ms, LAST_MS)).toISOString();
+}

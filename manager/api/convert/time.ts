@@ -1,9 +1,8 @@
-/** RFC 3339 has no later time. A node can report one, on which `Date` would throw. */
-const LAST_MS = Date.UTC(10_000, 0) - 1;
+import { isoTime } from '#proto/base/duration.ts';
 
 /** Formats milliseconds since 1970 as RFC 3339. */
 export function timestamp(ms: number): string {
-  return new Date(Math.min(ms, LAST_MS)).toISOString();
+  return isoTime(ms);
 }
 
 /** Returns version, creation and update time, which all stored objects have. */

@@ -1,9 +1,9 @@
+import { isoTime } from '#proto/base/duration.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { RequestCounts } from '#proto/types/ingress/measured-requests.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ProblemSubject } from '#proto/types/problem.ts';
-import { timestamp } from '../../api/convert/time.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -33,5 +33,5 @@ export function serviceSubject(view: StoreView, service: Service): ProblemSubjec
 
 /** Returns a time such as `2026-12-27 03:00 UTC`. */
 export function timeText(ms: number): string {
-  return `${timestamp(ms).slice(0, 16).replace('T', ' ')} UTC`;
+  return `${isoTime(ms).slice(0, 16).replace('T', ' ')} UTC`;
 }

@@ -27,7 +27,7 @@ test('disks: a node can suggest only the commands that free its disk', async (t)
   const others = ['docker volume rm a; reboot', 'docker service update --force web --image other', 'reboot'];
   const Largest = [...usual, ...others].map((Command) => ({ Part: 'Images', Name: 'a', Size: 1, Command }));
   const Parts = Object.fromEntries(DISK_PARTS.map((part) => [part, 1]));
-  const routes = [route(DISK_ROUTE, 'engine', () => json({ Parts, Largest }))];
+  const routes = [route(DISK_ROUTE, 'engine', () => json({ Parts, Largest }), 'Returns the disk.')];
   const ca = await testCa();
   const [manager, worker] = [await ca.node('manager'), await ca.node('worker')];
   const listen = { host: '127.0.0.1', port: 0, stopGraceMs: 100 };
