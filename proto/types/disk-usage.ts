@@ -27,6 +27,7 @@ export interface DiskItem {
 /** The file system of a node's data root. */
 export interface DiskUsage {
   readonly Path: string;
+  /** The parts and `Free` together: blocks that are reserved for root do not count. */
   readonly Size: number;
   readonly Free: number;
   readonly Parts: Readonly<Record<DiskPart, number>>;

@@ -46,7 +46,7 @@ export function dfCommand(): Command {
       const disks = await withProgress('measuring the disks', readDisks(clientFor(command), node, opts));
       if (opts.json) printJson(disks);
       else if (opts.quiet) for (const { Node } of disks.Nodes) console.log(printable(Node));
-      else printDisks(disks.Nodes);
+      else printDisks(disks);
       for (const missing of disks.Missing)
         console.error(`WARNING: ${printable(missing.Error, process.stderr)}`);
       if (disks.Missing.length > 0) process.exitCode = 1;
@@ -67,7 +67,7 @@ async function readDisks(
   return { Nodes: [{ Node: Name, ...(await client.call<DiskUsage>('GET', '/shoal/disk')) }], Missing: [] };
 }
 
-function printDisks(disks: readonly NodeDisk[]): void {
+function printDisks({ Nodes: disks, Missing }: ClusterDisks): void {
   const [first] = disks;
   if (first === undefined) return;
   printTable(
@@ -77,7 +77,7 @@ function printDisks(disks: readonly NodeDisk[]): void {
       ...[Size, Free, ...DISK_PARTS.map((part) => Parts[part])].map(humanSize),
     ]),
   );
-  if (disks.length > 1) console.log('\nThe largest items of a node: shoal df NODE');
+  if (disks.length + Missing.length > 1) console.log('\nThe largest items of a node: shoal df NODE');
   else printLargest(first);
 }
 

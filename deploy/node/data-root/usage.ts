@@ -37,11 +37,12 @@ export async function measureDisk({ engine, images }: Modules, version: ApiVersi
     History: await below('swarm/history'),
   };
   const { blocks, bfree, bavail, bsize } = await statfs(Path);
-  const rest = Object.values(parts).reduce((left, size) => left - size, (blocks - bfree) * bsize);
+  const [used, Free] = [(blocks - bfree) * bsize, bavail * bsize];
+  const rest = Object.values(parts).reduce((left, size) => left - size, used);
   const Command = 'docker builder prune --all';
   items.push(...Images.map(imageItem), { Part: 'BuildCache', Name: 'all', Size: parts.BuildCache, Command });
   return {
-    ...{ Path, Size: blocks * bsize, Free: bavail * bsize },
+    ...{ Path, Size: used + Free, Free },
     Parts: { ...parts, Other: Math.max(0, rest) },
     Largest: items
       .filter(({ Size }) => Size > 0)
@@ -76,12 +77,14 @@ async function containerItems({ containers, modules: { rootfs } }: Engine): Prom
   return items;
 }
 
-/** A task that is replaced leaves its container, which is then listed as stopped. */
+/** A task that is replaced leaves its container, with its files and its log. */
 function removalOf({ id, isRunning, spec }: Container): string {
   const service = spec.config.Labels?.['com.docker.swarm.service.name'] ?? '';
+  const shortId = id.slice(0, 12);
   // The label of a plain container can be any text.
-  if (isRunning && /^\w[\w-]*$/.test(service)) return `docker service update --force ${service}`;
-  return `docker rm ${isRunning ? '--force ' : ''}${id.slice(0, 12)}`;
+  if (isRunning && /^\w[\w-]*$/.test(service))
+    return `docker service update --force ${service}, then docker rm ${shortId}`;
+  return `docker rm ${isRunning ? '--force ' : ''}${shortId}`;
 }
 
 async function volumeItems({ modules: { volumes } }: Engine): Promise<DiskItem[]> {

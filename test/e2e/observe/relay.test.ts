@@ -245,7 +245,7 @@ async function disks({ t, cluster }: Lab): Promise<void> {
   );
   t.regex(
     await cluster.shoal('m1', ['df', 'w1']),
-    /^2MB +containers +shop_web\.1\.\w+ +docker service update --force shop_web$/m,
+    /^2MB +containers +shop_web\.1\.\w+ +docker service update --force shop_web, then docker rm \w{12}$/m,
   );
 }
 
