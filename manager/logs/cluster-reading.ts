@@ -2,6 +2,7 @@ import { backoffMs } from '#proto/base/backoff.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { LogRecords } from '#proto/gen/shoal.ts';
+import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node } from '#proto/types/objects.ts';
 import { BACKLOG_WAIT_MS, StreamMerger, type TimedRecord } from './merge.ts';
@@ -187,8 +188,7 @@ export class ClusterReading implements Disposable {
 
   #warning({ id, description }: Node, error: unknown): Line {
     const node = description?.hostname ?? id;
-    const reason =
-      codeOf(error) === 'NOT_IMPLEMENTED' ? 'its release is too old: upgrade it' : messageOf(error);
+    const reason = reasonOf(error);
     return warningLine({ warning: `the ${this.#log.content} of node ${node} are missing: ${reason}`, node });
   }
 }
@@ -198,4 +198,10 @@ function isNew(record: NodeRecord, position: Position): boolean {
   if (record.data.length > 0) return position.advance(record);
   if (!record.isBacklog) position.pass(record.atNs);
   return true;
+}
+
+function reasonOf(error: unknown): string {
+  if (codeOf(error) === 'NOT_IMPLEMENTED') return 'its release is too old: upgrade it';
+  const failure = transportFailureOf(error);
+  return failure ? `its daemon does not answer at ${failure.addr} (${failure.cause})` : messageOf(error);
 }

@@ -6,6 +6,7 @@ import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { RelayedTask } from '#proto/gen/shoal.ts';
 import { readAll } from '#proto/http/body.ts';
 import { openRelay } from '#proto/rpc/relay.ts';
+import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -63,7 +64,7 @@ export async function callNode(
     if (codeOf(cause) === 'NOT_IMPLEMENTED') throw tooOld(node);
     throw new ShoalError(
       'UNAVAILABLE',
-      `node ${nameOf(node)} does not answer: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${messageOf(cause)})`,
+      `node ${nameOf(node)} does not answer: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${transportFailureOf(cause)?.cause ?? messageOf(cause)})`,
       { cause },
     );
   }

@@ -55,6 +55,22 @@ export function fromStatus(ended: unknown, call: string): ShoalError {
   return leader === undefined ? new ShoalError(code, ended.details) : new NotLeaderError(leader || undefined);
 }
 
+/** Explanations for operators, by a part of the transport's message. */
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/ECONNREFUSED/, 'nothing listens there'],
+  [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'the host name is not known'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'there is no route to it'],
+  [/ETIMEDOUT|deadline/i, 'it does not answer'],
+  [/Connection dropped/, 'the connection was lost'],
+];
+
+/** Returns the address and the cause in plain words, for a call that `fromStatus` found without an answer of a node. */
+export function transportFailureOf(error: unknown): Readonly<Record<'addr' | 'cause', string>> | undefined {
+  const [, addr, details] = /^\/\S+ at (\S+): (.*)$/s.exec(messageOf(error)) ?? [];
+  if (addr === undefined || details === undefined) return undefined;
+  return { addr, cause: CAUSES.find(([pattern]) => pattern.test(details))?.[1] ?? details };
+}
+
 /** Rethrows an InvariantError outside the call, so that it stops the process instead of failing one call. */
 export function rethrowBug(error: unknown): void {
   if (error instanceof InvariantError) {

@@ -1,7 +1,7 @@
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import test from 'ava';
 import { FAILURES, type FailureCode, ShoalError } from '#proto/base/errors.ts';
-import { fromStatus, NotLeaderError, toStatus } from '#proto/rpc/status.ts';
+import { fromStatus, NotLeaderError, toStatus, transportFailureOf } from '#proto/rpc/status.ts';
 
 /** Returns the status as grpc-js reports it to the client. */
 function arrived(sent: StatusObject): Error {
@@ -44,4 +44,14 @@ test('status: a broken connection is UNAVAILABLE with the name of the call', (t)
   }
   const late = arrived({ code: status.DEADLINE_EXCEEDED, details: 'late', metadata: new Metadata() });
   t.is(fromStatus(late, 'call').code, 'DEADLINE_EXCEEDED');
+});
+
+test('status: a call without an answer is explained without the words of the library', (t) => {
+  const details = 'No connection established. Last error: Error: connect ECONNREFUSED. Resolution note: ';
+  const refused = arrived({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
+  t.deepEqual(transportFailureOf(fromStatus(refused, '/a/B at [::1]:7946')), {
+    addr: '[::1]:7946',
+    cause: 'nothing listens there',
+  });
+  t.is(transportFailureOf(new ShoalError('UNAVAILABLE', 'no leader')), undefined);
 });
