@@ -49,3 +49,8 @@ export interface SilenceView {
   readonly Author: string;
   readonly Comment: string;
 }
+
+export interface AddedSilenceView extends SilenceView {
+  /** Present if nothing has the silence's name now. */
+  readonly Warning?: string;
+}

@@ -16,8 +16,9 @@ import {
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
 import { callOf, testMessage } from './delivery/messages.ts';
-import type { AddedReceiverView } from './replies.ts';
+import type { AddedReceiverView, AddedSilenceView } from './replies.ts';
 import { findReceiver, type ReceiverRequest, type SilenceRequest } from './settings.ts';
+import { isSubjectName } from './subjects.ts';
 import { alertViews, receiverView, silenceView } from './view.ts';
 
 function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
@@ -132,9 +133,13 @@ async function testReceiver(
   return emptyReply();
 }
 
-async function addSilence({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function addSilence({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const wanted = decodeBody(silenceRequest, await request.json<unknown>());
   const silence = await control.alerts.addSilence(wanted, request.caller.name);
   request.note({ object: silence.id });
-  return json(silenceView(silence), 201);
+  const { name } = silence;
+  const isUnknown = name !== undefined && !isSubjectName(store.view(), name);
+  const Warning = `no node, stack, service, volume or host has the name ${name} now, so nothing is silenced yet`;
+  const view: AddedSilenceView = { ...silenceView(silence), ...(isUnknown && { Warning }) };
+  return json(view, 201);
 }

@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { AddedReceiverView, SilenceView } from '#manager/alerts/replies.ts';
+import type { AddedReceiverView, AddedSilenceView } from '#manager/alerts/replies.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
 import { PROBLEM_KINDS } from '#proto/types/problem.ts';
@@ -142,7 +142,8 @@ async function silence(name: string | undefined, opts: SilenceOpts, command: Com
     Seconds: opts.for,
     Comment: opts.comment,
   };
-  const { ID, Until } = await clientFor(command).call<SilenceView>('POST', SILENCES, { body });
+  const { ID, Until, Warning } = await clientFor(command).call<AddedSilenceView>('POST', SILENCES, { body });
+  if (Warning !== undefined) console.error(`WARNING: ${Warning}`);
   console.error(`Silenced until ${minuteOf(Until)}.`);
   console.log(ID);
 }

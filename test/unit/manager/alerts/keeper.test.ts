@@ -144,6 +144,16 @@ test('alerts: a silence holds back what it matches until its end, but not the en
   t.is(lab.api.view.alertSilences.size, 0);
 });
 
+test('alerts: a silence for a name that nothing has is stored, with a warning', async (t) => {
+  await using lab = await withReceiver();
+  const reply = async (Name: string): Promise<string> =>
+    JSON.stringify(await lab.api.call('POST', '/shoal/alert-silences', { Name, Seconds: 300 }));
+  await lab.setNode('w1', 'ready');
+  t.notRegex(await reply('w1'), /Warning/);
+  t.regex(await reply('ww1'), /has the name ww1 now/);
+  t.is(lab.api.view.alertSilences.size, 2);
+});
+
 test('alerts: filters choose the receivers, a new one gets the open alerts, and a removed one nothing', async (t) => {
   await using lab = await withReceiver();
   await lab.api.call('POST', '/shoal/projects', { Name: 'shop' });
