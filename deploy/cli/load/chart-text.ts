@@ -54,7 +54,8 @@ export function chartLines(chart: ChartView): string[] {
   });
   const title = `${printable(Name)}${Removed ? ' (removed)' : ''}, ${minuteOf(Since)} to ${minuteOf(Until)}`;
   if (rows.length === 0) return [`${title}: nothing was measured. A minute is recorded after its end.`];
-  const legend = `${StepSeconds / 60} min a bar, ${GAP} not measured`;
+  const step = StepSeconds % 3_600 === 0 ? `${StepSeconds / 3_600} h` : `${StepSeconds / 60} min`;
+  const legend = `${step} a bar, ${GAP} not measured`;
   return [`${title}; ${legend}`, ...tableLines([], rows)];
 }
 

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { Command, Option } from 'commander';
+import { Command, type CommanderError, Option } from 'commander';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { clientFor, collectValues, errorText, pathOf } from '../context.ts';
 import { ApiError, type EngineClient, isUnknownRoute } from '../engine-client.ts';
@@ -31,7 +31,7 @@ export function runCommand(): Command {
     .option('--entrypoint <program>', "replace the service's entrypoint; empty for none")
     .addOption(new Option('-i, --interactive').hideHelp())
     .addOption(new Option('-t, --tty').hideHelp())
-    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
+    .exitOverride(exitForUsage)
     .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
       try {
         checkWhole('shoal run', args, command.parent?.args ?? []);
@@ -41,6 +41,13 @@ export function runCommand(): Command {
         process.exitCode = NOT_RUN;
       }
     });
+}
+
+/** Ends the process after the help, or after a wrong command line, with a status that is not taken for the command's. */
+export function exitForUsage({ code, exitCode }: CommanderError): never {
+  if (code === 'commander.unknownOption')
+    console.error('If it belongs to the command, put -- before the command.');
+  process.exit(exitCode === 0 ? 0 : NOT_RUN);
 }
 
 /** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */

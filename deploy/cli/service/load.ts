@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { ServiceLoadView, TaskLoadView } from '#manager/api/load.ts';
 import type { ScalingView } from '#manager/orchestrator/autoscale/view.ts';
 import { clientFor } from '../context.ts';
+import { ApiError, type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { addList, printList } from '../list.ts';
 import { addChartOptions, asksForChart, type ChartOpts, printChart } from '../load/chart.ts';
 import { humanSize } from '../output.ts';
@@ -16,8 +17,7 @@ export function addLoad(service: Command): void {
     )
     .action(async (name: string, opts: ChartOpts, command: Command) => {
       if (asksForChart(opts)) return await printChart(clientFor(command), 'service', name, opts);
-      const path = `/shoal/services/${encodeURIComponent(name)}/load`;
-      const load = await clientFor(command).call<ServiceLoadView>('GET', path);
+      const load = await readLoad(clientFor(command), name);
       const hasRequests = load.Tasks.some(({ RequestsPerSecond }) => RequestsPerSecond !== undefined);
       printList(opts, load.Tasks, {
         headings: hasRequests ? [...HEADINGS, 'REQUESTS/S'] : HEADINGS,
@@ -29,9 +29,23 @@ export function addLoad(service: Command): void {
         json: load,
       });
       if (opts.json || opts.quiet) return;
+      if (load.Tasks.length === 0) console.error(`No task runs. ${pastHint(load.Name)}`);
       if (load.Scaling) console.log(`\n${scalingLines(load.Name, load.Scaling).join('\n')}`);
       if (load.Sleep !== undefined) console.log(`\n${load.Sleep}`);
     });
+}
+
+async function readLoad(client: EngineClient, name: string): Promise<ServiceLoadView> {
+  try {
+    return await client.call('GET', `/shoal/services/${encodeURIComponent(name)}/load`);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 404 || isUnknownRoute(error)) throw error;
+    throw new ApiError(error.status, `${error.message}. ${pastHint(name)}`);
+  }
+}
+
+function pastHint(service: string): string {
+  return `For earlier load: shoal service load ${service} --since 12h`;
 }
 
 /** Returns the lines that show a service's autoscaling settings and why it was last scaled. */

@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { lstatSync } from 'node:fs';
 import { cp, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -96,7 +97,8 @@ async function moveOrMerge(from: string, to: string): Promise<void> {
 
 async function upload(archive: Archive, source: string, target: string): Promise<void> {
   const from = resolve(source);
-  await lstat(from);
+  if (lstatSync(from, { throwIfNoEntry: false }) === undefined)
+    throw new Error(`${source} does not exist on this machine`);
   const folder = await folderAt(archive, resolve('/', target));
   const place = resolve('/', placeOf(source, folder ?? target, folder !== undefined));
   await archive.client.call('PUT', archive.route, {

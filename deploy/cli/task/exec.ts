@@ -6,7 +6,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
 import { copyFrames, write } from '../run/copy-output.ts';
 import { NOT_RUN } from '../run/one-off-task.ts';
-import { checkWhole } from '../run/run.ts';
+import { checkWhole, exitForUsage } from '../run/run.ts';
 import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
 
 interface ExecOpts extends ChoiceOpts {
@@ -39,7 +39,7 @@ export function addExec(service: Command): void {
     .option('-t, --tty', 'give the command a terminal (default if input and output are one)')
     .option('-T, --no-tty', 'give the command no terminal')
     .addHelpText('after', NOTE)
-    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : NOT_RUN))
+    .exitOverride(exitForUsage)
     .action(async (name: string, args: string[], opts: ExecOpts, command: Command) => {
       try {
         checkWhole('shoal service exec', args, command.parent?.args ?? []);

@@ -63,6 +63,7 @@ test('run: an option among the words of the command is refused, not taken out of
   for (const words of [
     ['grep', '-e', 'word', 'file'],
     ['npm', 'test', '--', 'file'],
+    ['ls', '-l'],
   ]) {
     const { code, err, changes } = await withOldDaemon('run', 'web', ...words);
     t.deepEqual([code, changes], [125, []]);
