@@ -63,7 +63,7 @@ export interface Demand {
 export type Amounts = ReadonlyMap<string, number>;
 
 const NANO_CPUS = 'nano-cpus';
-const MEMORY_BYTES = 'memory-bytes';
+export const MEMORY_BYTES = 'memory-bytes';
 const GENERIC = 'generic/';
 
 /** Returns what a revision requires of a node. Throws INVALID_ARGUMENT for invalid constraints. */

@@ -8,7 +8,7 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { newestOf } from '../../orchestrator/slots.ts';
 import { serviceSubject, timeText } from './context.ts';
 import { vacancyProblem } from './services.ts';
-import { doubtfulSlots, taskText, vacancyOf } from './slots.ts';
+import { doubtfulSlots, lastLinesCommand, taskText, vacancyOf } from './slots.ts';
 
 /** A run that outlasts the next scheduled time by less than this has only made the job skip that time. */
 const OVERDUE_MS = 15 * 60_000;
@@ -29,7 +29,7 @@ function failureOf(state: ServiceState): Fault | undefined {
   const fault = {
     kind: 'job-failed',
     summary: `job ${spec.name} has failed`,
-    next: `shoal logs ${spec.name}`,
+    next: lastLinesCommand(spec.name),
   } as const;
   const task = failedTaskOf(state, true);
   if (task !== undefined) return { ...fault, cause: taskText(state, task), sinceMs: endedAtMs(task) };

@@ -4,7 +4,15 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { endedByItself, isLost } from '../../orchestrator/slots.ts';
 import { taskCounts } from '../task-counts.ts';
 import { nodeKey, type ProblemContext, serviceSubject } from './context.ts';
-import { type CrashLoop, crashLoopOf, doubtfulSlots, taskText, type Vacancy, vacancyOf } from './slots.ts';
+import {
+  type CrashLoop,
+  crashLoopOf,
+  doubtfulSlots,
+  nextAfterFailure,
+  taskText,
+  type Vacancy,
+  vacancyOf,
+} from './slots.ts';
 
 /** Fewer errors in a minute, or a smaller share of the requests, are no problem. */
 const ERRORS_MIN = 10;
@@ -33,11 +41,12 @@ function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: Cras
   const { view, service } = state;
   const { name } = service.spec;
   return {
-    ...{ key: `tasks/${service.id}`, kind: 'crash-loop', level: 'error', sinceMs },
+    ...{ key: `tasks/${service.id}`, kind: 'crash-loop', level: 'error' },
+    ...(sinceMs !== undefined && { sinceMs }),
     subject: serviceSubject(view, service),
     summary: `service ${name} keeps failing: ${restarts} restarts`,
     cause: taskText(state, task),
-    next: task.status.container ? `shoal logs ${name}` : `shoal service explain ${name}`,
+    next: nextAfterFailure(state, task),
   };
 }
 

@@ -1,8 +1,10 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import type { Task } from '#proto/types/objects.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, OUT_OF_MEMORY_ERROR, TaskState } from '#proto/types/states.ts';
+import { MEMORY_BYTES, textOfAmount } from '#scheduler/demand.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { waitOfFirstTasks } from '../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../orchestrator/explain/task-reason.ts';
@@ -23,6 +25,8 @@ const FAILURES_MIN = 3;
 const FAILURES_WINDOW_MS = 30 * 60_000;
 /** A crash loop has ended when a task has run this long, and twice as long as those that failed. */
 const RECOVERED_MS = 60_000;
+/** The history of load may have no measurement of a task that has run for less. */
+const MEASURED_MS = 30_000;
 /** A task may wait this long for a node, for example until its predecessor has released a port. */
 const PLACEMENT_MS_MAX = 10_000;
 
@@ -32,7 +36,9 @@ export interface SlotFault {
   readonly sinceMs: number;
 }
 
-export interface CrashLoop extends SlotFault {
+export interface CrashLoop extends Pick<SlotFault, 'task'> {
+  /** Undefined if the first failure has left the task history. */
+  readonly sinceMs: number | undefined;
   readonly restarts: number;
 }
 
@@ -56,15 +62,26 @@ export function crashLoopOf({ service }: ServiceState, slot: Slot, nowMs: number
   const newest = newestOf(slot);
   const { attempt: restarts = 0 } = newest;
   if (restarts < FAILURES_MIN || hasSucceeded(service, newest)) return undefined;
-  const failed = slot.tasks
-    .filter((task) => endedByItself(task) && task.specVersion === newest.specVersion)
-    .slice(-FAILURES_MIN);
+  const listed = slot.tasks.filter((task) => endedByItself(task) && task.specVersion === newest.specVersion);
+  const failed = listed.slice(-FAILURES_MIN);
   // With a short task history, the successor's creation dates the last failure.
-  const sinceMs = failed[0] === undefined ? newest.createdAtMs : endedAtMs(failed[0]);
-  if (nowMs - sinceMs > FAILURES_WINDOW_MS || !isActive(newest)) return undefined;
-  const ranMs = (task: Task, untilMs: number): number => untilMs - (runningSinceMs(task) ?? untilMs);
+  const fromMs = failed[0] === undefined ? newest.createdAtMs : endedAtMs(failed[0]);
+  if (nowMs - fromMs > FAILURES_WINDOW_MS || !isActive(newest)) return undefined;
   const neededMs = Math.max(RECOVERED_MS, ...failed.map((task) => 2 * ranMs(task, endedAtMs(task))));
-  return ranMs(newest, nowMs) >= neededMs ? undefined : { task: failed.at(-1) ?? newest, sinceMs, restarts };
+  if (ranMs(newest, nowMs) >= neededMs) return undefined;
+  return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts };
+}
+
+function ranMs(task: Task, untilMs: number): number {
+  return untilMs - (runningSinceMs(task) ?? untilMs);
+}
+
+/** Returns when the last series of failures began, if these tasks reach back that far. */
+function firstFailureMs(failed: readonly Task[]): number | undefined {
+  const first = failed.findLast(
+    (task) => !task.attempt || endedAtMs(task) - task.createdAtMs > FAILURES_WINDOW_MS,
+  );
+  return first && endedAtMs(first);
 }
 
 /** Returns why a slot has no running task; undefined if it has one, needs none, or is getting one in the usual time. */
@@ -97,9 +114,31 @@ function lostNodeOf(state: ServiceState, slot: Slot): NodeId | undefined {
 /** Returns a task's error or state, with its node. */
 export function taskText(
   { view, service }: Pick<ServiceState, 'view' | 'service'>,
-  { slot, nodeId, status }: Task,
+  { slot, nodeId, status, specVersion }: Task,
 ): string {
   const node = nodeId && view.nodes.get(nodeId)?.description?.hostname;
-  const name = slot === 0 ? service.spec.name : `${service.spec.name}.${slot}`;
-  return `${name}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}`;
+  const isKilled = status.error?.includes(OUT_OF_MEMORY_ERROR);
+  const limit =
+    isKilled && specVersion === taskVersionOf(service) && service.spec.task.resources?.limits?.memoryBytes;
+  const note = limit ? ` (its limit is ${textOfAmount(MEMORY_BYTES, limit)})` : '';
+  return `${slotName(service, slot)}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}${note}`;
+}
+
+/** Returns the command that tells why a task has failed. A process that is killed for lack of memory logs nothing about it. */
+export function nextAfterFailure({ service }: ServiceState, task: Task): string {
+  const { slot, status } = task;
+  const { name } = service.spec;
+  const isInHistory = ranMs(task, endedAtMs(task)) >= MEASURED_MS;
+  if (isInHistory && status.error?.includes(OUT_OF_MEMORY_ERROR))
+    return `shoal service load ${name} --since 12h`;
+  return status.container ? lastLinesCommand(slotName(service, slot)) : `shoal service explain ${name}`;
+}
+
+/** Without a limit, the command would begin with the lines of a week ago. */
+export function lastLinesCommand(name: string): string {
+  return `shoal logs ${name} -n 100`;
+}
+
+function slotName({ spec }: Service, slot: number): string {
+  return slot === 0 ? spec.name : `${spec.name}.${slot}`;
 }

@@ -78,18 +78,41 @@ test('status: a crash loop shows within a minute, lasts through the longest dela
     { kind: 'crash-loop', level: 'error', summary: 'service shop_web keeps failing: 3 restarts' },
   ]);
   t.regex(problems(sim)[0]?.cause ?? '', /^shop_web\.1 on [ab]: task: non-zero exit \(1\)$/);
+  t.true((problems(sim)[0]?.sinceMs ?? 0) >= sim.nowMs - 30_000);
   const keys = new Set<string | undefined>();
   for (let minutes = 0; minutes < 120; minutes++) {
     sim.advance(MINUTE_MS);
     keys.add(problems(sim)[0]?.key);
   }
   t.deepEqual([...keys], [`tasks/${sim.idOf('web')}`]);
+  t.is(problems(sim)[0]?.sinceMs, undefined, 'the beginning has left the task history');
   t.deepEqual(healths(sim), ['shop_web failing']);
   sim.actsAs.clear();
   sim.advance(sim.requeueAtMs - sim.nowMs + MINUTE_MS - 1);
   t.is(problems(sim).length, 1);
   sim.advance(1);
   t.deepEqual(lines(sim), []);
+});
+
+test('status: a crash loop leads to the last lines of its slot, or after a kill for lack of memory to the limit and the load', (t) => {
+  const after = (error: string, pauseMs = 55_000) => {
+    const sim = deployed(spec('web:1', { task: { resources: { limits: { memoryBytes: 16 * 1024 ** 2 } } } }));
+    for (let crashes = 0; crashes < 3; crashes++) {
+      sim.advance(pauseMs);
+      sim.crash('web', error);
+    }
+    sim.advance(1_000);
+    return problems(sim).map(({ cause, next }) => [cause.replace(/^.*?: /, ''), next]);
+  };
+  t.deepEqual(after('exit (3)'), [['exit (3)', 'shoal logs shop_web.1 -n 100']]);
+  t.is(
+    after('killed: out of memory', 25_000)[0]?.[1],
+    'shoal logs shop_web.1 -n 100',
+    'too short to be measured',
+  );
+  t.deepEqual(after('killed: out of memory'), [
+    ['killed: out of memory (its limit is 16MiB of memory)', 'shoal service load shop_web --since 12h'],
+  ]);
 });
 
 test('status: failures that are days apart are no crash loop', (t) => {
