@@ -9,6 +9,7 @@ export default ({ production }) => ({
         '{proto,deploy/package/manual}/generate.ts!',
         'deploy/{check,demo/load}.ts!',
         'manager/dashboard/page/app.ts!',
+        'manager/console/app/main.ts!',
         'test/**/*.ts',
       ],
       project: ['{agent,deploy,manager,proto,scheduler}/**/*.{ts,mjs}!', 'test/**/*.{ts,mjs}'],

@@ -185,7 +185,12 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
-  'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'htm', 'preact/hooks'] },
+  'manager/console/app': {
+    sees: ['proto', 'manager'],
+    packages: ['preact', 'preact/hooks', 'htm', 'uplot', '@xterm/xterm', '@xterm/addon-fit'],
+  },
+  'manager/console/app/model': { sees: ['proto', 'manager'], packages: [], pure: true },
+  'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },
   'agent/volumes/plan': {

@@ -112,7 +112,6 @@ function endToEnd(headers: IncomingHttpHeaders): IncomingHttpHeaders {
 /** Answers with a failure, and closes the connection, so that the next request begins anew. */
 export async function refuse(response: ServerResponse, error: unknown): Promise<void> {
   if (response.headersSent) return void response.destroy();
-  const reply = failureReply(error);
   response.shouldKeepAlive = false;
-  if (reply.kind !== 'hijacked') await writeReply(response, reply);
+  await writeReply(response, failureReply(error));
 }

@@ -1,6 +1,8 @@
 import { createRequire } from 'node:module';
 import { printable, printableJson } from './printable.ts';
 
+export { humanSize } from '#proto/base/bytes.ts';
+
 const NO_BORDERS = Object.fromEntries(
   [
     ...['top', 'top-mid', 'top-left', 'top-right', 'bottom', 'bottom-mid', 'bottom-left', 'bottom-right'],
@@ -51,13 +53,6 @@ export function humanAge(sinceMs: number, nowMs: number): string {
     if (count >= 1) return `${count} ${unit}${count === 1 ? '' : 's'}`;
   }
   return `${seconds} second${seconds === 1 ? '' : 's'}`;
-}
-
-/** Formats a byte count in Docker's units: `1.23MB`. */
-export function humanSize(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
-  const power = bytes < 1 ? 0 : Math.min(units.length - 1, Math.floor(Math.log10(bytes) / 3));
-  return `${Number((bytes / 1_000 ** power).toPrecision(3))}${units[power]}`;
 }
 
 /** Formats a time of the API to the minute; empty if there is none. */

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { type AccessCheck, ADMINISTRATOR } from '#proto/http/access.ts';
@@ -5,7 +6,7 @@ import { readAll } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiServer, serveApi } from '#proto/http/server.ts';
 import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import { type Asset, pageAssets } from './assets.ts';
+import type { Site } from '../console/site.ts';
 import type { LoadSummary } from './cluster-summary.ts';
 import type { Feed, LocalBalancing } from './feed.ts';
 
@@ -35,24 +36,34 @@ export function serveDashboard(opts: DashboardOpts, modules: DashboardModules): 
 }
 
 function dashboardRoutes(modules: DashboardModules): Route[] {
-  const metrics = async (): Promise<Reply> =>
-    replyOf({ type: 'text/plain; version=0.0.4', body: await modules.metrics() });
+  let site: Promise<Site> | undefined;
+  const file = async (path: string, { headers }: ApiRequest): Promise<Reply> => {
+    requireFeed(modules);
+    site ??= openPage();
+    const reply = await (await site)(path, headers);
+    if (reply === undefined) throw new ShoalError('NOT_FOUND', 'page not found');
+    return reply;
+  };
   return [
-    route('GET /metrics', 'view', metrics),
+    route('GET /metrics', 'view', () => showMetrics(modules)),
     route('GET /feed', 'view', (request) => openFeed(modules, request)),
     route('GET /paths/{id}', 'view', (request) => showPaths(modules, request)),
     route('POST /load', 'view', (request) => takeLoad(modules, request)),
-    ...pageAssets().map(([path, load]) =>
-      route(`GET ${path}`, 'view', async () => {
-        requireFeed(modules);
-        return replyOf(await load());
-      }),
-    ),
+    route('GET /', 'view', (request) => file('/', request)),
+    route('GET /assets/{path*}', 'view', (request) => file(`/assets/${request.ref}`, request)),
   ];
 }
 
-function replyOf({ type, body }: Asset): Reply {
-  return { kind: 'bytes', status: 200, contentType: type, body: Buffer.from(body) };
+async function openPage(): Promise<Site> {
+  // Loaded on demand: most daemons only send metrics.
+  const { openSite } = await import('../console/site.ts');
+  const page = join(import.meta.dirname, 'page');
+  return openSite({ script: join(page, 'app.ts'), styles: [join(page, 'style.css')] });
+}
+
+async function showMetrics({ metrics }: DashboardModules): Promise<Reply> {
+  const body = Buffer.from(await metrics());
+  return { kind: 'bytes', status: 200, contentType: 'text/plain; version=0.0.4', body };
 }
 
 function requireFeed({ feed }: DashboardModules): Feed {

@@ -3,7 +3,7 @@ import { type AccessCheck, isAnonymous, lackOfRight, unauthenticated } from './a
 import type { AuditEntry, AuditedRequest } from './audit.ts';
 import { readJson } from './body.ts';
 import { findRoute, type Route } from './router.ts';
-import type { RawRequest, Reply } from './types.ts';
+import type { CompleteReply, RawRequest, Reply } from './types.ts';
 import { answeredVersion, splitVersion } from './version.ts';
 
 /** The routes of one entry point, such as a listener, and the access check for its callers. */
@@ -53,7 +53,7 @@ export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw:
 }
 
 /** Returns the reply for a failure: the HTTP status of its code, and Docker's error body. */
-export function failureReply(error: unknown): Reply {
+export function failureReply(error: unknown): CompleteReply {
   const { http } = FAILURES[codeOf(error)];
   if (http === 304) return { kind: 'empty', status: http };
   return { kind: 'json', status: http, body: { message: messageOf(error) } };

@@ -62,12 +62,11 @@ export interface ServeOpts extends Api {
   /** Headers of every response. Default: those of the Engine API. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly limits?: Partial<ServerLimits>;
-}
-
-export interface ConnectionOpts extends Api, Pick<ServeOpts, 'caller'> {
   /** May answer a request in place of the routes, unless that is an upgrade. Returns undefined if it does not. */
   readonly intercept?: (request: IncomingMessage, response: ServerResponse) => Promise<void> | undefined;
 }
+
+export type ConnectionOpts = Api & Pick<ServeOpts, 'caller' | 'intercept'>;
 
 export interface ApiServer extends AsyncDisposable {
   /** Socket paths and host:port pairs that the server listens on. */

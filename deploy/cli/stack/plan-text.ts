@@ -1,8 +1,8 @@
 import type { FieldChange, StackPlanView } from '#manager/api/deployments/json.ts';
 import type { RoutePlan } from '#manager/api/ingress/json.ts';
+import { INCOMPLETE, objectLine, taskLine, volumeLine } from '#manager/api/plans/plan-lines.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import type { ServicePlan, TaskPlan } from '#manager/orchestrator/plan-difference.ts';
-import { INCOMPLETE, objectLine, taskLine, volumeLine } from '../plan/plan-text.ts';
 import { counted, type Terminal, withShortDigests } from './terminal.ts';
 
 /** A line names at most this many nodes and counts the rest. */

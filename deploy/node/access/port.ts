@@ -6,6 +6,7 @@ import type { Api } from '#proto/http/dispatch.ts';
 import { serveApi } from '#proto/http/server.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { AnonymousConnections } from './anonymous-connections.ts';
+import { consoleFiles } from './console-files.ts';
 import { Gate, type GateModules } from './gate.ts';
 import { PortCertificates } from './port-certificates.ts';
 
@@ -49,7 +50,9 @@ export async function openPort(row: AccessPort, modules: PortModules): Promise<O
   };
   const caller = gate.callerOf((socket) => anonymous.release(socket));
   const listen = [{ kind: 'tcp', host: '', port: row.port, makeServer }] as const;
-  stack.use(await serveApi({ ...modules.api, listen, caller }, modules));
+  stack.use(
+    await serveApi({ ...modules.api, listen, caller, intercept: consoleFiles(modules.log) }, modules),
+  );
   const running = stack.move();
   return {
     port: row.port,

@@ -1,6 +1,6 @@
-import htm from 'htm';
 import { type ComponentChildren, h, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { html } from '../../console/app/parts/html.ts';
 import type {
   ClusterSummary,
   LoadSummary,
@@ -11,9 +11,6 @@ import type {
 } from '../cluster-summary.ts';
 import type { EndpointPath, ServicePaths } from '../service-paths.ts';
 
-type Html = (strings: TemplateStringsArray, ...values: unknown[]) => ComponentChildren;
-// The package's types describe its CommonJS build, the browser loads the ES module.
-const html = (htm as unknown as { bind(create: typeof h): Html }).bind(h);
 const RECONNECT_MS = 1_000;
 const PATHS_EVERY_MS = 1_000;
 const EFFECTS_SHOWN = 4;

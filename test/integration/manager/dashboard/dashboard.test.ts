@@ -156,7 +156,7 @@ test('dashboard: serves the page, its script and all imported modules itself', a
   await using dashboard = await open();
   const page = await fetch(`${dashboard.url}/`);
   t.is(page.headers.get('content-security-policy'), "default-src 'self'");
-  const scripts = ['/app.js'];
+  const scripts = [/<script type="module" src="([^"]+)"/.exec(await page.text())?.[1] ?? ''];
   for (const path of scripts) {
     const response = await fetch(`${dashboard.url}${path}`);
     t.is(response.status, 200, path);
@@ -168,7 +168,8 @@ test('dashboard: serves the page, its script and all imported modules itself', a
       if (!scripts.includes(target)) scripts.push(target);
     }
   }
-  t.deepEqual(scripts.sort(), ['/app.js', '/vendor/hooks.js', '/vendor/htm.js', '/vendor/preact.js']);
+  t.true(scripts.includes('/assets/packages/preact/hooks.js'));
+  t.is((await fetch(`${dashboard.url}/assets/manager/dashboard/server.js`)).status, 404);
 });
 
 test('dashboard: metrics have the Prometheus text format', async (t) => {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { planLines } from '#deploy/cli/plan/plan-text.ts';
+import { planLines } from '#manager/api/plans/plan-lines.ts';
 import { forecast } from '#manager/leader/forecast.ts';
 import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
 import type { Change } from '#manager/store/changes.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { planLines } from '#deploy/cli/plan/plan-text.ts';
 import { explanationLines } from '#deploy/cli/service/explain.ts';
+import { planLines } from '#manager/api/plans/plan-lines.ts';
 import { forecast } from '#manager/leader/forecast.ts';
 import { countedUsage } from '#manager/leader/usage-counters.ts';
 import { newObstacles } from '#manager/leader/volume-forecast.ts';

@@ -1,0 +1,69 @@
+import { useEffect, useState } from 'preact/hooks';
+import { type ApiError, asApiError, request } from './api.ts';
+import { type ChangeKind, onChange } from './live.ts';
+
+/** Both are undefined until the first reply. While the manager does not answer, the last data stays beside the error. */
+export interface Loading<T> {
+  readonly data?: T | undefined;
+  readonly error?: ApiError | undefined;
+}
+
+interface ReloadOpts {
+  /** Loads again after objects of these kinds have changed. */
+  readonly on?: readonly ChangeKind[];
+  /** Loads again at this interval, for measurements, of which no change is announced. */
+  readonly everyMs?: number;
+}
+
+/** The least time between two requests of one hook, however much changes. */
+const PAUSE_MS = 500;
+const RETRY_MS = 3_000;
+
+/** Returns the reply to a GET, and keeps it current. Without a path it loads nothing. */
+export function useApi<T>(path: string | undefined, opts: ReloadOpts = {}): Loading<T> {
+  const [state, setState] = useState<Loading<T> & { readonly path?: string }>({});
+  useEffect(() => {
+    if (path === undefined) return undefined;
+    const ended = new AbortController();
+    const report = ({ data, error }: Loading<T>): void =>
+      setState((old) => ({ path, error, data: isPassing(error) && old.path === path ? old.data : data }));
+    void keepLoading(path, opts, report, ended.signal);
+    return () => ended.abort();
+  }, [path, opts.on?.join(), opts.everyMs]);
+  return state.path === path ? state : {};
+}
+
+function isPassing(error: ApiError | undefined): boolean {
+  return error !== undefined && (error.status === 0 || (error.status >= 500 && error.status !== 501));
+}
+
+async function keepLoading<T>(
+  path: string,
+  { on = [], everyMs }: ReloadOpts,
+  report: (result: Loading<T>) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let due = Promise.withResolvers<void>();
+  const unsubscribe = onChange(on, () => due.resolve());
+  signal.addEventListener('abort', () => due.resolve());
+  for (;;) {
+    due = Promise.withResolvers();
+    const result: Loading<T> = await request<T>('GET', path, { signal }).then(
+      (data) => ({ data }),
+      (error: unknown) => ({ error: asApiError(error) }),
+    );
+    if (signal.aborted) return unsubscribe();
+    report(result);
+    const waitMs = isPassing(result.error) ? RETRY_MS : everyMs;
+    const timer = waitMs === undefined ? undefined : setTimeout(due.resolve, waitMs);
+    await Promise.all([due.promise, new Promise((resolve) => setTimeout(resolve, PAUSE_MS))]);
+    clearTimeout(timer);
+    await visible();
+  }
+}
+
+/** Resolves when the page is shown, so that a tab in the background costs the manager nothing. */
+async function visible(): Promise<void> {
+  while (document.hidden)
+    await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
+}

@@ -1,0 +1,4 @@
+import { h, render } from 'preact';
+import { App } from './shell/app.ts';
+
+render(h(App, {}), document.body);

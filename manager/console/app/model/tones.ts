@@ -1,0 +1,33 @@
+import type { NodeStatusView } from '../../../status/replies.ts';
+import type { ServiceHealth } from '../../../status/service-health.ts';
+
+/** The meaning of a colour. Each has an icon of its own. `busy`: a change goes on. `done`: it has ended well. */
+export type Tone = 'good' | 'warning' | 'error' | 'busy' | 'done' | 'neutral';
+
+/** A state as a badge shows it. */
+export interface State {
+  readonly tone: Tone;
+  readonly text: string;
+}
+
+const HEALTH_TONES: Readonly<Record<ServiceHealth, Tone>> = {
+  failing: 'error',
+  degraded: 'warning',
+  starting: 'busy',
+  updating: 'busy',
+  running: 'good',
+  completed: 'done',
+  scheduled: 'neutral',
+  asleep: 'neutral',
+  stopped: 'neutral',
+};
+
+export function serviceState(health: ServiceHealth): State {
+  return { tone: HEALTH_TONES[health], text: health };
+}
+
+export function nodeState({ State, Availability }: Pick<NodeStatusView, 'State' | 'Availability'>): State {
+  if (State !== 'ready') return { tone: State === 'down' ? 'error' : 'warning', text: State };
+  if (Availability === 'active') return { tone: 'good', text: 'ready' };
+  return { tone: 'neutral', text: Availability === 'drain' ? 'drained' : 'paused' };
+}

@@ -1,0 +1,15 @@
+import type { FieldChange } from '../../../api/deployments/json.ts';
+import { type Content, html } from './html.ts';
+
+/** The old and the new values of fields. */
+export function Differences({ changes }: { readonly changes: readonly FieldChange[] }): Content {
+  const fields = changes.map(
+    ({ Field, Removed, Added }) => html`
+      <dt>${Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')}</dt>
+      <dd>
+        ${Removed.map((value) => html`<del><b>−</b>${value}</del>`)}
+        ${Added.map((value) => html`<ins><b>+</b>${value}</ins>`)}
+      </dd>`,
+  );
+  return html`<dl class="differences">${fields}</dl>`;
+}

@@ -1,0 +1,43 @@
+import { h } from 'preact';
+import type { PlanView } from '../../../api/plan.ts';
+import { planLines } from '../../../api/plans/plan-lines.ts';
+import { request } from '../client/api.ts';
+import { counted } from '../model/format.ts';
+import { type Content, html } from './html.ts';
+import { Notice } from './states.ts';
+
+/** A request that an action first plans and then sends. */
+export interface PlannedRequest {
+  readonly method: 'POST' | 'DELETE';
+  readonly path: string;
+  readonly body?: unknown;
+}
+
+const LINES_MAX = 200;
+
+/** Returns the forecast of the requests' effects, in the words of `shoal service plan`. */
+export async function planOf(requests: readonly PlannedRequest[], signal: AbortSignal): Promise<Content> {
+  const Requests = requests.map(({ method, path, body }) => ({
+    Method: method,
+    Path: path,
+    Body: body === undefined ? '' : JSON.stringify(body),
+  }));
+  const plan = await request<PlanView>('POST', '/shoal/plan', { body: { Requests }, signal });
+  return h(PlanLines, { lines: planLines({ ...plan, Warnings: [] }), warnings: plan.Warnings ?? [] });
+}
+
+interface PlanLinesProps {
+  /** A line that begins with a space belongs to the one above. */
+  readonly lines: readonly string[];
+  readonly warnings?: readonly string[];
+}
+
+export function PlanLines({ lines, warnings = [] }: PlanLinesProps): Content {
+  const more = lines.length > LINES_MAX ? [`and ${counted(lines.length - LINES_MAX, 'more line')}`] : [];
+  const items = [...lines.slice(0, LINES_MAX), ...more].map(
+    (line) => html`<li class=${line.startsWith(' ') ? 'detail' : ''}>${line.trim()}</li>`,
+  );
+  return html`
+    ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
+    <ul class="plan" tabindex="0" aria-label="Plan">${items}</ul>`;
+}

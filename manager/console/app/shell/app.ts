@@ -1,0 +1,87 @@
+import { type ComponentType, h } from 'preact';
+import { useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
+import { address } from '../client/address.ts';
+import { useCell } from '../client/cell.ts';
+import { connection, startLive } from '../client/live.ts';
+import { loadUser, login } from '../client/user.ts';
+import { type Address, matchedName } from '../model/address.ts';
+import { OpenAction } from '../parts/action.ts';
+import { Button } from '../parts/button.ts';
+import { type Content, html } from '../parts/html.ts';
+import { Page, type ViewProps } from '../parts/page.ts';
+import { Empty, Failure, Notice, Skeleton } from '../parts/states.ts';
+import { LoginPage } from './login.ts';
+import { Navigation } from './navigation.ts';
+import { VIEWS, type View } from './views.ts';
+
+const BANNERS: Readonly<Record<string, string>> = {
+  lost: 'No connection to this manager. You see the last known state, until it answers again.',
+  'no-leader':
+    'This manager has no leader. Tasks keep running, but nothing can be changed, and you see the last known state.',
+};
+
+export function App(): Content {
+  const known = useCell(login);
+  useEffect(() => void loadUser(), []);
+  if (known?.user !== undefined) return h(Shell, { key: JSON.stringify(known.user) });
+  if (known === undefined) return undefined;
+  return html`<main class="entrance">${known.error ? h(Failure, { error: known.error }) : h(LoginPage, {})}</main>`;
+}
+
+function Shell(): Content {
+  const current = useCell(address);
+  const banner = BANNERS[useCell(connection)];
+  const main = useRef<HTMLElement>(null);
+  const path = current.segments.join('/');
+  useEffect(startLive, []);
+  useEffect(() => {
+    scrollTo(0, 0);
+    main.current?.focus({ preventScroll: true });
+  }, [path]);
+  return html`
+    <div class="shell">
+      ${h(Navigation, {})}
+      <main ref=${main} tabindex="-1">
+        <div class="banner" role="status">${banner && h(Notice, { tone: 'warning' }, banner)}</div>
+        ${h(CurrentView, { key: path, current })}
+      </main>
+      ${h(OpenAction, {})}
+    </div>`;
+}
+
+function CurrentView({ current }: { readonly current: Address }): Content {
+  const view = Object.values(VIEWS)
+    .flat()
+    .find(({ path }) => matchedName(path, current) !== undefined);
+  if (view !== undefined)
+    return h(LoadedView, { view, name: matchedName(view.path, current) ?? '', query: current.query });
+  const back = html`<a href="#/">Go to the overview</a>`;
+  return h(
+    Page,
+    { title: 'Not found' },
+    h(Empty, { title: 'The console has no page at this address' }, back),
+  );
+}
+
+function LoadedView({ view, ...props }: ViewProps & { readonly view: View }): Content {
+  const [module, setModule] = useState<{
+    readonly component?: ComponentType<ViewProps>;
+    readonly error?: unknown;
+  }>({});
+  const [thrown] = useErrorBoundary(reportError) as readonly [unknown, unknown];
+  useEffect(() => {
+    view.load().then(
+      (component) => setModule({ component }),
+      (error: unknown) => setModule({ error }),
+    );
+  }, [view]);
+  const error = thrown ?? module.error;
+  if (error === undefined)
+    return module.component ? h(module.component, props) : html`<div class="page">${h(Skeleton, {})}</div>`;
+  const reload = h(Button, { label: 'Reload', onClick: () => location.reload() });
+  return h(
+    Page,
+    { title: 'Error' },
+    h(Empty, { icon: 'error', title: 'This page cannot be shown' }, html`<p>${`${error}`}</p>`, reload),
+  );
+}

@@ -1,0 +1,25 @@
+import type { ComponentType } from 'preact';
+import type { Action } from '#proto/http/access.ts';
+import type { IconName } from '../parts/icon.ts';
+import type { ViewProps } from '../parts/page.ts';
+
+export interface View {
+  /** The address without `#/`; `:name` stands for one segment. */
+  readonly path: string;
+  readonly load: () => Promise<ComponentType<ViewProps>>;
+  /** The entry in the navigation, shown to users who have the right. Its default is `view`. */
+  readonly link?: { readonly label: string; readonly icon: IconName; readonly right?: Action };
+}
+
+/** The views by the groups of the navigation, in its order. Each is loaded when it is first shown. */
+export const VIEWS: Readonly<Record<string, readonly View[]>> = {
+  Workloads: [
+    {
+      path: '',
+      load: async () => (await import('../views/overview/overview.ts')).Overview,
+      link: { label: 'Overview', icon: 'overview' },
+    },
+  ],
+  Cluster: [],
+  Administration: [],
+};
