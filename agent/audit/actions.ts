@@ -43,6 +43,9 @@ const RENAMED: Readonly<Record<string, string>> = {
   'port.disable': 'access.disable',
   'port.enable': 'access.enable',
   'port.read': 'access.read',
+  'session.remove': 'logout',
+  'session.sso.code': 'login.sso.code',
+  'session.sso.start': 'login.sso.start',
   sso: 'sso.set',
   'stack.deployments': 'stack.deploy',
   trust: 'trust.add',
@@ -50,6 +53,8 @@ const RENAMED: Readonly<Record<string, string>> = {
 
 /** Returns the action of a route in records: `service.update` for `POST /services/{id}/update`. */
 export function actionName({ line }: Pick<Route, 'line'>): string {
+  // `POST /session` is a part of a build.
+  if (line === 'POST /shoal/access/session') return 'login';
   const [method = '', path = ''] = line.split(' ');
   const [noun = '', ...rest] = path.split('/').filter((segment) => !FILLER.test(segment));
   const isCollection = rest.length === 0 && path.endsWith('s');

@@ -26,8 +26,8 @@ type Outcome = Pick<AuditRecord, 'Time' | 'Result' | 'Status'>;
 
 const REFUSED_STATUSES = [401, 403, 429];
 const TEXT_CHARS_MAX = 200;
-/** Tokens, invitations, join tokens and unlock keys, which users paste where a name belongs. */
-const CODES = /(shoal_(?:token|invitation)_|SWM(?:TKN|KEY)-)\S+/g;
+/** The codes of credentials, join tokens and unlock keys, which users paste where a name belongs. */
+const CODES = /(shoal_(?:token|invitation|session|link)_|SWM(?:TKN|KEY)-)\S+/g;
 const URL_PASSWORD = /:\/\/[^/@]*@/g;
 
 /** Turns the requests that this node receives into audit records. */

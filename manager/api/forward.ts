@@ -21,7 +21,7 @@ import { noLeaderError } from './quorum.ts';
 /* Only the leader changes the cluster. Other managers forward the whole request to it and return its reply. */
 
 /** The request headers that are forwarded; the handlers use no others. */
-const FORWARDED_HEADERS = ['content-type', 'user-agent', 'x-registry-auth', 'x-registry-config'];
+const FORWARDED_HEADERS = ['content-type', 'origin', 'user-agent', 'x-registry-auth', 'x-registry-config'];
 /** How long a request waits for a leader. Longer than an election takes. */
 export const LEADER_WAIT_MS = 5_000;
 /** Delay before a retry after a manager has replied that it is not the leader. A leadership change ends the delay early. */

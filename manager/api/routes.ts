@@ -1,8 +1,10 @@
 import type { Route } from '#proto/http/router.ts';
 import { accessRoutes } from '../access/login/routes.ts';
+import { sessionRoutes } from '../access/login/session-routes.ts';
 import { oidcRoutes } from '../access/oidc/routes.ts';
 import { projectRoutes } from '../access/projects/routes.ts';
 import { alertRoutes } from '../alerts/routes.ts';
+import { watchRoutes } from '../console/feed/routes.ts';
 import { exportRoutes } from '../export/routes.ts';
 import { historyRoutes } from '../history/routes.ts';
 import { diskRoutes } from '../relay/routes.ts';
@@ -34,7 +36,7 @@ import { volumeRoutes } from './volumes/routes.ts';
  * `clusterNetworkProvider`.
  */
 export function clusterRoutes(modules: ClusterApiModules): Route[] {
-  return routesOf(handlersOf(modules), modules);
+  return [...routesOf(handlersOf(modules), modules), ...watchRoutes(modules)];
 }
 
 /**
@@ -86,6 +88,7 @@ function routesOf(handlers: Handlers, modules: ClusterApiModules): Route[] {
     ...managersBackupRoutes(handlers),
     ...certificateRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
+    ...sessionRoutes(handlers, modules),
     ...projectRoutes(handlers),
     ...oidcRoutes(handlers),
     ...planRoutes(handlers, modules, plannedRoutes),

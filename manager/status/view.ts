@@ -51,7 +51,7 @@ function deploymentView({ stack, number, status }: Deployment): DeploymentStatus
   return { Stack: stack, Number: number, Stage: status.stage, Since: timestamp(status.stageSinceMs) };
 }
 
-function nodeView({ id, description, role, manager, status, spec }: Node): NodeStatusView {
+export function nodeView({ id, description, role, manager, status, spec }: Node): NodeStatusView {
   return {
     ID: id,
     Name: description?.hostname || id,

@@ -12,6 +12,8 @@ export interface Api {
   /** Returns the routes of code that is loaded on demand. Called for requests that `routes` do not match. */
   readonly lazyRoutes?: () => Promise<readonly Route[]>;
   readonly permits: AccessCheck;
+  /** Applies the listener's own rules: throws, or returns the request that the handler gets. */
+  readonly admit?: (request: RawRequest, route: Route) => RawRequest;
   /** Absent where requests are part of another one, which is recorded: forwarded ones, and those of a plan. */
   readonly audit?: { begin(request: AuditedRequest): AuditEntry };
 }
@@ -20,7 +22,8 @@ export interface Api {
  * Finds the route of a request, checks that its caller may take the route's action, and calls the handler. Requests from all
  * entry points pass through here. Throws UNAUTHENTICATED, NOT_FOUND, FORBIDDEN or the handler's failure.
  */
-export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw: RawRequest): Promise<Reply> {
+export async function dispatch(api: Api, raw: RawRequest): Promise<Reply> {
+  const { routes, lazyRoutes, permits, admit, audit } = api;
   const { method, target, headers, caller } = raw;
   if (method === 'OPTIONS') return { kind: 'empty', status: 200 };
   const [pathname = '/'] = target.split('?', 1);
@@ -35,7 +38,7 @@ export async function dispatch({ routes, lazyRoutes, permits, audit }: Api, raw:
     const { action, handle } = route;
     if (!permits(caller, action)) throw lackOfRight(caller, action, line);
     const reply = await handle({
-      ...raw,
+      ...(admit?.(raw, route) ?? raw),
       ref,
       action,
       note: entry?.note ?? raw.note ?? (() => undefined),

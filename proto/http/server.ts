@@ -85,7 +85,7 @@ const ENGINE_LIMITS: ServerLimits = {
   requestMsMax: 0,
   closeGraceMs: CLOSE_GRACE_MS,
 };
-const ENGINE_HEADERS = {
+export const ENGINE_HEADERS = {
   'Api-Version': `1.${API_MINOR_MAX}`,
   'Docker-Experimental': 'false',
   Ostype: 'linux',

@@ -5,7 +5,13 @@ anyone:
   - POST /shoal/access/login/sso/code
   - POST /shoal/access/login/sso/device
   - POST /shoal/access/login/sso/start
+  - GET /shoal/access/session
+  - POST /shoal/access/session
+  - POST /shoal/access/session/sso/code
+  - POST /shoal/access/session/sso/start
 user:
+  - POST /shoal/access/links
+  - DELETE /shoal/access/session
   - GET /shoal/access/credentials
   - DELETE /shoal/access/credentials/{id}
   - POST /shoal/access/password
@@ -63,6 +69,7 @@ viewer:
   - GET /shoal/volumes
   - GET /shoal/volumes/{name}
   - GET /shoal/volumes/{name}/backups
+  - GET /shoal/watch
   - GET /system/df
   - GET /tasks
   - GET /tasks/{id}

@@ -64,7 +64,7 @@ function addRemoval(parent: Command, usage: string, description: string): void {
 
 /** A leaked token can be revoked by its text. Only its id is sent, because paths are recorded. */
 function withoutSecret(ref: string): string {
-  return /^shoal_(?:token|invitation)_([0-9a-z]{25})_/.exec(ref)?.[1] ?? ref;
+  return /^shoal_(?:token|invitation|link|session)_([0-9a-z]{25})_/.exec(ref)?.[1] ?? ref;
 }
 
 function rowOf(row: CredentialView): string[] {

@@ -1,7 +1,13 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { callerOf, credentialOf, type Proof, proofOfCode } from '#manager/access/login/callers.ts';
+import {
+  callerOf,
+  credentialOf,
+  type Proof,
+  proofOfCode,
+  proofOfSession,
+} from '#manager/access/login/callers.ts';
 import { type FreshViewModules, freshView } from '#manager/api/handlers.ts';
 import { SharedBarrier } from '#manager/dispatcher/shared-barrier.ts';
 import type { Store } from '#manager/store/view.ts';
@@ -11,6 +17,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { anonymousAt } from '#proto/http/access.ts';
 import { clientAddressOf } from '#proto/http/client-address.ts';
 import type { CallerOf } from '#proto/http/server.ts';
+import { sessionIn } from '#proto/http/session.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { includesRights } from '#proto/types/access/rights.ts';
@@ -89,9 +96,11 @@ export class Gate implements Disposable {
   }
 
   /** The only place that knows how credentials are presented. Tokens of other daemons may arrive beside a certificate. */
-  #proofOf({ headers, socket }: IncomingMessage): Proof | undefined {
+  #proofOf({ headers, socket, url = '' }: IncomingMessage): Proof | undefined {
     const bearer = /^Bearer +(shoal_.*)$/i.exec(headers.authorization ?? '')?.[1];
     if (bearer !== undefined) return proofOfCode('token', bearer);
+    const session = sessionIn(headers, url);
+    if (session !== undefined) return proofOfSession(session.cookie, session.key);
     const proof = this.#proofs.get(socket) ?? proofOfCertificate(socket as TLSSocket);
     if (proof !== undefined) this.#proofs.set(socket, proof);
     return proof;

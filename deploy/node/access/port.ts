@@ -3,9 +3,10 @@ import { createServer, type Server } from 'node:https';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Api } from '#proto/http/dispatch.ts';
-import { serveApi } from '#proto/http/server.ts';
+import { ENGINE_HEADERS, serveApi } from '#proto/http/server.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { AnonymousConnections } from './anonymous-connections.ts';
+import { admitBrowser, BROWSER_HEADERS } from './browsers.ts';
 import { consoleFiles } from './console-files.ts';
 import { Gate, type GateModules } from './gate.ts';
 import { PortCertificates } from './port-certificates.ts';
@@ -50,9 +51,12 @@ export async function openPort(row: AccessPort, modules: PortModules): Promise<O
   };
   const caller = gate.callerOf((socket) => anonymous.release(socket));
   const listen = [{ kind: 'tcp', host: '', port: row.port, makeServer }] as const;
-  stack.use(
-    await serveApi({ ...modules.api, listen, caller, intercept: consoleFiles(modules.log) }, modules),
-  );
+  const forBrowsers = {
+    headers: { ...ENGINE_HEADERS, ...BROWSER_HEADERS },
+    admit: admitBrowser,
+    intercept: consoleFiles(modules.log),
+  };
+  stack.use(await serveApi({ ...modules.api, listen, caller, ...forBrowsers }, modules));
   const running = stack.move();
   return {
     port: row.port,

@@ -82,9 +82,7 @@ export const rightsBody = objectField<RightsChange>({
 
 export const invitationBody = objectField<InvitationOpts>({ lifetimeMs, resets: ['Reset', booleanField] });
 
-export interface LoginRequest {
-  readonly publicKey: string;
-  readonly project?: string;
+export interface LoginProof {
   readonly user?: string;
   /** With an invitation: the new password. */
   readonly password?: string;
@@ -92,13 +90,27 @@ export interface LoginRequest {
   readonly token?: string;
 }
 
-export const loginBody = objectField<LoginRequest>({
-  publicKey: ['PublicKey', required(textField)],
-  project: ['Project', textField],
+export interface LoginRequest extends LoginProof {
+  readonly publicKey: string;
+  readonly project?: string;
+}
+
+const proofFields = {
   user: ['User', textField],
   password: ['Password', textField],
   invitation: ['Invitation', textField],
   token: ['Token', textField],
+} as const;
+
+export const loginBody = objectField<LoginRequest>({
+  publicKey: ['PublicKey', required(textField)],
+  project: ['Project', textField],
+  ...proofFields,
+});
+
+export const sessionBody = objectField<LoginProof & { readonly link?: string }>({
+  ...proofFields,
+  link: ['Link', textField],
 });
 
 export const passwordBody = objectField<{ readonly current: string; readonly next: string }>({

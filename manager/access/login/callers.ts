@@ -4,7 +4,7 @@ import { commonRights, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { externalRights } from '../oidc/rights.ts';
-import { type CodeKind, codeDigest, parseCode, sameDigest } from './codes.ts';
+import { type CodeKind, codeDigest, parseCode, sameDigest, sessionDigest } from './codes.ts';
 
 /* Finds the caller that a credential stands for. Nothing is cached, so a change of the store applies to the next request. */
 
@@ -15,10 +15,18 @@ export interface Proof extends Pick<Credential, 'kind' | 'id'> {
 
 export type NewCredential = Omit<Credential, keyof Stored>;
 
+/** What a login has, whatever its form. */
+export type LoginFields = Omit<NewCredential, 'id' | 'kind' | 'secret'>;
+
 /** Returns undefined if the text is no code of this kind. */
 export function proofOfCode(kind: CodeKind, text: string): Proof | undefined {
   const code = parseCode(text);
   return code?.kind === kind ? { kind, id: code.id, digest: codeDigest(text) } : undefined;
+}
+
+export function proofOfSession(cookie: string, key: string): Proof | undefined {
+  const proof = proofOfCode('session', cookie);
+  return proof && { ...proof, digest: sessionDigest(cookie, key) };
 }
 
 /** Returns the credential of a proof; undefined if it is wrong, expired or revoked, or the port is off. */

@@ -2,11 +2,11 @@ import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto';
 import type { Random } from '#proto/base/random.ts';
 
 /*
- * Tokens and invitations are `shoal_KIND_ID_SECRET_FINGERPRINT`. The prefix lets scanners find leaked ones; the fingerprint of
+ * Tokens, invitations, links and cookies are `shoal_KIND_ID_SECRET_FINGERPRINT`. The prefix lets scanners find leaked ones; the fingerprint of
  * the users' authority lets a client verify the cluster before it sends the code.
  */
 
-export type CodeKind = 'token' | 'invitation';
+export type CodeKind = 'token' | 'invitation' | 'link' | 'session';
 
 export interface Code {
   readonly kind: CodeKind;
@@ -16,7 +16,7 @@ export interface Code {
 }
 
 const SECRET_BYTES = 32;
-const CODE = /^shoal_(token|invitation)_([0-9a-z]{25})_[0-9a-f]{64}_([0-9a-f]{64})$/;
+const CODE = /^shoal_(token|invitation|link|session)_([0-9a-z]{25})_[0-9a-f]{64}_([0-9a-f]{64})$/;
 
 export function newCode({ kind, id, fingerprint }: Code, random: Pick<Random, 'bytes'>): string {
   return ['shoal', kind, id, Buffer.from(random.bytes(SECRET_BYTES)).toString('hex'), fingerprint].join('_');
@@ -31,6 +31,11 @@ export function parseCode(text: string): Code | undefined {
 /** Returns what the store keeps of a code. 256 random bits need no slow hash. */
 export function codeDigest(text: string): string {
   return createHash('sha256').update(text).digest('base64');
+}
+
+/** Returns what the store keeps of the two halves of a session. */
+export function sessionDigest(cookie: string, key: string): string {
+  return codeDigest(`${cookie} ${key}`);
 }
 
 /** Compares two digests in constant time. */

@@ -1,21 +1,29 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { unauthenticated } from '#proto/http/access.ts';
-import { keyDigest } from '#proto/rpc/certificates.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Credential, User } from '#proto/types/access/login.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
 import { newId } from '#proto/types/ids.ts';
 import type { Change } from '../../store/changes.ts';
-import { parseClientKey, signClient } from './authority.ts';
-import { callerOf, credentialOf, type NewCredential, proofOfCode, userOf } from './callers.ts';
+import {
+  callerOf,
+  credentialOf,
+  type LoginFields,
+  type NewCredential,
+  proofOfCode,
+  userOf,
+} from './callers.ts';
 import { checkProject, DAY_MS } from './checks.ts';
+import type { LoginClient } from './clients.ts';
 import type { CodeKind } from './codes.ts';
 import { FailedLogins } from './failed-logins.ts';
+import { createLink, loginOfLink } from './links.ts';
 import { Passwords } from './passwords.ts';
 import { disablePort, type EnableRequest, enablePort } from './port-settings.ts';
 import {
   additionOf,
+  isLogin,
   type LoginModules,
   type Minted,
   originOf,
@@ -25,21 +33,12 @@ import {
 } from './rows.ts';
 import { createToken, revoke, type TokenRequest } from './tokens.ts';
 import { requireUser, Users } from './users.ts';
-import { identityView, type LoginView } from './views.ts';
+import { type IdentityView, identityView } from './views.ts';
 
 const LOGIN_MS = 30 * DAY_MS;
 /** CI jobs log in anew each time, and seldom log out. */
 const TOKEN_LOGIN_MS = DAY_MS;
 const CHANGES_WAITING_MAX = 1_000;
-
-/** What every login names. */
-export interface ClientKey {
-  /** PEM. */
-  readonly publicKey: string;
-  readonly project?: string | undefined;
-}
-
-export type CertificateRequest = Omit<NewCredential, 'id' | 'kind' | 'secret' | 'project'> & ClientKey;
 
 /** The port, users and credentials. Works only on the leader, so the limits on failed logins hold for the whole cluster. */
 export class Logins {
@@ -68,25 +67,42 @@ export class Logins {
     return createToken(request, caller, this.#modules);
   }
 
+  createLink(caller: Caller): Promise<Minted> {
+    return createLink(caller, this.#modules);
+  }
+
   revoke(ref: string, caller: Caller): Promise<Credential> {
     return revoke(ref, caller, this.#modules);
   }
 
-  /** Stores a credential, in one transaction with `changes`, and certifies the client's key for it. */
-  issue(request: CertificateRequest, changes: readonly Change[] = []): Promise<LoginView> {
-    return this.#modules.mutex.run(() => this.#issue(request, changes));
+  /** Stores a credential, in one transaction with `changes`, and returns what the client needs to use it. */
+  issue<Given>(
+    fields: LoginFields,
+    client: LoginClient<Given>,
+    changes: readonly Change[],
+  ): Promise<IdentityView & Given> {
+    return this.#modules.mutex.run(() => this.#issue(fields, client, changes));
   }
 
-  async byPassword(name: string, password: string, key: ClientKey, address: string): Promise<LoginView> {
+  async byPassword<Given>(
+    name: string,
+    password: string,
+    client: LoginClient<Given>,
+    address: string,
+  ): Promise<IdentityView & Given> {
     const { store, mutex } = this.#modules;
     requirePort(store.view());
     const hash = await this.#verify(name, password, address);
     if (hash === undefined) throw unauthenticated();
-    return await mutex.run(() => this.#logIn(this.#unchanged(name, hash), 'password', key, []));
+    return await mutex.run(() => this.#logIn(this.#unchanged(name, hash), 'password', client, []));
   }
 
   /** Uses up an invitation. A password replaces the user's, and ends the user's other logins. */
-  async byInvitation(code: string, password: string | undefined, key: ClientKey): Promise<LoginView> {
+  async byInvitation<Given>(
+    code: string,
+    password: string | undefined,
+    client: LoginClient<Given>,
+  ): Promise<IdentityView & Given> {
     const { store, mutex } = this.#modules;
     // Checked first, so that a wrong invitation costs no hash.
     this.#require('invitation', code);
@@ -95,11 +111,11 @@ export class Logins {
       const invitation = this.#require('invitation', code);
       const user = requireUser(store.view(), invitation.name);
       const changes = secret === undefined ? [] : this.#passwordChanges(user, secret, '');
-      return this.#logIn(user, 'invitation', key, [removalOf(invitation), ...changes]);
+      return this.#logIn(user, 'invitation', client, [removalOf(invitation), ...changes]);
     });
   }
 
-  async byToken(code: string, key: ClientKey): Promise<LoginView> {
+  async byToken<Given>(code: string, client: LoginClient<Given>): Promise<IdentityView & Given> {
     const { clock, mutex } = this.#modules;
     // Checked first, so that wrong tokens cannot fill the queue in which revocations wait.
     this.#require('token', code);
@@ -108,7 +124,17 @@ export class Logins {
       const { name, user, rights } = token;
       const holder = { name, ...(user !== undefined && { user }), ...(rights && { rights }) };
       const expiresAtMs = Math.min(token.expiresAtMs, clock.wallMs() + TOKEN_LOGIN_MS);
-      return this.#issue({ ...key, ...holder, origin: originOf(token), expiresAtMs }, []);
+      return this.#issue({ ...holder, origin: originOf(token), expiresAtMs }, client, []);
+    });
+  }
+
+  /** Uses up a link. */
+  async byLink<Given>(code: string, client: LoginClient<Given>): Promise<IdentityView & Given> {
+    const { store, clock, mutex } = this.#modules;
+    this.#require('link', code);
+    return await mutex.run(() => {
+      const link = this.#require('link', code);
+      return this.#issue(loginOfLink(store.view(), link, clock.wallMs()), client, [removalOf(link)]);
     });
   }
 
@@ -149,10 +175,7 @@ export class Logins {
 
   #passwordChanges(user: User, secret: string, keptCredential: string): Change[] {
     const isEnded = (row: Credential): boolean =>
-      row.user === user.id &&
-      row.kind === 'certificate' &&
-      row.rights === undefined &&
-      row.id !== keptCredential;
+      row.user === user.id && isLogin(row) && row.rights === undefined && row.id !== keptCredential;
     return [
       ...revocationsOf(this.#modules.store.view(), isEnded),
       { kind: 'putUser', user: { ...user, secret } },
@@ -166,22 +189,30 @@ export class Logins {
     return credential;
   }
 
-  #logIn({ id }: User, origin: string, key: ClientKey, changes: readonly Change[]): Promise<LoginView> {
+  #logIn<Given>(
+    { id }: User,
+    origin: string,
+    client: LoginClient<Given>,
+    changes: readonly Change[],
+  ): Promise<IdentityView & Given> {
     const expiresAtMs = this.#modules.clock.wallMs() + LOGIN_MS;
-    return this.#issue({ ...key, name: id, user: id, origin, expiresAtMs }, changes);
+    return this.#issue({ name: id, user: id, origin, expiresAtMs }, client, changes);
   }
 
-  async #issue(
-    { publicKey: pem, project, ...fields }: CertificateRequest,
+  async #issue<Given>(
+    fields: LoginFields,
+    client: LoginClient<Given>,
     changes: readonly Change[],
-  ): Promise<LoginView> {
-    const { store, random } = this.#modules;
+  ): Promise<IdentityView & Given> {
+    const { store, random, clock } = this.#modules;
+    const { kind, project, lifetimeMsMax } = client;
     const view = store.view();
     const port = requirePort(view);
-    const publicKey = parseClientKey(pem);
-    const [id, expiresAtMs] = [newId(random), Math.floor(fields.expiresAtMs)];
+    const id = newId(random);
+    const expiresAtMs = Math.floor(Math.min(fields.expiresAtMs, clock.wallMs() + lifetimeMsMax));
+    const { secret, given } = await client.equip({ port, id, expiresAtMs }, this.#modules);
     const credential: NewCredential = {
-      ...{ ...fields, id, kind: 'certificate', secret: keyDigest(publicKey), expiresAtMs },
+      ...{ ...fields, id, kind, secret, expiresAtMs },
       ...(project !== undefined && { project }),
     };
     const caller = callerOf(view, credential, '');
@@ -190,14 +221,8 @@ export class Logins {
       refuseWithoutRole(caller, project);
       checkProject(view, project);
     }
-    const certificate = await signClient(port, { name: id, publicKey, expiresAtMs }, this.#modules);
     await store.update({ changes: [...changes, ...additionOf(view, credential)] });
-    return {
-      ...identityView(caller, credential),
-      Certificate: certificate,
-      Authority: port.root,
-      HasPublicCertificate: port.source !== 'authority',
-    };
+    return { ...identityView(caller, credential), ...given };
   }
 }
 

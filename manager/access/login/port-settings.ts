@@ -9,7 +9,7 @@ import { heldIngressPort } from '../../control/routes/ports.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { createAuthority } from './authority.ts';
-import { credentialsWhere, type LoginModules, type Minted } from './rows.ts';
+import { credentialsWhere, isLogin, type LoginModules, type Minted } from './rows.ts';
 import { creationOf, invitationOf } from './users.ts';
 
 type Settings = Omit<AccessPort, keyof Stored | 'id' | 'isEnabled' | 'root' | 'key'>;
@@ -134,7 +134,7 @@ function checkSource(view: StoreView, { source, secretName = '', hosts }: Settin
 function firstAdministrator(view: StoreView, asked: string | undefined, nowMs: number): string | undefined {
   if (asked !== undefined) return asked;
   const administrators = [...view.users.all()].filter(({ rights }) => rights.isAdministrator);
-  const logins = credentialsWhere(view, (row) => row.kind === 'certificate' && row.expiresAtMs > nowMs);
+  const logins = credentialsWhere(view, (row) => isLogin(row) && row.expiresAtMs > nowMs);
   const loggedIn = new Set(logins.map(({ user }) => user));
   if (administrators.some(({ id, secret }) => secret !== undefined || loggedIn.has(id))) return undefined;
   if (view.accessPorts.get(ACCESS_PORT_ID) === undefined) return administrators[0]?.id ?? FIRST_USER;

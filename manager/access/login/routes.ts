@@ -9,16 +9,25 @@ import {
   creationBody,
   enableBody,
   invitationBody,
+  type LoginProof,
   loginBody,
   passwordBody,
   rightsBody,
 } from './bodies.ts';
 import { ownerCheck } from './callers.ts';
+import { keyHolder, type LoginClient } from './clients.ts';
 import type { Logins } from './logins.ts';
 import { loginAddressOf, portStatus } from './port-status.ts';
 import { credentialsWhere, type Minted } from './rows.ts';
 import { requireUser } from './users.ts';
-import { type CodeView, codeView, credentialView, identityView, type LoginView, userView } from './views.ts';
+import {
+  type CodeView,
+  codeView,
+  credentialView,
+  type IdentityView,
+  identityView,
+  userView,
+} from './views.ts';
 
 type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
 
@@ -30,7 +39,7 @@ interface AccessHandlers {
 }
 
 /** Returns the logins of this manager, for the handlers of `writes`. */
-function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
+export function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
   return requireManager(modules).control.logins;
 }
 
@@ -85,7 +94,8 @@ function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): 
       'POST /shoal/access/login',
       'login',
       writes(async (logins, request) => {
-        const login = await logIn(logins, request, view());
+        const body = await bodyOf(request, loginBody);
+        const login = await logIn(logins, body, keyHolder(body), request, view());
         request.note({ user: login.Name, credential: login.Credential });
         return json(login);
       }),
@@ -110,15 +120,21 @@ function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): 
   ];
 }
 
-async function logIn(logins: Logins, request: ApiRequest, { users }: StoreView): Promise<LoginView> {
-  const { user, password, invitation, token, ...key } = await bodyOf(request, loginBody);
+/** Logs a client in with the one proof that it has given. */
+export async function logIn<Given>(
+  logins: Logins,
+  { user, password, invitation, token }: LoginProof,
+  client: LoginClient<Given>,
+  { note, caller }: ApiRequest,
+  { users }: StoreView,
+): Promise<IdentityView & Given> {
   if ([user, invitation, token].filter((each) => each !== undefined).length > 1)
     throw invalid('expected only one of User, Invitation and Token');
-  if (token !== undefined) return logins.byToken(token, key);
-  if (invitation !== undefined) return logins.byInvitation(invitation, password, key);
+  if (token !== undefined) return await logins.byToken(token, client);
+  if (invitation !== undefined) return await logins.byInvitation(invitation, password, client);
   // An unknown name may be a password in the wrong field.
-  if (user !== undefined && users.get(user) !== undefined) request.note({ user });
-  return logins.byPassword(user ?? '', password ?? '', key, request.caller.address);
+  if (user !== undefined && users.get(user) !== undefined) note({ user });
+  return await logins.byPassword(user ?? '', password ?? '', client, caller.address);
 }
 
 function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
@@ -199,7 +215,7 @@ function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: M
         );
         return json(valid.sort((a, b) => a.version - b.version).map((row) => credentialView(view, row)));
       }),
-      'Lists the caller’s certificates, tokens and invitations; for an administrator, all.',
+      'Lists the caller’s logins, tokens and invitations; for an administrator, all.',
     ),
     route(
       'DELETE /shoal/access/credentials/{id}',

@@ -19,7 +19,7 @@ export interface LoginModules {
   readonly mutex: Mutex;
 }
 
-/** A token or invitation, as it is shown once. */
+/** A token, invitation or link, as it is shown once. */
 export interface Minted {
   readonly code: string;
   readonly credential: NewCredential;
@@ -27,7 +27,7 @@ export interface Minted {
 
 const CREDENTIALS_MAX = 20_000;
 /** A matrix of GitHub Actions has up to 256 jobs. */
-const CERTIFICATES_PER_HOLDER_MAX = 256;
+const LOGINS_PER_HOLDER_MAX = 256;
 
 export function requirePort(view: StoreView): AccessPort {
   const port = view.accessPorts.get(ACCESS_PORT_ID);
@@ -48,20 +48,24 @@ export function mint(
   return { code, credential: { ...fields, id, secret: codeDigest(code) } };
 }
 
-/** Returns the changes that store a credential. A holder with too many certificates loses the oldest. */
+/** Returns the changes that store a credential. A holder with too many logins of one kind loses the oldest. */
 export function additionOf(view: StoreView, credential: NewCredential): Change[] {
   const holder = holderOf(credential);
-  const others = credentialsWhere(view, (row) => row.kind === 'certificate' && holderOf(row) === holder);
-  const replaced =
-    credential.kind === 'certificate'
-      ? others.sort((a, b) => b.version - a.version).slice(CERTIFICATES_PER_HOLDER_MAX - 1)
-      : [];
+  const others = credentialsWhere(view, (row) => row.kind === credential.kind && holderOf(row) === holder);
+  const replaced = isLogin(credential)
+    ? others.sort((a, b) => b.version - a.version).slice(LOGINS_PER_HOLDER_MAX - 1)
+    : [];
   if (view.credentials.size - replaced.length >= CREDENTIALS_MAX)
     throw new ShoalError(
       'RESOURCE_EXHAUSTED',
       `the cluster has ${CREDENTIALS_MAX} credentials, which is the limit: an administrator removes some with "shoal credential rm"`,
     );
   return [...replaced.map(removalOf), { kind: 'putCredential', credential }];
+}
+
+/** Whether a credential was given in exchange for a proof. */
+export function isLogin({ kind }: Pick<Credential, 'kind'>): boolean {
+  return kind === 'certificate' || kind === 'session' || kind === 'link';
 }
 
 function holderOf({ user, name }: NewCredential): string {
@@ -72,15 +76,15 @@ export function credentialsWhere(view: StoreView, holds: (row: Credential) => bo
   return [...view.credentials.all()].filter(holds);
 }
 
-/** Returns the changes that revoke credentials, with the certificates that were issued for the tokens among them. */
+/** Returns the changes that revoke credentials, with the logins that were made with them. */
 export function revocationsOf(view: StoreView, holds: (row: Credential) => boolean): Change[] {
   const origins = new Set(credentialsWhere(view, holds).map(originOf));
   return credentialsWhere(view, (row) => holds(row) || origins.has(row.origin)).map(removalOf);
 }
 
-/** Returns the `origin` of the certificates that are issued for a token. */
-export function originOf({ id }: Credential): string {
-  return `token/${id}`;
+/** Returns the `origin` of the logins that are made with a credential. */
+export function originOf({ kind, id }: Credential): string {
+  return `${kind}/${id}`;
 }
 
 export function removalOf({ id }: Credential): Change {

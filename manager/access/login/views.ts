@@ -6,7 +6,7 @@ import type { StoreView } from '../../store/view.ts';
 import { type NewCredential, rightsOf } from './callers.ts';
 import type { Minted } from './rows.ts';
 
-/* The replies of the routes under /shoal/access. Only CodeView has a secret. */
+/* The replies of the routes under /shoal/access. Only CodeView and NewSessionView have a secret. */
 
 export interface RightsView {
   readonly Administrator: boolean;
@@ -29,6 +29,17 @@ export interface LoginView extends IdentityView {
   readonly HasPublicCertificate: boolean;
 }
 
+/** What the login page may know. */
+export interface SessionView {
+  readonly SingleSignOn: boolean;
+  readonly Identity?: IdentityView;
+}
+
+export interface NewSessionView extends IdentityView {
+  /** Must accompany the cookie in each request. */
+  readonly Key: string;
+}
+
 export interface UserView extends RightsView {
   readonly Name: string;
   readonly HasPassword: boolean;
@@ -40,13 +51,13 @@ export interface CredentialView extends RightsView {
   readonly Kind: Credential['kind'];
   readonly Name: string;
   readonly User?: string;
-  /** For a certificate, what was exchanged for it; for a token, its creator. */
+  /** For a login, what was exchanged for it; for a token, its creator. */
   readonly Origin: string;
   readonly CreatedAt: string;
   readonly ExpiresAt: string;
 }
 
-/** A new token or invitation. */
+/** A new token, invitation or link. */
 export interface CodeView {
   readonly ID: string;
   readonly Name: string;

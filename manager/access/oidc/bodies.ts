@@ -17,7 +17,7 @@ import {
   withDefault,
 } from '../../api/convert/fields.ts';
 import { lifetimeMs, required, rightsFields } from '../login/bodies.ts';
-import type { ClientKey } from '../login/logins.ts';
+import type { ClientKey } from '../login/clients.ts';
 import type { RightsChange } from '../login/users.ts';
 import type { CodeChecks } from './views.ts';
 
@@ -144,11 +144,17 @@ const checks = objectField<CodeChecks>({
   Verifier: ['Verifier', required(word)],
 });
 
-export const codeBody = objectField<Key & { readonly query: string; readonly checks: CodeChecks }>({
-  ...keyFields,
-  query: ['Query', required(proof)],
-  checks: ['Checks', required(checks)],
-});
+/** The provider's answer to a code flow. */
+export interface Redirect {
+  readonly query: string;
+  readonly checks: CodeChecks;
+}
+
+const redirectFields = { query: ['Query', required(proof)], checks: ['Checks', required(checks)] } as const;
+
+export const redirectBody = objectField<Redirect>(redirectFields);
+
+export const codeBody = objectField<Key & Redirect>({ ...keyFields, ...redirectFields });
 
 export const deviceBody = objectField<Key & { readonly deviceCode: string }>({
   ...keyFields,

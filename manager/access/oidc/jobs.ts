@@ -8,6 +8,7 @@ import type { Stored } from '#proto/types/objects.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { DAY_MS } from '../login/checks.ts';
+import { keyHolder } from '../login/clients.ts';
 import type { LoginView } from '../login/views.ts';
 import type { JobRequest } from './bodies.ts';
 import type { Claims } from './claims.ts';
@@ -37,11 +38,12 @@ export class Jobs {
     const expiresAtMs = Math.ceil((Number(claims['exp']) + CLOCK_TOLERANCE_SECONDS + 1) * 1_000);
     const spent = { id: digestOf(token), rule: rule.id, expiresAtMs };
     const external = { source: rule.source, subject: spent.id, groups: [] };
-    const login = { ...key, name: jobName(rule, claims), external, origin: `trust/${rule.id}` };
+    const login = { name: jobName(rule, claims), external, origin: `trust/${rule.id}` };
     return await mutex.run(() => {
       const nowMs = clock.wallMs();
       return logins.issue(
         { ...login, expiresAtMs: nowMs + ACCESS_MS },
+        keyHolder(key),
         spendingOf(store.view(), spent, nowMs),
       );
     });

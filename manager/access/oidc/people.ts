@@ -2,16 +2,17 @@ import { isDeepStrictEqual } from 'node:util';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import type { SsoProvider } from '#proto/types/access/oidc.ts';
-import type { ClientKey } from '../login/logins.ts';
+import type { Certified, LoginClient } from '../login/clients.ts';
 import { requirePort } from '../login/rows.ts';
-import type { LoginView } from '../login/views.ts';
+import type { IdentityView, LoginView } from '../login/views.ts';
+import type { Redirect } from './bodies.ts';
 import { type Claims, listClaim, printable, textClaim } from './claims.ts';
 import { REASON_CHARS_MAX } from './issuer.ts';
 import type { OidcModules } from './modules.ts';
 import { PersonFlows } from './person-flows.ts';
 import { rightsOfGroups } from './rights.ts';
 import { logoutsOf, requireProvider } from './rows.ts';
-import type { CodeChecks, CodeFlowView, DeviceFlowView, WaitingView } from './views.ts';
+import type { CodeFlowView, DeviceFlowView, WaitingView } from './views.ts';
 
 /** A credential keeps groups without a role, too, in case they get one: up to this many characters of their names. */
 const OTHER_GROUPS_CHARS_MAX = 4_096;
@@ -26,20 +27,35 @@ export class People {
     this.#modules = modules;
   }
 
-  start(isDevice: boolean): Promise<CodeFlowView | DeviceFlowView> {
-    const { flows } = this.#current();
-    return isDevice ? flows.startDevice() : flows.startCode();
+  /** `redirectUri` replaces that of `shoal login`. */
+  startCode(redirectUri?: string): Promise<CodeFlowView> {
+    return this.#current().flows.startCode(redirectUri);
   }
 
-  async byCode(query: string, checks: CodeChecks, key: ClientKey, note: Note): Promise<LoginView> {
+  startDevice(): Promise<DeviceFlowView> {
+    return this.#current().flows.startDevice();
+  }
+
+  /** `uri` is the `redirectUri` of the start. */
+  async byCode<Given>(
+    { query, checks, uri }: Redirect & { readonly uri?: string },
+    client: LoginClient<Given>,
+    note: Note,
+  ): Promise<IdentityView & Given> {
     const { provider, flows } = this.#current();
-    return await this.#logIn(provider, await flows.finishCode(query, checks), key, note);
+    return await this.#logIn(provider, await flows.finishCode(query, checks, uri), client, note);
   }
 
-  async byDevice(deviceCode: string, key: ClientKey, note: Note): Promise<LoginView | WaitingView> {
+  async byDevice(
+    deviceCode: string,
+    client: LoginClient<Certified>,
+    note: Note,
+  ): Promise<LoginView | WaitingView> {
     const { provider, flows } = this.#current();
     const answer = await flows.pollDevice(deviceCode);
-    return typeof answer === 'string' ? { Waiting: answer } : await this.#logIn(provider, answer, key, note);
+    return typeof answer === 'string'
+      ? { Waiting: answer }
+      : await this.#logIn(provider, answer, client, note);
   }
 
   #current(): { readonly provider: SsoProvider; readonly flows: PersonFlows } {
@@ -50,7 +66,12 @@ export class People {
   }
 
   /** Ends the person's earlier logins with other groups: the provider's newest word counts, also if it leaves no role. */
-  #logIn(provider: SsoProvider, claims: Claims, key: ClientKey, note: Note): Promise<LoginView> {
+  #logIn<Given>(
+    provider: SsoProvider,
+    claims: Claims,
+    client: LoginClient<Given>,
+    note: Note,
+  ): Promise<IdentityView & Given> {
     const { store, clock, logins, mutex } = this.#modules;
     const subject = String(claims['sub']);
     const name = `sso:${printable(textClaim(claims, provider.nameClaim) ?? textClaim(claims, 'email') ?? subject)}`;
@@ -71,7 +92,8 @@ export class People {
       }
       const expiresAtMs = clock.wallMs() + provider.loginMs;
       return await logins.issue(
-        { ...key, name, external, origin: `sso/${printable(subject)}`, expiresAtMs },
+        { name, external, origin: `sso/${printable(subject)}`, expiresAtMs },
+        client,
         outdated,
       );
     });

@@ -24,8 +24,7 @@ export class PersonFlows {
     this.#issuer = issuer;
   }
 
-  startCode(): Promise<CodeFlowView> {
-    const { redirectUri } = this.#provider;
+  startCode(redirectUri = this.#provider.redirectUri): Promise<CodeFlowView> {
     return this.#withClient(async (config) => {
       const Checks = {
         State: client.randomState(),
@@ -45,9 +44,9 @@ export class PersonFlows {
   }
 
   /** Returns the person's claims. `query` is that of the browser's request to the redirect URI. */
-  finishCode(query: string, checks: CodeChecks): Promise<Claims> {
+  finishCode(query: string, checks: CodeChecks, redirectUri = this.#provider.redirectUri): Promise<Claims> {
     return this.#withClient(async (config) => {
-      const url = new URL(this.#provider.redirectUri);
+      const url = new URL(redirectUri);
       url.search = query;
       const tokens = await client.authorizationCodeGrant(config, url, {
         expectedState: checks.State,

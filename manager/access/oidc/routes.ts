@@ -2,6 +2,7 @@ import { type Route, route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { bodyOf } from '../login/bodies.ts';
+import { keyHolder } from '../login/clients.ts';
 import { type LoginView, rightsView } from '../login/views.ts';
 import { codeBody, deviceBody, groupBody, jobBody, providerBody, ruleBody, startBody } from './bodies.ts';
 import type { Oidc } from './oidc.ts';
@@ -102,7 +103,7 @@ function loginRoutes({ writes }: OidcHandlers): Route[] {
       'login',
       writes(async ({ people }, request) => {
         const { isDevice = false } = await bodyOf(request, startBody);
-        return json(await people.start(isDevice));
+        return json(await (isDevice ? people.startDevice() : people.startCode()));
       }),
       'Starts a code flow at the provider; with `Device`, a device flow.',
     ),
@@ -111,7 +112,7 @@ function loginRoutes({ writes }: OidcHandlers): Route[] {
       'login',
       writes(async ({ people }, request) => {
         const { query, checks, ...key } = await bodyOf(request, codeBody);
-        return loggedIn(request, await people.byCode(query, checks, key, request.note));
+        return loggedIn(request, await people.byCode({ query, checks }, keyHolder(key), request.note));
       }),
       'Certifies `PublicKey` in exchange for the `Query` of the provider’s redirect and the `Checks` of the start.',
     ),
@@ -120,7 +121,7 @@ function loginRoutes({ writes }: OidcHandlers): Route[] {
       'login',
       writes(async ({ people }, request) => {
         const { deviceCode, ...key } = await bodyOf(request, deviceBody);
-        const answer = await people.byDevice(deviceCode, key, request.note);
+        const answer = await people.byDevice(deviceCode, keyHolder(key), request.note);
         return 'Waiting' in answer ? json(answer, 202) : loggedIn(request, answer);
       }),
       'Certifies `PublicKey` in exchange for a confirmed `DeviceCode`. Status 202: not confirmed yet.',

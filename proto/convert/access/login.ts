@@ -20,7 +20,13 @@ export const user = rowConverter<User, wire.User>('user', { id: text, rights, se
 
 export const credential = rowConverter<Credential, wire.Credential>('credential', {
   id: text,
-  kind: word<Credential['kind']>('kind of credential', { certificate: true, token: true, invitation: true }),
+  kind: word<Credential['kind']>('kind of credential', {
+    certificate: true,
+    token: true,
+    invitation: true,
+    session: true,
+    link: true,
+  }),
   name: text,
   user: optional(text),
   rights: optional(rights),

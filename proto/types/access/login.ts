@@ -36,7 +36,8 @@ export interface User extends Stored {
 /** A proof of identity. It is valid while its row exists, until `expiresAtMs`. */
 export interface Credential extends Stored {
   readonly id: string;
-  readonly kind: 'certificate' | 'token' | 'invitation';
+  /** A `session` is the login of a browser; a `link` is exchanged for one. */
+  readonly kind: 'certificate' | 'token' | 'invitation' | 'session' | 'link';
   /** The caller's name. */
   readonly name: string;
   /** The user whose rights apply. */
@@ -49,7 +50,7 @@ export interface Credential extends Stored {
   readonly project?: string;
   /** What the credential was issued for, such as `password` or `token/ID`. */
   readonly origin: string;
-  /** The SHA-256 digest of a token or invitation, or of a certificate's public key. */
+  /** The SHA-256 digest of a code, or of a certificate's public key. */
   readonly secret: string;
   readonly expiresAtMs: number;
 }

@@ -39,7 +39,7 @@ export const anyCredential = object<Credential>(
   {
     ...stored,
     id,
-    kind: fc.constantFrom('certificate', 'token', 'invitation'),
+    kind: fc.constantFrom('certificate', 'token', 'invitation', 'session', 'link'),
     name: text,
     origin: text,
     secret: text,

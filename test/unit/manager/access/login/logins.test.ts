@@ -1,6 +1,7 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import test from 'ava';
 import { DAY_MS } from '#manager/access/login/checks.ts';
+import { BROWSER } from '#manager/access/login/clients.ts';
 import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
 import type { CodeView, CredentialView, LoginView } from '#manager/access/login/views.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -196,7 +197,7 @@ test('a wrong token is refused without a place in the queue of revocations', asy
   const { log } = lab.api.opened;
   log.hold();
   const slow = logins.users.create('ann', {}, {});
-  await t.throwsAsync(logins.byToken('wrong', { publicKey: '' }), { code: 'UNAUTHENTICATED' });
+  await t.throwsAsync(logins.byToken('wrong', BROWSER), { code: 'UNAUTHENTICATED' });
   await log.release();
   await slow;
 });

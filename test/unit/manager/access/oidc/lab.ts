@@ -22,11 +22,11 @@ export class OidcLab implements AsyncDisposable {
     this.provider = provider;
   }
 
-  static async open(): Promise<OidcLab> {
+  static async open(redirectUri = 'http://127.0.0.1:8250/callback'): Promise<OidcLab> {
     const api = await ApiLab.open();
     // The provider dates its tokens by the real time.
     await api.opened.clock.advance(Date.now() - api.opened.clock.wallMs());
-    const lab = new OidcLab(api, await startIdentityProvider('127.0.0.1', 'http://127.0.0.1:8250/callback'));
+    const lab = new OidcLab(api, await startIdentityProvider('127.0.0.1', redirectUri));
     await lab.administer('POST', 'port/enable', { Hosts: ['cluster.example.com'] });
     return lab;
   }

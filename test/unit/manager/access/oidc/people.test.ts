@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { CodeFlowView, DeviceFlowView } from '#manager/access/oidc/views.ts';
+import { anonymousAt } from '#proto/http/access.ts';
 import { CLIENT } from '#test/support/servers/identity-provider.ts';
 import type { Answer } from '../../api/lab.ts';
 import { DEPLOYER, OidcLab, refusalOf } from './lab.ts';
@@ -18,8 +19,8 @@ function changeGroup(lab: OidcLab, Group: string, change: object): Promise<Answe
 }
 
 /** Opens a lab in which ann is one of the developers, who are deployers. */
-async function openLab(): Promise<OidcLab> {
-  const lab = await OidcLab.open();
+async function openLab(redirectUri?: string): Promise<OidcLab> {
+  const lab = await OidcLab.open(redirectUri);
   lab.provider.groups.set('ann', ['developers', 'staff']);
   await setProvider(lab);
   await changeGroup(lab, 'developers', DEPLOYER);
@@ -56,6 +57,27 @@ test('code flow: a code works once, and only with the state, nonce and verifier 
   const body = await redirected(lab, 'ann');
   t.is((await lab.logIn('sso/code', body)).status, 200);
   t.regex(refusalOf(await lab.logIn('sso/code', body)), /^401 .*invalid_grant/);
+});
+
+test('code flow of a browser: the provider redirects to the console, where only the starting page gets a session', async (t) => {
+  const origin = 'https://cluster.example.com:2443';
+  await using lab = await openLab(`${origin}/`);
+  lab.api.caller = anonymousAt('127.0.0.1');
+  const post = (step: string, body?: object): Promise<Answer> =>
+    lab.api.call('POST', `/shoal/access/session/sso/${step}`, body, { origin });
+  t.deepEqual((await lab.api.get('/shoal/access/session')).body, { SingleSignOn: true });
+  const [{ Url, Checks }, other] = [(await post('start')).body, (await post('start')).body] as [
+    CodeFlowView,
+    CodeFlowView,
+  ];
+  const { search: Query } = await lab.provider.browse(Url, 'ann');
+  t.is((await post('code', { Query, Checks: other.Checks })).status, 401);
+  const answer = await post('code', { Query, Checks });
+  t.like(answer.body, { Name: 'sso:ann', ...DEPLOYER });
+  t.like(
+    [...lab.api.view.credentials.all()].find(({ name }) => name === 'sso:ann'),
+    { kind: 'session' },
+  );
 });
 
 test('device flow: the answer is 202 until the person has confirmed the code', async (t) => {
