@@ -1,4 +1,6 @@
 import { Command, InvalidArgumentError } from 'commander';
+import type { LocalNode } from '../local/daemon.ts';
+import { errorText } from './context.ts';
 import { ProgressDisplay } from './progress/display.ts';
 import { withProgress } from './progress/waiting.ts';
 
@@ -19,6 +21,7 @@ export function localCommands(): Command[] {
       display.show([]);
       for (const { name, address, socket } of cluster.nodes)
         console.log(`${name}  ${address}  unix://${socket}`);
+      await offerConsole(cluster.nodes[0] as LocalNode);
       console.log(`\nTry it:  DOCKER_HOST=unix://${cluster.nodes[0]?.socket} docker node ls`);
     });
   const downCommand = new Command('down')
@@ -30,6 +33,17 @@ export function localCommands(): Command[] {
       await withProgress(`removing the cluster ${name}`, removeLocalCluster(name));
     });
   return [upCommand, downCommand];
+}
+
+/** The cluster is of use without its console, so a failure is only reported. */
+async function offerConsole(manager: LocalNode): Promise<void> {
+  const { consoleText, enableConsole } = await import('../local/console.ts');
+  try {
+    await enableConsole(manager);
+    console.log(`\n${await consoleText(manager)}`);
+  } catch (error) {
+    console.error(`\nThe cluster is up, but its console is not: ${errorText(error)}`);
+  }
 }
 
 async function notUp(name: string): Promise<string> {

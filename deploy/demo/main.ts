@@ -8,7 +8,9 @@ import { copyFile, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { messageOf } from '#proto/base/errors.ts';
 import { type LocalCluster, removeLocalCluster, startLocalCluster } from '../local/cluster.ts';
+import { consoleText, enableConsole } from '../local/console.ts';
 import { type LocalNode, METRICS_PORT } from '../local/daemon.ts';
 import { Project } from './project.ts';
 import { type Report, reportOf, tableOf } from './report.ts';
@@ -38,7 +40,7 @@ async function main(): Promise<number> {
   await removeLocalCluster(opts.name);
   const outcome = await Promise.race([wholeRun(project), interrupted]);
   if (outcome !== 'interrupted' && !opts.once && outcome.report.ok) {
-    invite(outcome.cluster, project);
+    await invite(outcome.cluster, project);
     await interrupted;
   }
   if (outcome !== 'interrupted' && !outcome.report.ok) await keepLogs(outcome.cluster);
@@ -78,6 +80,8 @@ async function play(scenario: Scenario, cluster: LocalCluster, screen: Screen): 
   screen.say(`dashboard: ${dashboardUrl(cluster)}`);
   const observing = setInterval(() => void scenario.observe(), OBSERVE_EVERY_MS);
   try {
+    await enableConsole(survivorOf(cluster));
+    screen.say(await consoleText(survivorOf(cluster)));
     await scenario.run();
   } catch (error) {
     screen.say(`failed: ${(error as Error).message}`);
@@ -93,12 +97,19 @@ async function keepLogs(cluster: LocalCluster): Promise<void> {
   console.log(`the logs of the daemons are kept in ${folder}`);
 }
 
-/** Uses the second manager, because the first one is the leader and gets killed. */
-function dashboardUrl(cluster: LocalCluster): string {
-  return `http://${cluster.nodes[1]?.address}:${METRICS_PORT}/`;
+/** Returns the second manager, because the first one is the leader and gets killed. */
+function survivorOf(cluster: LocalCluster): LocalNode {
+  return cluster.nodes[1] as LocalNode;
 }
 
-function invite(cluster: LocalCluster, project: Project): void {
+function dashboardUrl(cluster: LocalCluster): string {
+  return `http://${survivorOf(cluster).address}:${METRICS_PORT}/`;
+}
+
+async function invite(cluster: LocalCluster, project: Project): Promise<void> {
+  const offer = await consoleText(survivorOf(cluster)).catch(
+    (error: unknown) => `No console: ${messageOf(error)}`,
+  );
   console.log(`
 The cluster stays up until Ctrl-C. Try it:
   ${project.exportsFor(cluster.nodes[0] as LocalNode)}
@@ -109,7 +120,9 @@ The cluster stays up until Ctrl-C. Try it:
   shoal volume ls
   shoal route ls
   curl --cacert ${project.rootFile} --resolve ${HOST}:443:${cluster.nodes[0]?.address} https://${HOST}/
-and watch it live: ${dashboardUrl(cluster)}`);
+and watch it live: ${dashboardUrl(cluster)}
+
+${offer}`);
 }
 
 process.exit(await main());

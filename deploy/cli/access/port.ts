@@ -7,6 +7,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { parseWhole } from '../option-values.ts';
 import { printJson, printTable } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { consoleUrl } from './browser.ts';
 import { invitationText } from './users.ts';
 
 const PATH = '/shoal/access/port';
@@ -94,7 +95,7 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
 }
 
 /** Waits until each manager listens, or has said why it does not. */
-async function settledStatus(client: EngineClient): Promise<PortView> {
+export async function settledStatus(client: EngineClient): Promise<PortView> {
   const untilMs = systemClock.monotonicMs() + SETTLE_MS_MAX;
   for (;;) {
     const status = await client.call<PortView>('GET', PATH);
@@ -113,6 +114,9 @@ function printStatus({ Enabled, Port, Hosts = [], Source, Secret, Fingerprint, M
   console.log(`Port:         ${Port}`);
   if (Hosts.length > 0) console.log(`Hosts:        ${Hosts.join(', ')}`);
   if (Source !== 'authority') console.log(`Certificate:  ${source}; "shoal certificate ls" shows its state`);
+  const [host] = [...Hosts, ...Managers.map(({ Address }) => Address)];
+  if (host !== undefined)
+    console.log(`Console:      ${consoleUrl(`${host.includes(':') ? `[${host}]` : host}:${Port}`)}`);
   console.log(`Fingerprint:  ${Fingerprint}\n`);
   printTable(
     ['MANAGER', 'ADDRESS', 'STATE', 'MESSAGE'],

@@ -3,6 +3,7 @@ import type { CodeView, UserView } from '#manager/access/login/views.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
+import { consoleLink } from './browser.ts';
 import {
   addRoleCommands,
   expiresOption,
@@ -62,7 +63,7 @@ export function userCommand(): Command {
 export function invitationText({ Name, Address, Code, ExpiresAt }: CodeView): string {
   // Shells read brackets as a pattern.
   const host = Address.startsWith('[') ? `'${Address}'` : Address;
-  return `${Name} logs in with this command, which works once, until ${minuteOf(ExpiresAt)}:\n\n    shoal login ${host} --invitation ${Code}`;
+  return `${Name} logs in once, until ${minuteOf(ExpiresAt)}, with this command:\n\n    shoal login ${host} --invitation ${Code}\n\nor in the console, at:\n\n    ${consoleLink(Address, 'invitation', Code)}`;
 }
 
 function addInvitations(user: Command): void {

@@ -1,10 +1,10 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { LoginView } from '#manager/access/login/views.ts';
 import type { CodeFlowView } from '#manager/access/oidc/views.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { isLoopbackUri } from '#proto/types/access/oidc.ts';
+import { maybeOpenBrowser } from '../access/browser.ts';
 import { withProgress } from '../progress/waiting.ts';
 import type { LoginCall } from './login-call.ts';
 
@@ -61,13 +61,4 @@ function redirectedQuery(server: Server, { RedirectUri, Checks }: CodeFlowView):
       if (isAwaited) reply.once('close', () => resolve(target.search));
     });
   });
-}
-
-/** A failure does not matter, because the address is printed. */
-function maybeOpenBrowser(url: string): void {
-  const { BROWSER, DISPLAY, WAYLAND_DISPLAY } = process.env;
-  if (!BROWSER && !DISPLAY && !WAYLAND_DISPLAY) return;
-  spawn(BROWSER || 'xdg-open', [url], { stdio: 'ignore', detached: true })
-    .on('error', () => undefined)
-    .unref();
 }

@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { ADMINISTRATOR, unauthenticated } from '#proto/http/access.ts';
+import { unauthenticated } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Credential } from '#proto/types/access/login.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -37,7 +37,7 @@ export function loginOfLink(view: StoreView, link: Credential, nowMs: number): L
 
 function creatorOf(view: StoreView, caller: Caller): Omit<LoginFields, 'expiresAtMs'> {
   const { name, credential, rights } = caller;
-  if (credential === '' && name === ADMINISTRATOR.name) return { name, rights, origin: SOCKET };
+  if (credential === '' && rights.isAdministrator) return { name, rights, origin: SOCKET };
   const row = view.credentials.get(credential);
   if (row?.kind === 'certificate' || row?.kind === 'token')
     return { ...identityOf(row), origin: originOf(row) };

@@ -3,7 +3,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
+import { json } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
+import { consoleUrl } from '#deploy/cli/access/browser.ts';
 import { hostAndPort } from '#deploy/node/config/hosts.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import { busyboxContext } from '../../support/busybox-image.ts';
@@ -29,16 +31,28 @@ test.serial('from a laptop: invitation, the real clients, password, token, publi
     const printed = await cluster.shoal('m1', ['access', 'enable']);
     using access = await enableAccess(cluster);
     t.regex(printed, /^ +shoal login [\d.]+ --invitation shoal_invitation_\w+$/m);
+    t.regex(printed, /^ +https:\/\/[\d.]+:2443\/#invitation=shoal_invitation_\w+$/m);
     const laptop = access.laptop();
     const invitation = await cluster.shoal('m1', ['user', 'invite', '-q', 'admin']);
     const login = ['login', access.address(), '--invitation', invitation, '--password-stdin'];
     t.regex(await laptop.shoal(login, { input: `${PASSWORD}\n` }), /^Logged in as admin /);
     await useClients(t, cluster, laptop);
+    await useConsoleLink(t, access, laptop);
     await logOutAndIn(t, access, laptop);
     await useToken(t, access, laptop);
     await usePublicCertificate(t, cluster, access);
   });
 });
+
+async function useConsoleLink(t: ExecutionContext, access: Access, laptop: Laptop): Promise<void> {
+  const { origin, hash } = new URL(await laptop.shoal(['console', '--no-open']));
+  t.is(origin, new URL(consoleUrl(access.address())).origin);
+  const body = { Link: hash.replace('#code=', '') };
+  const reply = await access.client().open('POST', '/shoal/access/session', { body, headers: { origin } });
+  t.like(await json(reply), { Name: 'admin', Administrator: true });
+  t.like(reply.headers, { 'x-content-type-options': 'nosniff', 'cache-control': 'no-store' });
+  t.regex(String(reply.headers['content-security-policy']), /^sandbox; default-src 'none'/);
+}
 
 async function useClients(t: ExecutionContext, cluster: E2eCluster, laptop: Laptop): Promise<void> {
   const cwd = busyboxContext(join(cluster.folder, 'shop'));

@@ -54,7 +54,10 @@ async function openPort() {
   };
   const nameOf = async (headers: Headers): Promise<string | undefined> =>
     ((await (await send('GET', SESSION, headers)).json()) as SessionView).Identity?.Name;
-  const administrator = async () => logIn({ Link: (await lab.must('POST', '/links')).Code });
+  const administrator = async () =>
+    logIn({
+      Link: (await lab.must('POST', '/links', undefined, { ...ADMINISTRATOR, name: 'unix:root' })).Code,
+    });
   return {
     lab,
     host,
@@ -151,7 +154,7 @@ test('link: logs one browser in as its creator, within 10 minutes', async (t) =>
   t.is((await logIn(first)).status, 401);
   await lab.api.opened.clock.advance(600_000);
   t.is((await logIn(late)).status, 401);
-  t.like((await port.administrator()).body, { Name: 'administrator', Administrator: true });
+  t.like((await port.administrator()).body, { Name: 'unix:root', Administrator: true });
 });
 
 test('link: its session outlives neither the login nor the token behind it, and cannot renew itself', async (t) => {
