@@ -5,7 +5,7 @@ export interface Figure {
   readonly name: string;
   /** Describes the measured value for the reader of the table. */
   readonly meaning: string;
-  readonly unit: 'ms' | 'us' | 'MiB' | 'per s' | 'Mbit/s' | 'count' | '%';
+  readonly unit: 'ms' | 'us' | 'kB' | 'MiB' | 'per s' | 'Mbit/s' | 'count' | '%';
   /** Goal for the ratio Shoal / peer: an upper limit, or a lower one for rates. */
   readonly goal?: number;
   /** Name of the peer, if it is not the benchmark's usual one. */

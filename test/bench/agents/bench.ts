@@ -20,14 +20,18 @@ const FIGURES: readonly Figure[] = [
   { name: 'update-agents-cpu', unit: 'ms', meaning: 'the same' },
 ];
 
-/** The whole control plane: three managers and simulated agents. `goals` has upper limits by figure, which stand in for a peer. */
-export function controlPlaneBench(opts: ControlPlaneOpts, goals: Readonly<Record<string, number>>): Bench {
-  const limits: Subject = {
+/** Returns the subject whose values are the goals, by figure. */
+export function goalSubject(goals: Readonly<Record<string, number>>): Subject {
+  return {
     name: 'goal',
     start: () => Promise.resolve(),
     stop: () => Promise.resolve(),
     measure: () => Promise.resolve(Object.entries(goals).map(([figure, value]) => ({ figure, value }))),
   };
+}
+
+/** The whole control plane: three managers and simulated agents. `goals` has upper limits by figure, which stand in for a peer. */
+export function controlPlaneBench(opts: ControlPlaneOpts, goals: Readonly<Record<string, number>>): Bench {
   return {
     about: `three managers run ${opts.services * opts.replicas} tasks on ${opts.agents} simulated agents`,
     peer: { name: 'goal', programs: [], packages: [], needs: [] },
@@ -38,6 +42,6 @@ export function controlPlaneBench(opts: ControlPlaneOpts, goals: Readonly<Record
     startMsMax: 2 * opts.startMsMax,
     sliceMsMax: 4 * opts.startMsMax,
     runs: 1,
-    subjects: () => Promise.resolve({ ours: new ControlPlane(opts), theirs: limits }),
+    subjects: () => Promise.resolve({ ours: new ControlPlane(opts), theirs: goalSubject(goals) }),
   };
 }

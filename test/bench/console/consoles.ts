@@ -1,0 +1,162 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Browser, BrowserContext, Page } from 'playwright-core';
+import { consoleUrl } from '#deploy/cli/access/browser.ts';
+import { clientOf } from '#deploy/local/cluster.ts';
+import { enableConsole, linkTo } from '#deploy/local/console.ts';
+import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
+import type { CodeView } from '#manager/access/login/views.ts';
+import { launchBrowser, openConsole } from '#test/support/console/browser.ts';
+import { cpuMsOf } from '../agents/usage.ts';
+import type { Workload } from '../agents/workload.ts';
+import { median } from '../statistics.ts';
+import type { Sample, Subject } from '../subject.ts';
+import { WatchedCluster } from './cluster.ts';
+
+const LOADS = 5;
+const CONSOLES = 10;
+const IDLE_MS = 10_000;
+/** The overview has its status, and its map has nodes. */
+const USABLE = 'body:has(h1):not(:has(.skeleton)):has(.dense-map, .node-tile)';
+
+type Session = Awaited<ReturnType<BrowserContext['storageState']>>;
+
+/** The overview in Chromium, on the machine of the cluster. */
+export class Consoles implements Subject {
+  readonly name = 'Shoal';
+  readonly #cluster: WatchedCluster;
+  #running: { readonly manager: LocalNode; readonly browser: Browser } | undefined;
+
+  constructor(workload: Workload) {
+    this.#cluster = new WatchedCluster(workload);
+  }
+
+  async start(signal: AbortSignal): Promise<void> {
+    const manager = await this.#cluster.start(signal);
+    await enableConsole(manager);
+    this.#running = { manager, browser: await launchBrowser() };
+  }
+
+  async stop(): Promise<void> {
+    await this.#running?.browser.close();
+    await this.#cluster[Symbol.asyncDispose]();
+  }
+
+  async measure(slice: string, signal: AbortSignal): Promise<readonly Sample[]> {
+    if (slice === 'nothing' || this.#running === undefined) return [];
+    const { manager, browser } = this.#running;
+    const update = (): Promise<void> => this.#cluster.update(clientOf(manager), signal);
+    try {
+      const figures = await (slice === 'page' ? pageFigures : costFigures)(browser, manager, update);
+      return Object.entries(figures).map(([figure, value]) => ({ figure, value }));
+    } finally {
+      for (const context of browser.contexts()) await context.close();
+    }
+  }
+}
+
+type Figures = Promise<Record<string, number>>;
+
+async function pageFigures(browser: Browser, manager: LocalNode, update: () => Promise<void>): Figures {
+  const session = await logIn(browser, manager);
+  const loads: Load[] = [];
+  while (loads.length < LOADS) {
+    await loads.at(-1)?.page.close();
+    loads.push(await load(browser, manager, session));
+  }
+  const { page, bytes } = loads.at(-1) as Load;
+  const frames = await framesDuring(page, update);
+  return {
+    usable: median(loads.map(({ usableMs }) => usableMs)),
+    'first-page': bytes / 1_000,
+    frames: frames.reduce((sum, each) => sum + each, 0) / frames.length,
+    'frames-least': Math.min(...frames),
+  };
+}
+
+/** Half of the consoles are an administrator's, and half a viewer's. */
+async function costFigures(browser: Browser, manager: LocalNode, update: () => Promise<void>): Figures {
+  const pids = [(await daemonPid(manager)) as number];
+  const shares = async (): Promise<[idle: number, update: number]> => [
+    await percentDuring(pids, () => sleep(IDLE_MS)),
+    await percentDuring(pids, update),
+  ];
+  const without = await shares();
+  const body = { Name: `viewer-${Date.now()}`, Grants: [{ Project: '*', Role: 'viewer' }] };
+  const { Code: token } = await clientOf(manager).call<CodeView>('POST', '/shoal/access/tokens', { body });
+  const session = await logIn(browser, manager);
+  for (let count = 0; count < CONSOLES; count += 2) {
+    await load(browser, manager, session);
+    const { page, visit } = await openConsole(browser, consoleUrl(manager.address).slice(0, -1), { token });
+    await visit('/');
+    await page.locator(USABLE).waitFor();
+  }
+  const watched = await shares();
+  return {
+    'cost-idle': Math.max(0, watched[0] - without[0]),
+    'cost-update': Math.max(0, watched[1] - without[1]),
+  };
+}
+
+async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {
+  await using page = await browser.newPage({ ignoreHTTPSErrors: true });
+  await page.goto(await linkTo(manager));
+  await page.locator(USABLE).waitFor();
+  return await page.context().storageState();
+}
+
+interface Load {
+  readonly page: Page;
+  readonly usableMs: number;
+  /** Of the console's files, as they were sent. */
+  readonly bytes: number;
+}
+
+async function load(browser: Browser, manager: LocalNode, storageState: Session): Promise<Load> {
+  const page = await browser.newPage({
+    ignoreHTTPSErrors: true,
+    storageState,
+    viewport: { width: 1440, height: 900 },
+  });
+  await page.goto(consoleUrl(manager.address), { waitUntil: 'commit' });
+  const usableMs = await page.evaluate(async (selector) => {
+    const nextFrame = (): Promise<number> => new Promise(requestAnimationFrame);
+    while (document.querySelector(selector) === null) await nextFrame();
+    await nextFrame();
+    return performance.now();
+  }, USABLE);
+  const bytes = await page.evaluate(() =>
+    performance
+      .getEntries()
+      .filter((entry) => entry instanceof PerformanceResourceTiming)
+      .filter(({ initiatorType }) => initiatorType !== 'fetch')
+      .reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0),
+  );
+  return { page, usableMs, bytes };
+}
+
+/** Returns the number of frames in each whole second. */
+async function framesDuring(page: Page, work: () => Promise<void>): Promise<number[]> {
+  const recorded = await page.evaluateHandle(() => {
+    const timesMs: number[] = [];
+    const note = (): void => {
+      timesMs.push(performance.now());
+      requestAnimationFrame(note);
+    };
+    note();
+    return timesMs;
+  });
+  await work();
+  const timesMs = await recorded.jsonValue();
+  const seconds = timesMs.map((ms) => Math.floor((ms - (timesMs[0] ?? 0)) / 1_000));
+  return Array.from(
+    { length: seconds.at(-1) ?? 0 },
+    (_, second) => seconds.filter((each) => each === second).length,
+  );
+}
+
+/** Returns the share of one core that processes use meanwhile. */
+async function percentDuring(pids: readonly number[], work: () => Promise<void>): Promise<number> {
+  const [cpuMs, startMs] = [cpuMsOf(pids), performance.now()];
+  await work();
+  return (100 * (cpuMsOf(pids) - cpuMs)) / (performance.now() - startMs);
+}
