@@ -1,4 +1,5 @@
 import { Cell } from './cell.ts';
+import { SessionError, sessionHeaders } from './session.ts';
 
 /** A refusal of the API, with its message. The status is 0 if no reply has arrived. */
 export class ApiError extends Error {
@@ -49,23 +50,22 @@ export async function* jsonLines<T>(path: string, signal: AbortSignal): AsyncGen
 }
 
 async function open(method: Method, path: string, { body, signal }: RequestOpts): Promise<Response> {
-  const json = body !== undefined && {
-    body: JSON.stringify(body),
-    headers: { 'content-type': 'application/json' },
-  };
-  const response = await fetch(path, { method, signal: signal ?? null, cache: 'no-store', ...json }).catch(
-    () => {
-      throw new ApiError(0, 'the manager does not answer');
-    },
-  );
+  const response = await fetch(path, {
+    method,
+    headers: { ...sessionHeaders(), ...(body !== undefined && { 'Content-Type': 'application/json' }) },
+    body: body === undefined ? null : JSON.stringify(body),
+    signal: signal ?? null,
+  }).catch(() => {
+    throw new ApiError(0, 'the manager does not answer');
+  });
   if (response.ok) return response;
-  if (response.status === 401 && !path.startsWith('/shoal/access/whoami'))
-    refusedLogins.set(refusedLogins.value + 1);
+  if (response.status === 401) refusedLogins.set(refusedLogins.value + 1);
   const { message } = (await response.json().catch(() => ({}))) as { readonly message?: string };
   throw new ApiError(response.status, message ?? `the manager has answered with status ${response.status}`);
 }
 
 export function asApiError(error: unknown): ApiError {
+  if (error instanceof SessionError) return new ApiError(error.status, error.message);
   return error instanceof ApiError
     ? error
     : new ApiError(0, error instanceof Error ? error.message : `${error}`);

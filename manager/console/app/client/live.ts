@@ -1,89 +1,124 @@
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { StatusView } from '../../../status/replies.ts';
-import { asApiError, request } from './api.ts';
-import { Cell, useCell } from './cell.ts';
+import type { ObjectKind, WatchMessage } from '../../feed/messages.ts';
+import { type Connection, changesOf, type Live, NOTHING_YET, withMessage } from '../model/live.ts';
+import { readSession, SessionError, socketUrl } from './session.ts';
 
-/** The kinds of objects whose changes are announced. */
-export type ChangeKind =
-  | 'node'
-  | 'service'
-  | 'task'
-  | 'deployment'
-  | 'volume'
-  | 'network'
-  | 'secret'
-  | 'config'
-  | 'certificate'
-  | 'alert'
-  | 'access';
+/* The page's one connection to the feed. It is open while a component uses it. */
 
-export type Connection = 'connecting' | 'live' | 'lost' | 'no-leader';
+const RETRY_MS_MIN = 500;
+const RETRY_MS_MAX = 8_000;
+/** A manager sends a message at least every 20 seconds. */
+const SILENT_MS_MAX = 30_000;
 
-/** A task that has not ended. */
-export interface LiveTask {
-  readonly ID: string;
-  readonly ServiceID: string;
-  /** Absent while the task waits for a node. */
-  readonly NodeID?: string;
-  readonly Slot?: number;
-  readonly State: string;
-  readonly DesiredState: string;
-  /** An update has yet to replace it. */
-  readonly Outdated?: boolean;
+const listeners = new Set<() => void>();
+let live = NOTHING_YET;
+let wanted: AbortController | undefined;
+
+export function useLive(): Live {
+  return useSelected((all) => all);
 }
 
-const POLL_EVERY_MS = 3_000;
-const ENDED = ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'];
-
-export const connection = new Cell<Connection>('connecting');
-const status = new Cell<StatusView | undefined>(undefined);
-const tasks = new Cell<readonly LiveTask[] | undefined>(undefined);
-const changes = new Cell<{ readonly kinds: readonly ChangeKind[] | 'all' }>({ kinds: [] });
+export function useConnection(): Connection {
+  return useSelected(({ connection }) => connection);
+}
 
 /** Returns what is wrong, and the states of all nodes and services; undefined until they are known. */
 export function useStatus(): StatusView | undefined {
-  return useCell(status);
-}
-
-export function useTasks(): readonly LiveTask[] | undefined {
-  return useCell(tasks);
+  const status = useSelected((all) => all.status);
+  const Nodes = useSelected((all) => all.nodes);
+  return useMemo(() => status && { ...status, Nodes }, [status, Nodes]);
 }
 
 /** Calls the listener when objects of these kinds may have changed. Returns the function that ends this. */
-export function onChange(kinds: readonly ChangeKind[], listener: () => void): () => void {
-  return changes.subscribe(() => {
-    const changed = changes.value.kinds;
-    if (kinds.some((kind) => changed === 'all' || changed.includes(kind))) listener();
+export function onChange(kinds: readonly ObjectKind[], listener: () => void): () => void {
+  let seen = changesOf(live, kinds);
+  return subscribe(() => {
+    const newest = changesOf(live, kinds);
+    if (newest !== seen && kinds.length > 0) listener();
+    seen = newest;
   });
 }
 
 /** Makes all views load their data again, as after an action. */
 export function announceChanges(): void {
-  changes.set({ kinds: 'all' });
+  const changes = { ...live.changes, snapshot: (live.changes.snapshot ?? 0) + 1 };
+  if (wanted !== undefined) publish({ ...live, changes }, wanted.signal);
 }
 
-/** Keeps the status and the tasks current, until the returned function is called. */
-export function startLive(): () => void {
-  const poll = (): void =>
-    void load().catch((error: unknown) =>
-      connection.set(asApiError(error).status === 503 ? 'no-leader' : 'lost'),
-    );
-  const timer = setInterval(poll, POLL_EVERY_MS);
-  poll();
+/** Renders the component again only when the selected value changes. */
+function useSelected<T>(select: (all: Live) => T): T {
+  const [, setSelected] = useState(() => select(live));
+  const newestSelect = useRef(select);
+  newestSelect.current = select;
+  useEffect(() => subscribe(() => setSelected(newestSelect.current(live))), []);
+  return select(live);
+}
+
+function subscribe(listener: () => void): () => void {
+  listeners.add(listener);
+  listener();
+  if (wanted === undefined) {
+    wanted = new AbortController();
+    void stayConnected(wanted.signal);
+  }
   return () => {
-    clearInterval(timer);
-    status.set(undefined);
-    tasks.set(undefined);
+    listeners.delete(listener);
+    if (listeners.size > 0) return;
+    wanted?.abort();
+    wanted = undefined;
+    // The next user may be another one.
+    live = NOTHING_YET;
   };
 }
 
-async function load(): Promise<void> {
-  type TaskJson = Omit<LiveTask, 'State'> & { readonly Status: { readonly State: string } };
-  const isFirst = status.value === undefined;
-  status.set(await request<StatusView>('GET', '/shoal/status'));
-  const all = await request<readonly TaskJson[]>('GET', '/tasks');
-  tasks.set(
-    all.map((task) => ({ ...task, State: task.Status.State })).filter(({ State }) => !ENDED.includes(State)),
-  );
-  connection.set('live');
-  if (!isFirst) announceChanges();
+function publish(next: Live, signal: AbortSignal): void {
+  if (signal.aborted) return;
+  live = next;
+  for (const listener of [...listeners]) listener();
+}
+
+async function stayConnected(signal: AbortSignal): Promise<void> {
+  let retryMs = RETRY_MS_MIN;
+  while (!signal.aborted) {
+    await follow(signal);
+    retryMs = live.connection === 'live' ? RETRY_MS_MIN : Math.min(retryMs * 2, RETRY_MS_MAX);
+    if (live.connection === 'live') publish({ ...live, connection: 'lost' }, signal);
+    const connection = await reasonOfLoss();
+    publish({ ...live, connection }, signal);
+    // By chance, so that the consoles of a restarted manager do not return at once.
+    await new Promise((resolve) => setTimeout(resolve, retryMs * (0.5 + Math.random() / 2)));
+  }
+}
+
+/** Resolves when the connection has ended or fallen silent. */
+function follow(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const socket = new WebSocket(socketUrl('/shoal/watch'));
+    const end = (): void => {
+      clearTimeout(silence);
+      signal.removeEventListener('abort', end);
+      socket.close();
+      resolve();
+    };
+    let silence = setTimeout(end, SILENT_MS_MAX);
+    signal.addEventListener('abort', end);
+    socket.addEventListener('close', end);
+    socket.addEventListener('message', ({ data }: MessageEvent<string>) => {
+      clearTimeout(silence);
+      silence = setTimeout(end, SILENT_MS_MAX);
+      publish(withMessage(live, JSON.parse(data) as WatchMessage), signal);
+    });
+  });
+}
+
+/** Browsers do not tell why a WebSocket was refused. */
+async function reasonOfLoss(): Promise<Connection> {
+  try {
+    const { Identity } = await readSession();
+    if (Identity === undefined) return 'logged-out';
+    return Identity.Administrator || Identity.Grants.length > 0 ? 'lost' : 'forbidden';
+  } catch (error) {
+    return error instanceof SessionError && error.status === 503 ? 'no-leader' : 'lost';
+  }
 }

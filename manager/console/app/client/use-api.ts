@@ -1,6 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { ObjectKind } from '../../feed/messages.ts';
 import { type ApiError, asApiError, request } from './api.ts';
-import { type ChangeKind, onChange } from './live.ts';
+import { onChange } from './live.ts';
 
 /** Both are undefined until the first reply. While the manager does not answer, the last data stays beside the error. */
 export interface Loading<T> {
@@ -10,13 +11,13 @@ export interface Loading<T> {
 
 interface ReloadOpts {
   /** Loads again after objects of these kinds have changed. */
-  readonly on?: readonly ChangeKind[];
+  readonly on?: readonly ObjectKind[];
   /** Loads again at this interval, for measurements, of which no change is announced. */
   readonly everyMs?: number;
 }
 
 /** The least time between two requests of one hook, however much changes. */
-const PAUSE_MS = 500;
+const PAUSE_MS = 1_000;
 const RETRY_MS = 3_000;
 
 /** Returns the reply to a GET, and keeps it current. Without a path it loads nothing. */
@@ -45,14 +46,17 @@ async function keepLoading<T>(
 ): Promise<void> {
   let due = Promise.withResolvers<void>();
   const unsubscribe = onChange(on, () => due.resolve());
-  signal.addEventListener('abort', () => due.resolve());
+  signal.addEventListener('abort', () => {
+    unsubscribe();
+    due.resolve();
+  });
   for (;;) {
     due = Promise.withResolvers();
     const result: Loading<T> = await request<T>('GET', path, { signal }).then(
       (data) => ({ data }),
       (error: unknown) => ({ error: asApiError(error) }),
     );
-    if (signal.aborted) return unsubscribe();
+    if (signal.aborted) return;
     report(result);
     const waitMs = isPassing(result.error) ? RETRY_MS : everyMs;
     const timer = waitMs === undefined ? undefined : setTimeout(due.resolve, waitMs);

@@ -1,11 +1,13 @@
 import { type Action, mayTake } from '#proto/http/access.ts';
 import type { IdentityView } from '../../../access/login/views.ts';
-import { type ApiError, asApiError, refusedLogins, request } from './api.ts';
+import { type ApiError, asApiError, refusedLogins } from './api.ts';
 import { Cell } from './cell.ts';
+import { type Arrival, readSession } from './session.ts';
 
-/** `user` is absent without a login, and `error` then tells whether the manager could check it. */
+/** Without `user`, `error` tells why the manager cannot check logins; else `arrival` has what the login page needs. */
 interface Login {
-  readonly user?: IdentityView;
+  readonly user?: IdentityView | undefined;
+  readonly arrival?: Arrival;
   readonly error?: ApiError;
 }
 
@@ -17,16 +19,15 @@ let retry: ReturnType<typeof setTimeout> | undefined;
 
 refusedLogins.subscribe(() => void loadUser());
 
-/** Asks who is logged in, and repeats that until the manager can tell. */
-export async function loadUser(): Promise<void> {
+/** Asks which user is logged in, and repeats that until the manager can tell. */
+export async function loadUser(read: () => Promise<Arrival> = readSession): Promise<void> {
+  clearTimeout(retry);
   try {
-    login.set({ user: await request<IdentityView>('GET', '/shoal/access/whoami') });
+    const arrival = await read();
+    login.set({ user: arrival.Identity, arrival });
   } catch (failure) {
-    const error = asApiError(failure);
-    if (error.status === 401) return login.set({});
-    if (login.value?.user === undefined) login.set({ error });
-    clearTimeout(retry);
-    retry = setTimeout(loadUser, RETRY_MS);
+    if (login.value?.user === undefined) login.set({ error: asApiError(failure) });
+    retry = setTimeout(() => void loadUser(), RETRY_MS);
   }
 }
 

@@ -1,3 +1,4 @@
+import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
 import type { NodeStatusView } from '../../../status/replies.ts';
 import type { ServiceHealth } from '../../../status/service-health.ts';
 
@@ -30,4 +31,27 @@ export function nodeState({ State, Availability }: Pick<NodeStatusView, 'State' 
   if (State !== 'ready') return { tone: State === 'down' ? 'error' : 'warning', text: State };
   if (Availability === 'active') return { tone: 'good', text: 'ready' };
   return { tone: 'neutral', text: Availability === 'drain' ? 'drained' : 'paused' };
+}
+
+const RESULT_TONES: Readonly<Record<DeploymentResult, Tone>> = {
+  succeeded: 'good',
+  'rolled-back': 'warning',
+  aborted: 'neutral',
+  failed: 'error',
+  replaced: 'neutral',
+};
+
+/** Returns the result of a deployment, or the stage of one that has not ended. */
+export function deploymentState({
+  Stage,
+  Result,
+}: {
+  readonly Stage: DeploymentStage;
+  readonly Result?: DeploymentResult | undefined;
+}): State {
+  const running = Stage === 'going-back' ? 'warning' : 'busy';
+  return {
+    tone: Result === undefined ? running : RESULT_TONES[Result],
+    text: (Result ?? Stage).replace('-', ' '),
+  };
 }

@@ -2,8 +2,8 @@ import { type ComponentType, h } from 'preact';
 import { useEffect, useErrorBoundary, useRef, useState } from 'preact/hooks';
 import { address } from '../client/address.ts';
 import { useCell } from '../client/cell.ts';
-import { connection, startLive } from '../client/live.ts';
-import { loadUser, login } from '../client/user.ts';
+import { useConnection } from '../client/live.ts';
+import { loadUser, login, may } from '../client/user.ts';
 import { type Address, matchedName } from '../model/address.ts';
 import { OpenAction } from '../parts/action.ts';
 import { Button } from '../parts/button.ts';
@@ -22,18 +22,19 @@ const BANNERS: Readonly<Record<string, string>> = {
 
 export function App(): Content {
   const known = useCell(login);
-  useEffect(() => void loadUser(), []);
   if (known?.user !== undefined) return h(Shell, { key: JSON.stringify(known.user) });
   if (known === undefined) return undefined;
-  return html`<main class="entrance">${known.error ? h(Failure, { error: known.error }) : h(LoginPage, {})}</main>`;
+  return html`<main class="entrance">${known.error ? h(Failure, { error: known.error }) : h(LoginPage, { ...known.arrival, key: known.arrival?.Invitation })}</main>`;
 }
 
 function Shell(): Content {
   const current = useCell(address);
-  const banner = BANNERS[useCell(connection)];
+  const connection = useConnection();
+  const banner = BANNERS[connection];
   const main = useRef<HTMLElement>(null);
   const path = current.segments.join('/');
-  useEffect(startLive, []);
+  // The feed is closed when the user's login ends or loses a role.
+  useEffect(() => void (connection !== 'connecting' && loadUser()), [connection]);
   useEffect(() => {
     scrollTo(0, 0);
     main.current?.focus({ preventScroll: true });
@@ -53,14 +54,22 @@ function CurrentView({ current }: { readonly current: Address }): Content {
   const view = Object.values(VIEWS)
     .flat()
     .find(({ path }) => matchedName(path, current) !== undefined);
-  if (view !== undefined)
+  if (view === undefined) {
+    const back = html`<a href="#/">Go to the overview</a>`;
+    return h(
+      Page,
+      { title: 'Not found' },
+      h(Empty, { title: 'The console has no page at this address' }, back),
+    );
+  }
+  if (may(view.link?.right ?? 'view'))
     return h(LoadedView, { view, name: matchedName(view.path, current) ?? '', query: current.query });
-  const back = html`<a href="#/">Go to the overview</a>`;
-  return h(
-    Page,
-    { title: 'Not found' },
-    h(Empty, { title: 'The console has no page at this address' }, back),
+  const refusal = h(
+    Empty,
+    { icon: 'secret', title: 'Your role does not allow this' },
+    'An administrator can give you another.',
   );
+  return h(Page, { title: view.link?.label ?? 'Forbidden' }, refusal);
 }
 
 function LoadedView({ view, ...props }: ViewProps & { readonly view: View }): Content {

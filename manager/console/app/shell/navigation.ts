@@ -1,11 +1,11 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { address } from '../client/address.ts';
-import { request } from '../client/api.ts';
 import { useCell } from '../client/cell.ts';
 import { useStatus } from '../client/live.ts';
+import { logOut } from '../client/session.ts';
 import { THEMES, theme } from '../client/theme.ts';
-import { loadUser, login, may } from '../client/user.ts';
+import { login, may } from '../client/user.ts';
 import { Button } from '../parts/button.ts';
 import { Choice } from '../parts/field.ts';
 import { type Content, html } from '../parts/html.ts';
@@ -47,8 +47,9 @@ function ProblemCount(): Content {
   return html`<span class="badge tone-${status.Level}">${icon(status.Level)}${status.Problems.length}<span class="unseen"> problems</span></span>`;
 }
 
-async function logOut(): Promise<void> {
-  await request('DELETE', '/shoal/access/session').finally(loadUser);
+/** The page is loaded again, so that nothing of this user stays in it. */
+function leave(): void {
+  void logOut().finally(() => location.reload());
 }
 
 function UserMenu(): Content {
@@ -62,7 +63,7 @@ function UserMenu(): Content {
       ${h(Choice, { label: 'Theme', options: THEMES, value: useCell(theme), onChange })}
       <div class="user-name">
         <div><b>${user?.Name}</b><p class="muted small">${user?.Administrator ? 'administrator' : roles?.join(', ') || 'no role'}</p></div>
-        ${h(Button, { label: 'Log out', icon: 'leave', kind: 'quiet', isIconOnly: true, onClick: () => void logOut() })}
+        ${h(Button, { label: 'Log out', icon: 'leave', kind: 'quiet', isIconOnly: true, onClick: leave })}
       </div>
     </div>`;
 }

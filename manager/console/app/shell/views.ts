@@ -19,6 +19,16 @@ export const VIEWS: Readonly<Record<string, readonly View[]>> = {
       load: async () => (await import('../views/overview/overview.ts')).Overview,
       link: { label: 'Overview', icon: 'overview' },
     },
+    {
+      path: 'stacks',
+      load: async () => (await import('../views/lists/stacks.ts')).Stacks,
+      link: { label: 'Stacks', icon: 'stack' },
+    },
+    {
+      path: 'services',
+      load: async () => (await import('../views/lists/services.ts')).Services,
+      link: { label: 'Services', icon: 'service' },
+    },
   ],
   Cluster: [],
   Administration: [],

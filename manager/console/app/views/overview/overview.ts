@@ -1,33 +1,38 @@
 import { h } from 'preact';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
+import type { ClusterLoadView } from '../../../../history/replies.ts';
 import { useStatus } from '../../client/live.ts';
-import { objectHref } from '../../model/address.ts';
-import { serviceState } from '../../model/tones.ts';
+import { useApi } from '../../client/use-api.ts';
+import { clusterState } from '../../model/overview/summary.ts';
 import { Badge } from '../../parts/badge.ts';
-import { Card } from '../../parts/card.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Page } from '../../parts/page.ts';
-import { loaded } from '../../parts/states.ts';
-import { type Column, Table } from '../../parts/table.ts';
+import { Skeleton } from '../../parts/states.ts';
+import { Deployments } from './deployments.ts';
+import { Figures } from './figures.ts';
+import { FirstStack } from './first-stack.ts';
+import { Problems } from './problems.ts';
+import { Stacks } from './stacks.ts';
+import { TaskMap } from './task-map.ts';
 
-const COLUMNS: readonly Column<ServiceStatusView>[] = [
-  {
-    heading: 'Service',
-    cell: ({ Name }) => html`<a href=${objectHref('service', Name)}>${Name}</a>`,
-    sortBy: ({ Name }) => Name,
-  },
-  { heading: 'State', cell: ({ Health }) => h(Badge, serviceState(Health)) },
-  { heading: 'Tasks', kind: 'number', cell: (row) => `${row.RunningTasks} of ${row.DesiredTasks}` },
-];
+/** The load is measured every 10 seconds. Its reply grows with the cluster, so a large one is asked less often. */
+function loadEveryMs(nodes: number): number {
+  return nodes > 100 ? 30_000 : 10_000;
+}
 
 export function Overview(): Content {
-  const table = loaded({ data: useStatus() }, ({ Services }) =>
-    h(Table<ServiceStatusView>, {
-      label: 'Services',
-      columns: COLUMNS,
-      rows: Services,
-      keyOf: ({ ID }) => ID,
-    }),
+  const status = useStatus();
+  const everyMs = loadEveryMs(status?.Nodes.length ?? 0);
+  const load = useApi<ClusterLoadView>(status && '/shoal/load', { everyMs }).data;
+  if (status === undefined) return h(Page, { title: 'Overview' }, h(Skeleton, {}));
+  const { Problems: problems, Deployments: deployments, Services: services } = status;
+  const isEmpty = services.length === 0 && deployments.length === 0;
+  return h(
+    Page,
+    { title: 'Overview', badge: h(Badge, clusterState(problems)) },
+    problems.length > 0 && h(Problems, { problems }),
+    deployments.length > 0 && h(Deployments, { deployments }),
+    isEmpty && h(FirstStack, {}),
+    h(Figures, { status, load }),
+    html`<div class="overview-columns">${h(TaskMap, { load })}${services.length > 0 && h(Stacks, { services })}</div>`,
   );
-  return h(Page, { title: 'Overview' }, h(Card, { title: 'Services', isFlush: true }, table));
 }

@@ -1,5 +1,5 @@
-import type { IdentityView, NewSessionView, SessionView } from '../../access/login/views.ts';
-import type { CodeFlowView } from '../../access/oidc/views.ts';
+import type { IdentityView, NewSessionView, SessionView } from '../../../access/login/views.ts';
+import type { CodeFlowView } from '../../../access/oidc/views.ts';
 
 /* Logs this browser in and out. proto/http/session.ts tells why a session needs a key beside its cookie. */
 
