@@ -89,6 +89,7 @@ export const PLANS_WAITING_MAX = 20;
 const PLANNED = [
   /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
   /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs|nodes)\/[^/]+\/update)$/,
+  /^POST \/((secrets|configs)\/[^/]+\/rotate|shoal\/volumes\/[^/]+\/(move|backup|restore))$/,
   /^DELETE \/(services|networks|secrets|configs)\/[^/]+$/,
 ];
 
@@ -230,7 +231,7 @@ async function tryOut(
   if (!PLANNED.some((pattern) => pattern.test(line)))
     throw new ShoalError(
       'NOT_IMPLEMENTED',
-      `${line} cannot be planned: only services, networks, secrets, configs and updates of nodes can`,
+      `${line} cannot be planned: only services, networks, secrets, configs, updates of nodes, and moves, backups and restores of volumes can`,
     );
   const headers = { 'content-type': 'application/json', 'user-agent': userAgent };
   try {

@@ -60,6 +60,7 @@ function plannedRoutes(modules: ClusterApiModules): Route[] {
     ...serviceRoutes(handlers),
     ...secretAndConfigRoutes(handlers),
     ...nodeRoutes(handlers),
+    ...volumeRoutes(handlers, modules),
     ...networkCallRoutes(handlers, modules),
   ];
 }

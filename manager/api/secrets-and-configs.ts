@@ -9,6 +9,7 @@ import {
   secretOrConfigSpec,
   secretOrConfigView,
 } from './convert/secret-or-config.ts';
+import { useViews } from './convert/secret-or-config-use.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 
 /** The routes of secrets and configs, which differ only in their names and in whether the API returns the data. */
@@ -61,6 +62,12 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind): Route[
       'deploy',
       rotate,
       `Replaces the \`Data\` of a ${kind}, and updates the services that use it.`,
+    ),
+    route(
+      `GET /shoal/${kind}s`,
+      'view',
+      reads((view) => json(useViews(view, kind))),
+      `Lists the ${kind}s with their projects and what uses them, without their data.`,
     ),
     route(`DELETE /${kind}s/{id}`, 'deploy', remove),
   ];

@@ -49,6 +49,7 @@ viewer:
   - GET /shoal/alerts
   - GET /shoal/certificates
   - GET /shoal/certificates/root
+  - GET /shoal/configs
   - GET /shoal/history/nodes/{id}
   - GET /shoal/history/services/{id}
   - GET /shoal/load
@@ -57,6 +58,7 @@ viewer:
   - GET /shoal/projects/{name}
   - GET /shoal/raft
   - GET /shoal/routes
+  - GET /shoal/secrets
   - GET /shoal/services/{id}/connections
   - GET /shoal/services/{id}/explain
   - GET /shoal/services/{id}/load

@@ -1,9 +1,10 @@
 import { Command } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeView, CredentialView } from '#manager/access/login/views.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
-import { expiresOption, type RoleOpts, rightsOf, rolesText, withRoleOptions } from './roles.ts';
+import { expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles.ts';
 
 const CREDENTIALS = '/shoal/access/credentials';
 

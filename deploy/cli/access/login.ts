@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import type { CodeKind } from '#manager/access/login/codes.ts';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { hostAndPort } from '../../node/config/hosts.ts';
 import { BY_JOB, BY_SSO } from '../oidc/methods.ts';
@@ -13,7 +14,6 @@ import {
 } from './docker-context.ts';
 import { parseFingerprint, parseLoginAddress, verifiedClient } from './first-contact.ts';
 import { BY_INVITATION, BY_PASSWORD, BY_TOKEN, type LoginMethod, type LoginOpts } from './methods.ts';
-import { rolesText } from './roles.ts';
 import { inputLines } from './secret-input.ts';
 import { storedLogin } from './session.ts';
 

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { RightsView } from '#manager/access/login/views.ts';
 import { parseDuration } from '#proto/base/duration.ts';
 import { ROLES, type Role } from '#proto/types/access/rights.ts';
@@ -65,11 +66,6 @@ export function addRoleCommands(
         await change(name, { RemoveProjects: project, ...(administrator && { Administrator: false }) });
       },
     );
-}
-
-export function rolesText({ Administrator, Grants }: RightsView): string {
-  const roles = Grants.map(({ Project, Role }) => `${Role} in ${Project === '*' ? 'all projects' : Project}`);
-  return [...(Administrator ? ['administrator'] : []), ...roles].join(', ') || 'none';
 }
 
 /** Returns the option `--expires`, whose value is in seconds. */

@@ -1,11 +1,11 @@
 import { Command } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { IdentityView } from '#manager/access/login/views.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import { endpointOf, readContext } from '../endpoint.ts';
 import { ApiError, EngineClient } from '../engine-client.ts';
 import { minuteOf, printJson } from '../output.ts';
 import { removeContext } from './docker-context.ts';
-import { rolesText } from './roles.ts';
 
 const REVOKE_MS_MAX = 10_000;
 

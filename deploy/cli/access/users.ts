@@ -1,17 +1,11 @@
 import { Command } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeView, UserView } from '#manager/access/login/views.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
 import { consoleLink } from './browser.ts';
-import {
-  addRoleCommands,
-  expiresOption,
-  type RoleOpts,
-  rightsOf,
-  rolesText,
-  withRoleOptions,
-} from './roles.ts';
+import { addRoleCommands, expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
 
 const USERS = '/shoal/access/users';

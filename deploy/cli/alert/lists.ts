@@ -1,3 +1,4 @@
+import { receiverScopeText } from '#manager/alerts/receiver-text.ts';
 import type { ListedAlertView, ReceiverView, SilenceView } from '#manager/alerts/replies.ts';
 import type { ListForm } from '../list.ts';
 import { humanAge, minuteOf } from '../output.ts';
@@ -23,15 +24,9 @@ export const ALERT_LIST: List<ListedAlertView> = {
 export const RECEIVER_LIST: List<ReceiverView> = {
   headings: ['NAME', 'FORMAT', 'GETS', 'ERROR'],
   key: ({ Name }) => Name,
-  row: (receiver) => [receiver.Name, receiver.Format, scopeOf(receiver), receiver.Error ?? ''],
+  row: (receiver) => [receiver.Name, receiver.Format, receiverScopeText(receiver), receiver.Error ?? ''],
   whenEmpty: 'Add a receiver with "shoal alert add NAME URL".',
 };
-
-function scopeOf({ IntervalSeconds, Level, Projects }: ReceiverView): string {
-  if (IntervalSeconds !== undefined) return `a call every ${IntervalSeconds} s`;
-  const alerts = Level === 'error' ? 'errors' : 'all alerts';
-  return Projects.length === 0 ? alerts : `${alerts} of ${Projects.join(', ')}`;
-}
 
 export const SILENCE_LIST: List<SilenceView> = {
   headings: ['ID', 'NAME', 'PROJECT', 'KIND', 'UNTIL', 'AUTHOR', 'COMMENT'],

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { RightsView } from '#manager/access/login/views.ts';
 import type { ProviderView } from '#manager/access/oidc/views.ts';
-import { addRoleCommands, parseLifetime, rolesText } from '../access/roles.ts';
+import { addRoleCommands, parseLifetime } from '../access/roles.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues } from '../context.ts';
 import { printJson, printTable } from '../output.ts';

@@ -1,6 +1,7 @@
 import { Command } from 'commander';
+import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { ClaimView, RuleView } from '#manager/access/oidc/views.ts';
-import { type RoleOpts, rightsOf, rolesText, withRoleOptions } from '../access/roles.ts';
+import { type RoleOpts, rightsOf, withRoleOptions } from '../access/roles.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { authorityOption } from './authority-option.ts';

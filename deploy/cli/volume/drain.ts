@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { isLost } from '#manager/api/volumes/text.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import type { ApiTask } from '../tasks.ts';
 import { POLL_MS } from './follow.ts';
 import { type Client, readKnownVolumes, withRetries } from './requests.ts';
 import { followTasks } from './tasks.ts';
-import { isLost, statusText } from './text.ts';
+import { statusText } from './text.ts';
 
 /**
  * The leader begins a move in its next pass. If this many answers in a row show none, the remaining volumes stay. An election

@@ -1,5 +1,6 @@
 import type { BackupView } from '#manager/api/volumes/backup-replies.ts';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { isLost } from '#manager/api/volumes/text.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
 import { followOperation } from './follow.ts';
@@ -13,7 +14,7 @@ import {
   unlessNotFound,
 } from './requests.ts';
 import { followTasks } from './tasks.ts';
-import { ageOf, dataText, isLost } from './text.ts';
+import { ageOf, dataText } from './text.ts';
 
 export interface RestoreOpts {
   readonly backup?: string;

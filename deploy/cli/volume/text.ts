@@ -1,5 +1,5 @@
-import type { OperationView, VolumeView } from '#manager/api/volumes/replies.ts';
-import type { OperationKind, OperationStep } from '#proto/types/volumes/volume.ts';
+import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import { isLost, operationText } from '#manager/api/volumes/text.ts';
 import { humanAge, humanSize } from '../output.ts';
 
 export const VOLUME_HEADINGS = [
@@ -43,49 +43,11 @@ export function ageOf(date: string, nowMs: number): string {
   return humanAge(Date.parse(date), nowMs).toLowerCase();
 }
 
-/** Whether no task can use the data until its node returns or the operator decides. */
-export function isLost({ State }: VolumeView): boolean {
-  return State === 'node down' || State === 'missing';
-}
-
-/** Managers keep the record of a removed volume for a minute, so that clients can read how its last operation has ended. */
-export function isGone({ Followed, Users, Copies, Operation }: VolumeView): boolean {
-  return !Followed && Users.length === 0 && Copies.length === 0 && Operation === undefined;
-}
-
 /** Returns what the users of a volume wait for: its operation, or the reason why its data is lost. */
 export function statusText(volume: VolumeView): string | undefined {
   const { Name, Operation, Message, State } = volume;
-  if (Operation !== undefined) return operationText(Name, Operation);
+  if (Operation !== undefined) return `volume ${Name}: ${operationText(Operation)}`;
   return isLost(volume) ? `volume ${Name}: ${Message ?? State}` : undefined;
-}
-
-const ACTIVITIES: Readonly<Record<OperationKind, string>> = {
-  move: 'moving to',
-  backup: 'backing up on',
-  restore: 'restoring on',
-  reset: 'starting empty on',
-  remove: 'removing from',
-};
-
-const STEPS: Readonly<Record<OperationStep, string>> = {
-  copy: 'copying',
-  stop: 'stopping its tasks',
-  finish: 'copying the last changes',
-  upload: 'writing to the repository',
-};
-
-/** For example `volume db: moving to w2: copying, 120MB of 1.07GB (11%)`. */
-function operationText(name: string, operation: OperationView): string {
-  const { Kind, Node, Step } = operation;
-  const step = Kind === 'remove' ? '' : `: ${STEPS[Step]}${amountText(operation)}`;
-  return `volume ${name}: ${ACTIVITIES[Kind]} ${Node}${step}`;
-}
-
-function amountText({ CopiedBytes, TotalBytes }: OperationView): string {
-  if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${humanSize(CopiedBytes)}`;
-  const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
-  return `, ${humanSize(CopiedBytes)} of ${humanSize(TotalBytes)} (${percent}%)`;
 }
 
 /** Names the data of a volume in a question. Without its size: an old measurement would understate what is lost. */

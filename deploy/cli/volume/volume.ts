@@ -1,11 +1,12 @@
 import { Command, Option } from 'commander';
+import { isGone, isLost } from '#manager/api/volumes/text.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
 import { type RestoreOpts, restore, restoreLost } from './restore.ts';
-import { ageOf, isGone, isLost, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
+import { ageOf, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
 
 const WAITS = `
 The command waits, and exits with 0 when the operation has succeeded and the volume's services run. If it is

@@ -185,3 +185,13 @@ test("a deployer backs up to the swarm's repository, whose password it cannot se
     t.like(await lab.call('POST', `/shoal/volumes/data/${path}`), { status: 200 }, path);
   t.is((await inspect(lab, 'copy')).Operation?.Kind, 'restore');
 });
+
+test('plan: forecasts a move, and begins none', async (t) => {
+  await using lab = await labWith(volumeOn('w1', { copies: [copyOn('w1', { stamp: STAMP, sizeBytes: 5 })] }));
+  const plan = (Path: string) => lab.call('POST', '/shoal/plan', { Requests: [{ Method: 'POST', Path }] });
+  t.like((await plan('/shoal/volumes/data/move?node=two')).body, {
+    Volumes: [{ Name: 'data', Action: 'move', From: 'one', To: 'two' }],
+  });
+  t.is((await inspect(lab)).Operation, undefined);
+  t.is((await plan('/shoal/volumes/data/backup')).status, 400, 'there is no repository');
+});

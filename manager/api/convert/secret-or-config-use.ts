@@ -1,0 +1,49 @@
+import { projectOf } from '#proto/types/access/owners.ts';
+import { secretAndConfigIdsOf, versionOf } from '../../orchestrator/deployments/versions.ts';
+import { acmeFilesOf, routeFileIdsOf } from '../../orchestrator/routes/files.ts';
+import { whyBackupsNeed } from '../../orchestrator/volumes/backup-secrets.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { SecretOrConfigKind } from './secret-or-config.ts';
+import { timestamp } from './time.ts';
+
+/** An item of GET /shoal/secrets and GET /shoal/configs, which are sorted by name. */
+export interface UseView {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Project: string;
+  /** Present if this is an earlier version, which is kept for rollbacks: the name of the current one. */
+  readonly VersionOf?: string;
+  readonly CreatedAt: string;
+  /** The services whose tasks or routes use it. */
+  readonly Services: readonly string[];
+  readonly OtherUses: readonly ('backups' | 'certificates')[];
+}
+
+export function useViews(view: StoreView, kind: SecretOrConfigKind): UseView[] {
+  const uses = view.services
+    .byPrefix('')
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap(({ spec }) => {
+      const ids = new Set([...secretAndConfigIdsOf(spec.task), ...routeFileIdsOf(view, spec)]);
+      return Array.from(ids, (id) => ({ id, service: spec.name }));
+    });
+  const usesById = Map.groupBy(uses, ({ id }) => id);
+  const acmeFiles = acmeFilesOf(view);
+  const views = Array.from(view[`${kind}s`].all(), (object): UseView => {
+    const current = versionOf(object.spec);
+    const isForBackups = kind === 'secret' && whyBackupsNeed(view, object) !== undefined;
+    return {
+      ID: object.id,
+      Name: object.spec.name,
+      Project: projectOf(view, kind, object),
+      ...(current !== undefined && { VersionOf: current }),
+      CreatedAt: timestamp(object.createdAtMs),
+      Services: (usesById.get(object.id) ?? []).map(({ service }) => service).sort(),
+      OtherUses: [
+        ...(isForBackups ? (['backups'] as const) : []),
+        ...(acmeFiles.has(object.id) ? (['certificates'] as const) : []),
+      ],
+    };
+  });
+  return views.sort((a, b) => (a.Name < b.Name ? -1 : 1));
+}
