@@ -31,7 +31,7 @@ case $1 in
   probe)
     while pause 2; do
       for path in '' cart api/orders $([ $((RANDOM % 9)) = 0 ] && echo missing); do
-        wget -q -T 2 -O /dev/null --header 'Host: shop.localhost' "http://$INGRESS/$path" 2> /dev/null
+        timeout 2 wget -q -O /dev/null --header 'Host: shop.localhost' "http://$INGRESS/$path" 2> /dev/null
       done
     done ;;
   *)

@@ -1,6 +1,8 @@
 import { createRequire } from 'node:module';
 import type { AxeResults } from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import { enableConsole, linkTo } from '#deploy/local/console.ts';
+import type { LocalNode } from '#deploy/local/daemon.ts';
 import { PATIENCE_MS } from '../wait-for.ts';
 
 export interface PageOpts {
@@ -51,6 +53,20 @@ export async function openConsole(browser: Browser, url: string, opts: PageOpts 
     await settled(page);
   };
   return { page, errors, visit };
+}
+
+/** Turns the HTTPS port on, and returns a tab with the overview, logged in as `shoal console` does on this manager. */
+export async function openAsAdministrator(
+  browser: Browser,
+  manager: LocalNode,
+  opts: PageOpts = {},
+): Promise<ConsolePage> {
+  await enableConsole(manager);
+  const link = await linkTo(manager);
+  const tab = await openConsole(browser, new URL(link).origin, opts);
+  await tab.page.goto(link);
+  await settled(tab.page);
+  return tab;
 }
 
 /** Waits until the page has a heading, and nothing stands for missing data. */

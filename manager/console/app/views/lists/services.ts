@@ -78,7 +78,7 @@ function useRows(): readonly Row[] | undefined {
     return services?.map((each) => ({
       ...each,
       image: images.get(each.ID) ?? '',
-      load: loads.get(each.ID) ?? {},
+      load: (each.RunningTasks > 0 && loads.get(each.ID)) || {},
     }));
   }, [services, specs, load]);
 }

@@ -68,7 +68,7 @@ export function TaskMap({ load }: { readonly load: ClusterLoadView | undefined }
 function nodeTile(node: LiveNode, groups: readonly TaskGroup[], load: LoadView | undefined): Content {
   const state = nodeState(node);
   const meter = (label: string, value = 0, max = 0): Content =>
-    html`<span>${label}</span>${h(Meter, { label: `${label} of ${node.Name}`, value, max })}`;
+    html`<div>${label} ${max > 0 && `${Math.round((100 * value) / max)} %`}${h(Meter, { label: `${label} of ${node.Name}`, value, max })}</div>`;
   const meters = html`
     <div class="node-load muted small">
       ${meter('CPU', load?.CPUPercent, 100 * (load?.Cores ?? 0))}${meter('Memory', load?.MemoryBytes, load?.MemoryTotalBytes)}

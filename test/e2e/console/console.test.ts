@@ -1,0 +1,123 @@
+import test, { type ExecutionContext } from 'ava';
+import type { Browser } from 'playwright-core';
+import { clientOf } from '#deploy/local/cluster.ts';
+import type { CodeView } from '#manager/access/login/views.ts';
+import {
+  accessibilityViolations,
+  type ConsolePage,
+  cutOffElements,
+  launchBrowser,
+  openConsole,
+  PHONE,
+} from '#test/support/console/browser.ts';
+import { type Access, enableAccess } from '#test/support/e2e/access.ts';
+import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+
+/* One cluster and one browser for all steps, because starting them takes most of the time. */
+
+interface Scene extends ConsolePage {
+  readonly t: ExecutionContext;
+  readonly cluster: E2eCluster;
+  readonly access: Access;
+  readonly browser: Browser;
+}
+
+const PASSWORD = 'a password for the test';
+const MARKUP = '<img id="planted" src="x">';
+
+const STEPS: readonly ((scene: Scene) => Promise<void>)[] = [
+  logsIn,
+  showsFirstSteps,
+  showsScaleUp,
+  showsProblemAsText,
+  searchesByKeyboard,
+  showsLostConnection,
+];
+
+test('console: a user logs in, watches the cluster and finds what is wrong', (t) =>
+  withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    using access = await enableAccess(cluster);
+    await using browser = await launchBrowser();
+    const tab = await openConsole(browser, `https://${access.address()}`);
+    for (const step of STEPS) {
+      t.log(step.name);
+      await step({ t, cluster, access, browser, ...tab });
+    }
+    // The last step ends the daemon.
+    t.deepEqual(
+      tab.errors.filter((error) => !error.includes('net::ERR_CONNECTION')),
+      [],
+    );
+  }));
+
+async function logsIn({ t, cluster, access, page }: Scene): Promise<void> {
+  const body = { Name: 'ann', Administrator: true };
+  const { Code } = await clientOf(cluster.node('m1')).call<CodeView>('POST', '/shoal/access/users', { body });
+  await page.goto(`https://${access.address()}/#invitation=${Code}`);
+  await page.getByLabel('New password').fill(PASSWORD);
+  t.deepEqual(await accessibilityViolations(page), []);
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Log out' }).click();
+  await page.getByLabel('User').fill('ann');
+  await page.getByLabel('Password').fill('a wrong password');
+  await page.keyboard.press('Enter');
+  t.is(await page.getByRole('alert').textContent(), 'The user name or the password is wrong.');
+  await page.getByLabel('Password').fill(PASSWORD);
+  await page.keyboard.press('Enter');
+  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+}
+
+async function showsFirstSteps({ t, access, page }: Scene): Promise<void> {
+  t.is(await page.getByText(/^shoal login/).textContent(), `shoal login ${access.address()} --user ann`);
+}
+
+async function showsScaleUp({ cluster, page }: Scene): Promise<void> {
+  const image = await buildWebImage(cluster, 'm1', '1');
+  await cluster.docker('m1', 'service', 'create', '--detach', '--name', 'web', image);
+  await page.getByRole('img', { name: '1 running', exact: true }).waitFor();
+  await cluster.docker('m1', 'service', 'scale', '--detach', 'web=2');
+  await page.getByRole('img', { name: '2 running', exact: true }).waitFor();
+}
+
+async function showsProblemAsText({ t, cluster, page }: Scene): Promise<void> {
+  const restarts = ['--restart-delay', '1ms', '--restart-max-attempts', '3'];
+  await cluster.docker(
+    'm1',
+    'service',
+    'create',
+    '--detach',
+    '--name',
+    'crash',
+    ...restarts,
+    'web:1',
+    MARKUP,
+  );
+  await page.locator('.problem', { hasText: 'service crash' }).getByText('planted').waitFor();
+  t.is(await page.locator('#planted').count(), 0);
+  t.deepEqual(await accessibilityViolations(page), []);
+  const desktop = page.viewportSize() ?? PHONE;
+  await page.setViewportSize(PHONE);
+  t.deepEqual(await cutOffElements(page), []);
+  await page.setViewportSize(desktop);
+}
+
+async function searchesByKeyboard({ t, page }: Scene): Promise<void> {
+  await page.keyboard.press('/');
+  await page.getByRole('combobox').waitFor();
+  await page.keyboard.type('services');
+  await page.keyboard.press('Enter');
+  await page.getByLabel('Filter services').fill('web:1 running');
+  await page.reload();
+  await page.getByRole('link', { name: 'web', exact: true }).waitFor();
+  t.is(await page.locator('tbody tr').count(), 1, 'the address has kept the filter');
+}
+
+async function showsLostConnection({ t, cluster, page }: Scene): Promise<void> {
+  const banner = page.getByText('No connection to this manager');
+  await cluster.stop('m1');
+  await banner.waitFor();
+  t.is(await page.locator('tbody tr').count(), 1, 'the last known state stays');
+  await cluster.start('m1');
+  await page.locator('.banner:empty').waitFor({ state: 'attached' });
+}
