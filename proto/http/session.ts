@@ -22,9 +22,19 @@ export function sessionIn(
 ): { readonly cookie: string; readonly key: string } | undefined {
   const pair = headers.cookie?.split(/; */).find((each) => each.startsWith(`${COOKIE}=`));
   if (pair === undefined) return undefined;
-  const key =
-    headers.upgrade === undefined
-      ? headers[KEY_HEADER]
-      : new URLSearchParams(target.split('?')[1]).get(KEY_PARAMETER);
+  const key = headers.upgrade === undefined ? headers[KEY_HEADER] : queryOf(target).get(KEY_PARAMETER);
   return typeof key === 'string' ? { cookie: pair.slice(COOKIE.length + 1), key } : undefined;
+}
+
+/** Returns a request's target without the key, for code that passes it on to other nodes. */
+export function withoutSessionKey(target: string): string {
+  const [path = ''] = target.split('?', 1);
+  const parameters = queryOf(target);
+  if (!parameters.has(KEY_PARAMETER)) return target;
+  parameters.delete(KEY_PARAMETER);
+  return `${path}?${parameters.toString()}`;
+}
+
+function queryOf(target: string): URLSearchParams {
+  return new URLSearchParams(target.replace(/^[^?]*/, ''));
 }

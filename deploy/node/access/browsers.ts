@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
-import { sessionIn } from '#proto/http/session.ts';
+import { sessionIn, withoutSessionKey } from '#proto/http/session.ts';
 import type { RawRequest } from '#proto/http/types.ts';
 
 /* What the HTTPS port does because browsers use it. */
@@ -25,6 +25,7 @@ export function admitBrowser(request: RawRequest, { action }: Pick<Route, 'actio
   if (action === 'build') refuseSession();
   return {
     ...request,
+    target: withoutSessionKey(target),
     hijack: refuseSession,
     upgrade: (protocol) => (protocol === 'websocket' ? request.upgrade(protocol) : refuseSession()),
   };

@@ -1,7 +1,7 @@
 import type { NodeStatusView, StatusView } from '../../status/replies.ts';
 import type { TableName } from '../../store/schema.ts';
 
-/* The messages of GET /shoal/watch. docs/console.md describes them for other clients. */
+/* The messages of GET /shoal/watch. docs/live-feed.md describes them for other clients. */
 
 export interface WatchedNode extends NodeStatusView {
   /** From 1. Tasks name their node by it, until the next snapshot. */

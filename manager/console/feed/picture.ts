@@ -126,7 +126,7 @@ export class Picture {
     };
   }
 
-  /** Judges by the visible rows alone, so that nobody learns when other projects change. */
+  /** Judges by the visible rows alone, so that members do not learn when other projects change. */
   #hasChanged(view: StoreView, table: TableName): boolean {
     let [count, newest] = [0, 0];
     for (const { version } of view[`${table}s`].all())

@@ -81,6 +81,7 @@ async function costFigures(browser: Browser, manager: LocalNode, update: () => P
     await percentDuring(pids, update),
   ];
   const without = await shares();
+  console.error(`without consoles: ${sharesText(without)}`);
   const body = { Name: `viewer-${Date.now()}`, Grants: [{ Project: '*', Role: 'viewer' }] };
   const { Code: token } = await clientOf(manager).call<CodeView>('POST', '/shoal/access/tokens', { body });
   const session = await logIn(browser, manager);
@@ -90,11 +91,17 @@ async function costFigures(browser: Browser, manager: LocalNode, update: () => P
     await visit('/');
     await page.locator(USABLE).waitFor();
   }
+  console.error(`${CONSOLES} consoles are open`);
   const watched = await shares();
+  console.error(`with them: ${sharesText(watched)}`);
   return {
     'cost-idle': Math.max(0, watched[0] - without[0]),
     'cost-update': Math.max(0, watched[1] - without[1]),
   };
+}
+
+function sharesText([idle, update]: readonly [number, number]): string {
+  return `${idle.toFixed(1)} % idle, ${update.toFixed(1)} % during an update`;
 }
 
 async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {

@@ -40,8 +40,6 @@ export const NOTHING_YET: Live = {
   changes: {},
 };
 
-const NAMES = new Intl.Collator('en', { numeric: true });
-
 export function withMessage(live: Live, message: WatchMessage): Live {
   if (Object.keys(message).length === 0) return live;
   const { status, changes } = live;
@@ -67,8 +65,9 @@ export function changesOf({ changes }: Live, kinds: readonly ObjectKind[]): numb
 function nodesAfter(nodes: Live['nodes'], { Nodes = [], RemovedNodes = [] }: WatchMessage): Live['nodes'] {
   const outdated = new Set([...RemovedNodes, ...Nodes.map(({ ID }) => ID)]);
   if (outdated.size === 0) return nodes;
+  const names = new Intl.Collator('en', { numeric: true });
   return [...nodes.filter(({ ID }) => !outdated.has(ID)), ...Nodes].sort(
-    (a, b) => NAMES.compare(a.Name, b.Name) || a.Number - b.Number,
+    (a, b) => names.compare(a.Name, b.Name) || a.Number - b.Number,
   );
 }
 

@@ -10,7 +10,7 @@ import { nullLog } from '#proto/base/log.ts';
 import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
 import { route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
-import { emptyReply } from '#proto/http/types.ts';
+import { emptyReply, json } from '#proto/http/types.ts';
 import { inDefault, LoginLab, PASSWORD } from './lab.ts';
 
 const SESSION = '/shoal/access/session';
@@ -18,6 +18,7 @@ const FOREIGN = 'https://127.0.0.1:8443';
 type Headers = Readonly<Record<string, string>>;
 
 const OF_A_NODE = [
+  route('GET /relayed', 'view', ({ target }) => json(target)),
   route('POST /build', 'build', () => emptyReply()),
   route('POST /exec/{id}/start', 'exec', ({ hijack }) => {
     hijack('text/plain').end();
@@ -140,6 +141,13 @@ test('session: a WebSocket needs the Origin of the port, and ends with the sessi
   });
   t.like(messages, [{ Snapshot: true, Nodes: [{ Name: 'local-manager' }] }, { Status: { Services: [] } }]);
   await Promise.all([once(socket, 'close'), port.lab.must('DELETE', `/credentials/${body.Credential}`)]);
+});
+
+test('session: its key is not in the target that a handler may pass on to a worker', async (t) => {
+  await using port = await openPort();
+  const { headers, body } = await port.administrator();
+  const reply = await port.send('GET', `/relayed?stdin=1&session-key=${body.Key}`, headers);
+  t.is(await reply.json(), '/relayed?stdin=1');
 });
 
 test('link: logs one browser in as its creator, within 10 minutes', async (t) => {
