@@ -1,4 +1,4 @@
-import type { Duplex } from 'node:stream';
+import { type Duplex, finished } from 'node:stream';
 import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -29,7 +29,7 @@ export function execRoutes({ engine }: { engine: Engine }): Route[] {
       'GET /shoal/exec/{id}/ws',
       'exec',
       (request) => startOnWebSocket(engine, request),
-      'Starts an exec on a WebSocket, which carries its input and its combined output.',
+      'Starts an exec on a WebSocket, which carries its input and its combined output. With a terminal, closing it sends SIGHUP.',
     ),
     route(
       'POST /shoal/exec/{id}/kill',
@@ -107,7 +107,17 @@ function startOnWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
   return serveWebSocket(request.upgrade('websocket'), (open) => {
     const client = open();
     void runWithClient(engine, exec, client, true).catch(() => client.destroy());
+    if (exec.config.tty) finished(client, { writable: false }, () => hangUp(engine, exec));
   });
+}
+
+/** Nobody can attach to an exec again, so the shell of a closed page would run as long as its container. */
+function hangUp({ execs }: Engine, exec: Exec): void {
+  try {
+    execs.signal(exec, requestedSignal('HUP'));
+  } catch {
+    // The command has ended.
+  }
 }
 
 function findUnstarted({ execs }: Engine, id: string): Exec {

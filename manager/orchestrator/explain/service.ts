@@ -7,7 +7,7 @@ import type { NodeLoad } from '#scheduler/node-load.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ScalingView, scalingView } from '../autoscale/view.ts';
-import { ServiceState } from '../service-state.ts';
+import { openCanaryOf, ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { explainSlot, shownTask } from './task-reason.ts';
 import { explainVolumes, type VolumeExplanation } from './volumes.ts';
@@ -26,6 +26,8 @@ export interface ServiceExplanation {
   readonly Volumes?: readonly VolumeExplanation[];
   /** Whether running tasks are being moved because a user requested a rebalance. */
   readonly Rebalancing?: boolean;
+  /** The ids of the tasks with the new spec; present while an update waits for its canaries. */
+  readonly Canaries?: readonly string[];
   /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
 }
@@ -76,8 +78,16 @@ export function explainService(
     Refusals: typeof found === 'string' ? [invalidSpec(found)] : found.refusals.map(refusalView),
     ...(volumes.length > 0 && { Volumes: volumes }),
     ...(service.rebalancing && { Rebalancing: true }),
+    ...(openCanaryOf(service) && { Canaries: canariesOf(state) }),
     ...scalingView(service),
   };
+}
+
+function canariesOf(state: ServiceState): string[] {
+  return state.slots
+    .map((slot) => shownTask(slot))
+    .filter((task) => !state.isOutdated(task))
+    .map(({ id }) => id);
 }
 
 /** Returns the error text if the constraints of the service are invalid. */

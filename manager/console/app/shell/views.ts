@@ -29,6 +29,12 @@ export const VIEWS: Readonly<Record<string, readonly View[]>> = {
       load: async () => (await import('../views/lists/services.ts')).Services,
       link: { label: 'Services', icon: 'service' },
     },
+    { path: 'services/:name', load: async () => (await import('../views/service/service.ts')).Service },
+    {
+      path: 'logs',
+      load: async () => (await import('../views/logs/logs.ts')).Logs,
+      link: { label: 'Logs', icon: 'logs', right: 'logs' },
+    },
   ],
   Cluster: [],
   Administration: [],

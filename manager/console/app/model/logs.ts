@@ -1,0 +1,107 @@
+import { parseDurationOrDays } from '#proto/base/duration.ts';
+import type { FoundLine } from '#proto/types/log-search.ts';
+import { queryText } from './address.ts';
+import { counted } from './format.ts';
+
+/** An item of the replies of GET /shoal/logs and /shoal/access-log. */
+export type LogEntry<Line> = Line | { readonly warning: string } | { readonly error: string };
+
+/** What the address says about the lines to show. `since` and `until` are durations before now, or times. */
+export interface LogSearch {
+  readonly names: readonly string[];
+  readonly text?: string | undefined;
+  /** How `text` is meant: `regex`, `field`, or else literally. */
+  readonly match?: string | undefined;
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
+  readonly tail: number;
+}
+
+export interface Log {
+  readonly lines: readonly ShownLine[];
+  readonly warnings: readonly string[];
+  /** Why the search has ended early. */
+  readonly error?: string | undefined;
+}
+
+export interface ShownLine extends FoundLine {
+  /** Ascending, and unique in its log. */
+  readonly number: number;
+}
+
+export const EMPTY_LOG: Log = { lines: [], warnings: [] };
+
+const LINE_CHARS_MAX = 4_000;
+const WARNINGS_MAX = 5;
+/** In one line; each is an element of the page. */
+const MATCHES_MAX = 10;
+
+/** Returns Unix seconds for a duration before now or a time. Other text is left to the API, which refuses it. */
+export function unixSeconds(moment: string | undefined, nowMs: number): string | undefined {
+  if (!moment) return undefined;
+  const agoMs = parseDurationOrDays(moment);
+  if (agoMs !== undefined) return `${Math.max(0, Math.floor((nowMs - agoMs) / 1_000))}`;
+  const ms = /^\d{4}-/.test(moment) ? Date.parse(moment) : Number.NaN;
+  if (Number.isNaN(ms)) return moment;
+  return `${Math.floor(ms / 1_000)}${/\.\d{1,9}/.exec(moment)?.[0] ?? ''}`;
+}
+
+/** Returns the request for a search. With `after`, it follows the lines that come after those. */
+export function logsPath(search: LogSearch, nowMs: number, after?: Log): string {
+  const { names, text, match, tail } = search;
+  const last = after?.lines.at(-1);
+  const query = queryText({
+    tail,
+    [match === 'regex' || match === 'field' ? match : 'text']: text,
+    'ignore-case': true,
+    since: last ? justAfter(last.time) : unixSeconds(search.since, nowMs),
+    until: unixSeconds(search.until, nowMs),
+    follow: after && true,
+  });
+  return `/shoal/logs${query}${names.map((name) => `&name=${encodeURIComponent(name)}`).join('')}`;
+}
+
+function justAfter(time: string): string {
+  const [seconds = '', fraction = ''] = (unixSeconds(time, 0) ?? '').split('.');
+  return `${BigInt(seconds + fraction.padEnd(9, '0')) + 1n}`.replace(/\d{9}$/, '.$&');
+}
+
+/** Returns the log with more entries, of which it keeps the newest `linesMax`. */
+export function withEntries(log: Log, entries: readonly LogEntry<FoundLine>[], linesMax: number): Log {
+  const next = (log.lines.at(-1)?.number ?? 0) + 1;
+  const added = entries
+    .filter((entry) => 'text' in entry)
+    .slice(-linesMax)
+    .map((line, at) => ({ ...line, text: shownText(line.text), number: next + at }));
+  const warnings = entries.filter((entry) => 'warning' in entry).map(({ warning }) => warning);
+  return {
+    lines: [...log.lines, ...added].slice(-linesMax),
+    warnings: [...new Set([...log.warnings, ...warnings])].slice(0, WARNINGS_MAX),
+    error: entries.find((entry) => 'error' in entry)?.error ?? log.error,
+  };
+}
+
+/** Control characters, and those that reverse the direction of text, become visible escapes. */
+function shownText(text: string): string {
+  const whole = text.replace(/\r$/, '');
+  const shown = whole.slice(0, LINE_CHARS_MAX).replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, (char) => {
+    const code = char.charCodeAt(0).toString(16);
+    return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;
+  });
+  const more = whole.length - LINE_CHARS_MAX;
+  return more > 0 ? `${shown}… (${counted(more, 'more character')})` : shown;
+}
+
+/** Splits a text so that the parts at odd places are the searched one, in any case. */
+export function splitAtMatches(text: string, searched: string): string[] {
+  if (searched === '') return [text];
+  const parts = text.split(new RegExp(`(${searched.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')})`, 'i'));
+  return [...parts.slice(0, 2 * MATCHES_MAX), parts.slice(2 * MATCHES_MAX).join('')].filter(
+    (part, at) => part !== '' || at < parts.length,
+  );
+}
+
+/** Returns `web.2.k3v9x` for a task's name with whole ids. */
+export function shortTaskName(name: string): string {
+  return name.replace(/(?<=\.\w{5})\w{20}(?=\.|$)/g, '');
+}

@@ -1,0 +1,42 @@
+import type { FieldChange } from '../../../../api/deployments/json.ts';
+import type { RevisionView } from '../../../../api/revisions/revisions.ts';
+import { specDifference } from '../../../../api/revisions/spec-difference.ts';
+import type { State } from '../tones.ts';
+
+export interface RevisionRow extends RevisionView {
+  readonly isCurrent: boolean;
+  /** From the revision before; undefined for the oldest. */
+  readonly changes: readonly FieldChange[] | undefined;
+}
+
+/** Returns the fields in which two specs differ, in order of name, with short digests. */
+export function changesBetween(before: unknown, after: unknown): FieldChange[] {
+  const { removed, added } = specDifference(before, after);
+  const valuesOf = (values: typeof added, field: string): string[] =>
+    values
+      .filter(({ path }) => path.join('.') === field)
+      .map(({ value }) => value.replace(/(sha256:\w{12})\w{52}/g, '$1'));
+  return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
+    .sort()
+    .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));
+}
+
+/** Returns the revisions, the newest first. */
+export function revisionRows(revisions: readonly RevisionView[]): RevisionRow[] {
+  return revisions
+    .map((revision, at) => ({
+      ...revision,
+      isCurrent: at === revisions.length - 1,
+      changes: at === 0 ? undefined : changesBetween(revisions[at - 1]?.Spec, revision.Spec),
+    }))
+    .reverse();
+}
+
+/** Returns how the update to a revision went, if there was one. The whole message is `Outcome`. */
+export function outcomeState({ Outcome }: RevisionView): State | undefined {
+  if (Outcome === undefined) return undefined;
+  if (/^update completed$|^rollback completed/.test(Outcome)) return { tone: 'done', text: 'completed' };
+  if (/^update (rolled back|paused)|^rollback paused|, but /.test(Outcome))
+    return { tone: 'error', text: 'failed' };
+  return undefined;
+}

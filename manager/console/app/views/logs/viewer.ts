@@ -1,0 +1,87 @@
+import { h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { address, setQuery } from '../../client/address.ts';
+import { useCell } from '../../client/cell.ts';
+import { counted } from '../../model/format.ts';
+import { type Log, shortTaskName } from '../../model/logs.ts';
+import { Button } from '../../parts/button.ts';
+import { Card } from '../../parts/card.ts';
+import { Checkbox, Choice, Filter } from '../../parts/field.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { Empty, Failure, Notice, Skeleton } from '../../parts/states.ts';
+import { LogLines } from './lines.ts';
+import { useLog } from './use-log.ts';
+
+type Query = Readonly<Partial<Record<string, string>>>;
+
+const LINES_MAX = 1_000;
+/** A search waits this long for the next key, because it occupies every node. */
+const TYPING_MS = 300;
+const RANGES = ['15m', '1h', '24h', '7d', { value: '', label: 'All' }];
+const MATCHES = [
+  { value: '', label: 'Text', hint: 'Search the lines' },
+  { value: 'regex', label: 'Regex', hint: 'timeout|refused' },
+  { value: 'field', label: 'JSON field', hint: 'status>=500' },
+];
+
+/**
+ * The output of services, stacks or tasks; without names, of all. The address holds the rest: `q`, `match`, `since`,
+ * `until`, `paused`, and `task` for one task.
+ */
+export function LogViewer({ names }: { readonly names: readonly string[] }): Content {
+  const query: Query = useCell(address).query;
+  const { q, match, since, until, task, paused } = query;
+  const search = { names: task ? [task] : names, text: q, match, since, until, tail: LINES_MAX };
+  const { log, failure } = useLog(search, !paused && !until);
+  const waiting = failure
+    ? h(Failure, { error: failure })
+    : html`<div class="card-body">${h(Skeleton, {})}</div>`;
+  return html`
+    ${h(Toolbar, { query })}
+    ${log && failure && h(Notice, { tone: 'warning' }, `New lines are missing: ${failure.message}`)}
+    ${log?.error !== undefined && h(Notice, { tone: 'error' }, log.error)}
+    ${h(Card, { isFlush: true }, log ? result(log, query) : waiting)}`;
+}
+
+function Toolbar({ query }: { readonly query: Query }): Content {
+  const { q = '', match = '', since = '', until, task, paused } = query;
+  const [typed, setTyped] = useState(q);
+  useEffect(() => setTyped(q), [q]);
+  useEffect(() => {
+    const timer = setTimeout(() => typed !== q && setQuery({ q: typed }), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const label = MATCHES.find(({ value }) => value === match)?.hint ?? 'Search the lines';
+  const limit = (key: string, text: string): Content =>
+    h(Button, { label: text, icon: 'close', onClick: () => setQuery({ [key]: undefined }) });
+  const follow = (isOn: boolean): void => setQuery({ paused: isOn ? undefined : 1, until: undefined });
+  const setRange = (value: string): void => setQuery({ since: value, until: undefined });
+  return html`
+    <div class="row">
+      ${h(Filter, { label, value: typed, onChange: setTyped })}
+      ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value }) })}
+      ${task && limit('task', `Only ${shortTaskName(task)}`)}
+      ${until && limit('until', `Until ${until.replace(/\.\d+/, '')}`)}
+      <span class="end" />
+      ${h(Checkbox, { label: 'Follow', value: !paused && !until, onChange: follow })}
+      ${h(Choice, { label: 'Time range', value: since, options: RANGES, onChange: setRange })}
+    </div>`;
+}
+
+function result({ lines, warnings }: Log, { q, match, since }: Query): Content {
+  const isCut = lines.length === LINES_MAX;
+  const older = (): void => setQuery({ until: lines[0]?.time });
+  const hint =
+    q || since ? 'Try another search, or a longer time.' : 'No task has written a line that is still kept.';
+  const list =
+    lines.length === 0
+      ? h(Empty, { title: 'No lines' }, html`<p>${hint}</p>`)
+      : h(LogLines, { label: 'Log', lines, searched: match ? '' : (q ?? '') });
+  return html`
+    ${list}
+    <div class="log-footer row small">
+      <span class="muted">${isCut && 'The last '}${counted(lines.length, 'line')}</span>
+      ${isCut && h(Button, { label: 'Older lines', icon: 'up', kind: 'quiet', onClick: older })}
+      ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
+    </div>`;
+}

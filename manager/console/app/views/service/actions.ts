@@ -1,0 +1,203 @@
+import { h } from 'preact';
+import type { RevisionView } from '../../../../api/revisions/revisions.ts';
+import { apiPath, request } from '../../client/api.ts';
+import { useStatus } from '../../client/live.ts';
+import { useApi } from '../../client/use-api.ts';
+import { queryText } from '../../model/address.ts';
+import { counted } from '../../model/format.ts';
+import {
+  type ContainerForm,
+  changing,
+  type Edit,
+  forcing,
+  formLacks,
+  formOf,
+  rollingBack,
+  scaling,
+} from '../../model/service/edits.ts';
+import type { ServiceJson, SpecJson } from '../../model/service/replies.ts';
+import { changesBetween } from '../../model/service/revisions.ts';
+import { canRollBack, isJob, updateState } from '../../model/service/summary.ts';
+import { serviceState } from '../../model/tones.ts';
+import { type Action, ActionButton } from '../../parts/action.ts';
+import { Badge } from '../../parts/badge.ts';
+import { Differences } from '../../parts/differences.ts';
+import { Field } from '../../parts/field.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { PlanLines, planOf } from '../../parts/plan.ts';
+import { Notice } from '../../parts/states.ts';
+import type { ServiceProps } from './context.ts';
+
+interface Update {
+  readonly current: ServiceJson;
+  readonly path: string;
+  readonly body: SpecJson;
+}
+
+interface Replicas {
+  readonly replicas: string;
+}
+
+/** The buttons in the header of a service. */
+export function ServiceActions({ service, project }: ServiceProps): Content {
+  const shared = { right: 'deploy', project } as const;
+  const force = isJob(service.Spec)
+    ? ({ label: 'Run now', icon: 'play' } as const)
+    : ({ label: 'Restart', icon: 'restart' } as const);
+  return [
+    service.Spec.Mode.Replicated &&
+      h(ActionButton<Replicas>, { ...shared, label: 'Scale', icon: 'plus', action: () => scale(service) }),
+    h(ActionButton<object>, { ...shared, ...force, action: () => restart(service) }),
+    h(ActionButton<ContainerForm>, {
+      ...shared,
+      label: 'Change',
+      icon: 'edit',
+      action: () => change(service),
+    }),
+    canRollBack(service) &&
+      h(ActionButton<object>, {
+        ...shared,
+        label: 'Roll back',
+        icon: 'undo',
+        action: () => rollBack(service),
+      }),
+  ];
+}
+
+/** Reads the service again, as the command does: its version changes with every step of an update. */
+async function updateOf({ ID }: ServiceJson, { apply, query }: Omit<Edit, 'command'>): Promise<Update> {
+  const current = await request<ServiceJson>('GET', apiPath`/services/${ID}`);
+  const parameters = queryText({ version: current.Version.Index, registryAuthFrom: 'spec', ...query });
+  return { current, path: apiPath`/services/${ID}/update` + parameters, body: apply(current.Spec) };
+}
+
+async function planUpdate(
+  service: ServiceJson,
+  edit: Omit<Edit, 'command'>,
+  signal: AbortSignal,
+): Promise<Content> {
+  const { current, path, body } = await updateOf(service, edit);
+  const after = edit.query?.['rollback'] === undefined ? body : current.PreviousSpec;
+  const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
+  const forecast = await planOf([{ method: 'POST', path, body }], signal);
+  return html`${changes.length > 0 && h(Differences, { changes })}${forecast}`;
+}
+
+/** Returns the parts of an action that sends an edit of the spec. */
+function editing<Values extends object>(
+  service: ServiceJson,
+  editOf: (values: Values) => Edit,
+): Pick<Action<Values>, 'command' | 'plan' | 'run'> {
+  return {
+    command: (values) => editOf(values).command,
+    plan: (values, signal) => planUpdate(service, editOf(values), signal),
+    run: async (values) => {
+      const { path, body } = await updateOf(service, editOf(values));
+      const { Warnings } = await request<{ readonly Warnings: readonly string[] | null }>('POST', path, {
+        body,
+      });
+      return h(Progress, { id: service.ID, warnings: Warnings ?? [] });
+    },
+  };
+}
+
+/** The manager answers when it has stored a change. This shows what then comes of it. */
+function Progress({
+  id,
+  warnings = [],
+}: {
+  readonly id: string;
+  readonly warnings?: readonly string[];
+}): Content {
+  const service = useApi<ServiceJson>(apiPath`/services/${id}`, { on: ['service'] }).data;
+  const status = useStatus()?.Services.find(({ ID }) => ID === id);
+  const update = service && updateState(service);
+  const count = status && `${status.RunningTasks} of ${counted(status.DesiredTasks, 'task')} running`;
+  return html`
+    ${h(Notice, { tone: 'good' }, 'The change is stored. The cluster carries it out, also if you close this.')}
+    ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
+    ${status && html`<p class="row">Now: ${h(Badge, serviceState(status.Health))} ${count}</p>`}
+    ${update && html`<p class="muted">Last update: ${update.text}</p>`}`;
+}
+
+function scale(service: ServiceJson): Action<Replicas> {
+  const { Name, Mode } = service.Spec;
+  const now = Mode.Replicated?.Replicas ?? 0;
+  return {
+    ...{ title: `Scale ${Name}`, confirm: 'Scale', initial: { replicas: `${now}` } },
+    fields: ({ replicas }, set) =>
+      h(Field, {
+        label: 'Tasks',
+        type: 'number',
+        value: replicas,
+        onChange: (value) => set({ replicas: value }),
+      }),
+    lacks: ({ replicas }) =>
+      /^\d{1,9}$/.test(replicas) && Number(replicas) !== now
+        ? undefined
+        : `Enter a whole number other than ${now}.`,
+    ...editing<Replicas>(service, ({ replicas }) => scaling(Name, Number(replicas))),
+  };
+}
+
+function restart(service: ServiceJson): Action {
+  const confirm = isJob(service.Spec) ? 'Run' : 'Restart';
+  const { Name } = service.Spec;
+  return { title: `${confirm} ${Name}`, confirm, initial: {}, ...editing(service, () => forcing(Name)) };
+}
+
+function change(service: ServiceJson): Action<ContainerForm> {
+  const { Name, TaskTemplate, Labels } = service.Spec;
+  const initial = formOf(TaskTemplate.ContainerSpec);
+  const stack = Labels?.['com.docker.stack.namespace'];
+  return {
+    ...{ title: `Change ${Name}`, confirm: 'Update', initial },
+    fields: ({ image, env }, set) => html`
+      ${h(Field, { label: 'Image', value: image, onChange: (value) => set({ image: value }) })}
+      ${h(Field, { label: 'Environment', type: 'lines', hint: 'NAME=VALUE on each line', value: env, onChange: (value) => set({ env: value }) })}
+      ${stack && h(Notice, { tone: 'neutral' }, `Change the file of the stack ${stack}, too: its next deployment applies what is in the file.`)}`,
+    lacks: (form) => formLacks(initial, form),
+    ...editing<ContainerForm>(service, (form) => changing(Name, initial, form)),
+  };
+}
+
+function rollBack(service: ServiceJson): Action {
+  const { Name } = service.Spec;
+  return {
+    title: `Roll back ${Name}`,
+    confirm: 'Roll back',
+    initial: {},
+    ...editing(service, () => rollingBack(Name)),
+  };
+}
+
+/** The route for revisions cannot be planned, so the plan is that of an update to the same spec. */
+export function restore(service: ServiceJson, { Revision, Spec }: RevisionView): Action {
+  const { Name } = service.Spec;
+  return {
+    ...{ title: `Restore revision ${Revision} of ${Name}`, confirm: 'Restore', initial: {} },
+    command: () => ['shoal', 'service', 'rollback', Name, `${Revision}`],
+    plan: (_, signal) => planUpdate(service, { apply: () => Spec as SpecJson }, signal),
+    run: async () => {
+      await request('POST', apiPath`/shoal/services/${service.ID}/rollback?revision=${Revision}`);
+      return h(Progress, { id: service.ID });
+    },
+  };
+}
+
+/** `others` is the number of tasks that still have the old spec. */
+export function promote({ ID, Spec }: ServiceJson, others: number): Action {
+  const lines = [
+    'The canaries are no longer observed.',
+    `The update goes on, and replaces ${counted(others, 'more task')}.`,
+  ];
+  return {
+    ...{ title: `Promote the canaries of ${Spec.Name}`, confirm: 'Promote', initial: {} },
+    command: () => ['shoal', 'service', 'promote', Spec.Name],
+    plan: () => h(PlanLines, { lines }),
+    run: async () => {
+      await request('POST', apiPath`/shoal/services/${ID}/promote`);
+      return h(Progress, { id: ID });
+    },
+  };
+}

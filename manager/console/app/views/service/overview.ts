@@ -1,0 +1,141 @@
+import { h } from 'preact';
+import type { ServiceLoadView } from '../../../../api/load.ts';
+import { useStatus } from '../../client/live.ts';
+import { may } from '../../client/user.ts';
+import { hrefOf, objectHref } from '../../model/address.ts';
+import { bytesText, commandLine, numberText } from '../../model/format.ts';
+import type { ServiceJson } from '../../model/service/replies.ts';
+import { modeText, problemsOf, resourcesText, updateState } from '../../model/service/summary.ts';
+import { lastFailed, type TaskRow } from '../../model/service/tasks.ts';
+import { Badge } from '../../parts/badge.ts';
+import { Card, Facts } from '../../parts/card.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { Empty, loaded, Notice } from '../../parts/states.ts';
+import { type Column, Table } from '../../parts/table.ts';
+import { Time } from '../../parts/time.ts';
+import { Canary } from './canary.ts';
+import { type ServiceProps, useServiceTasks } from './context.ts';
+import { Problem } from './problem.ts';
+
+/** What is wrong, then the update, the tasks and the settings. */
+export function OverviewTab(props: ServiceProps): Content {
+  const { service, project } = props;
+  const { rows, explanation, load } = useServiceTasks(service);
+  const problems = problemsOf(service.Spec.Name, useStatus()?.Problems ?? []);
+  const failed = may('logs', project) ? lastFailed(rows.data ?? []) : undefined;
+  const update = updateState(service);
+  const hasCanaries = explanation?.Canaries !== undefined;
+  return html`
+    ${problems.map((each, at) => h(Problem, { key: each.problem.Key, ...each, failed: at === 0 && !each.origin ? failed : undefined }))}
+    ${update && !hasCanaries && h(Notice, { tone: update.tone }, update.text, ' · ', h(Time, { at: service.UpdateStatus?.StartedAt }))}
+    ${hasCanaries && h(Canary, { ...props, tasks: rows.data ?? [] })}
+    ${loaded(rows, (all) => taskCards(all, props))}
+    ${h(Card, { title: 'Settings' }, settings(props, load))}`;
+}
+
+function taskCards(rows: readonly TaskRow[], props: ServiceProps): Content {
+  const table = (label: string, shown: readonly TaskRow[], columns: readonly Column<TaskRow>[]): Content => {
+    const empty = h(Empty, { icon: 'service', title: 'No tasks' });
+    const all = [...TASK_COLUMNS, ...columns, linksColumn(props)];
+    return h(
+      Card,
+      { title: label, isFlush: true },
+      h(Table<TaskRow>, { label, columns: all, rows: shown, keyOf: ({ id }) => id, empty }),
+    );
+  };
+  const earlier = rows.filter(({ isCurrent }) => !isCurrent);
+  return html`
+    <div class="service-tasks">
+      ${table(
+        'Tasks',
+        rows.filter(({ isCurrent }) => isCurrent),
+        rows.some(({ load }) => load) ? LOAD_COLUMNS : [],
+      )}
+      ${earlier.length > 0 && table('Earlier tasks', earlier, [{ heading: 'Image', cell: ({ image }) => html`<span class="mono">${image}</span>` }])}
+    </div>`;
+}
+
+const TASK_COLUMNS: readonly Column<TaskRow>[] = [
+  {
+    heading: 'Task',
+    cell: ({ name, id, isCanary }) =>
+      html`${name} <span class="muted mono" title=${id}>${id.slice(0, 5)}</span> ${isCanary && html`<span class="tag">canary</span>`}`,
+    sortBy: ({ name }) => name,
+  },
+  { heading: 'State', cell: ({ state }) => h(Badge, state), sortBy: ({ state }) => state.text },
+  {
+    heading: 'Node',
+    cell: ({ node }) => node && html`<a href=${objectHref('node', node)}>${node}</a>`,
+    sortBy: ({ node }) => node ?? '',
+  },
+  { heading: 'Reason', cell: ({ reason }) => html`<span class="muted">${reason}</span>` },
+  { heading: 'Since', cell: ({ since }) => h(Time, { at: since }), sortBy: ({ since }) => Date.parse(since) },
+];
+
+const LOAD_COLUMNS: readonly Column<TaskRow>[] = [
+  {
+    ...{ heading: 'CPU', kind: 'number', sortBy: ({ load }) => load?.NanoCPUs ?? -1 },
+    cell: ({ load }) =>
+      load?.NanoCPUs === undefined ? '–' : `${numberText(Math.round(load.NanoCPUs / 1e6) / 10)} %`,
+  },
+  {
+    ...{ heading: 'Memory', kind: 'number', sortBy: ({ load }) => load?.MemoryBytes ?? -1 },
+    cell: ({ load }) => (load?.MemoryBytes === undefined ? '–' : bytesText(load.MemoryBytes)),
+  },
+];
+
+function linksColumn({ service, project }: ServiceProps): Column<TaskRow> {
+  const link = (label: string, { id, name }: TaskRow): Content => {
+    const href = objectHref('service', service.Spec.Name, { tab: label.toLowerCase(), task: id });
+    return html`<a class="button quiet" href=${href} aria-label="${label} of ${name}">${label}</a>`;
+  };
+  return {
+    ...{ heading: 'Links', kind: 'actions' },
+    cell: (row) => [
+      row.isRunning && may('exec', project) && link('Terminal', row),
+      row.node !== undefined && may('logs', project) && link('Logs', row),
+    ],
+  };
+}
+
+function list<Item>(items: readonly Item[] | undefined, show: (item: Item) => Content): Content {
+  return items?.length ? html`<ul>${items.map((item) => html`<li>${show(item)}</li>`)}</ul>` : undefined;
+}
+
+function settings({ service, project }: ServiceProps, load: ServiceLoadView | undefined): Content {
+  const { ContainerSpec, Resources, Placement } = service.Spec.TaskTemplate;
+  const { Image, Command = [], Args = [] } = ContainerSpec;
+  const code = (text: string): Content => (text === '' ? undefined : html`<code>${text}</code>`);
+  const scaling = load?.Scaling;
+  const facts = {
+    Image: code(Image.replace(/(sha256:\w{12})\w+/, '$1')),
+    Command: code(commandLine([...Command, ...Args])),
+    Mode: modeText(service.Spec),
+    Autoscaling: scaling && `${scaling.Min} to ${scaling.Max} tasks`,
+    Sleep: load?.Sleep,
+    Reserves: resourcesText(Resources?.Reservations),
+    Limits: resourcesText(Resources?.Limits),
+    Placement: list(Placement?.Constraints, code),
+    Project: project,
+    Changed: h(Time, { at: service.UpdatedAt }),
+  };
+  const used = usedObjects(service);
+  return html`<div class="grid service-settings">${h(Facts, { facts })}${h(Facts, { facts: used })}</div>`;
+}
+
+/** Of variables only the names, because others may see the screen. */
+function usedObjects({ Spec }: ServiceJson): Record<string, Content> {
+  const { Env, Mounts, Secrets, Configs } = Spec.TaskTemplate.ContainerSpec;
+  const link = (page: string, q: string): Content => html`<a href=${hrefOf([page], { q })}>${q}</a>`;
+  return {
+    Variables: Env?.length
+      ? html`<code>${Env.map((entry) => entry.split('=')[0]).join(', ')}</code>`
+      : undefined,
+    Mounts: list(Mounts, ({ Type, Source, Target }) => [
+      Type === 'volume' && Source ? link('volumes', Source) : (Source ?? Type),
+      html` at <code>${Target}</code>`,
+    ]),
+    Secrets: list(Secrets, ({ SecretName }) => link('secrets', SecretName)),
+    Configs: list(Configs, ({ ConfigName }) => link('configs', ConfigName)),
+  };
+}

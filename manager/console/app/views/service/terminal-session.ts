@@ -1,0 +1,106 @@
+import { FitAddon } from '@xterm/addon-fit';
+import { Terminal } from '@xterm/xterm';
+import { apiPath, request } from '../../client/api.ts';
+import { socketUrl } from '../../client/session.ts';
+
+interface TerminalOpts {
+  readonly element: HTMLElement;
+  readonly taskId: string;
+  readonly words: readonly string[];
+  readonly onOpen: () => void;
+}
+
+/** A browser cannot slow a WebSocket down, so output beyond this backlog is dropped. */
+const BACKLOG_BYTES_MAX = 4 * 2 ** 20;
+/** Below the limit of the node for one message. */
+const MESSAGE_BYTES_MAX = 64 * 2 ** 10;
+
+/** Runs a command in a task, and returns its exit status. The signal hangs up, and removes the terminal. */
+export async function runInTerminal(
+  { element, taskId, words, onOpen }: TerminalOpts,
+  signal: AbortSignal,
+): Promise<number> {
+  signal.throwIfAborted();
+  const terminal = openTerminal(element, signal);
+  const body = {
+    ...{ Cmd: words, Env: ['TERM=xterm-256color'], Tty: true, ConsoleSize: [terminal.rows, terminal.cols] },
+    ...{ AttachStdin: true, AttachStdout: true, AttachStderr: true },
+  };
+  const { Id } = await request<{ readonly Id: string }>('POST', apiPath`/containers/${taskId}/exec`, {
+    body,
+    signal,
+  });
+  const socket = new WebSocket(socketUrl(apiPath`/shoal/exec/${Id}/ws`));
+  signal.addEventListener('abort', () => socket.close());
+  showOutput(socket, terminal);
+  socket.addEventListener('open', () => {
+    sendInput(terminal, socket);
+    sendSizes(terminal, Id);
+    terminal.focus();
+    onOpen();
+  });
+  await new Promise((resolve) => socket.addEventListener('close', resolve));
+  signal.throwIfAborted();
+  terminal.options.disableStdin = true;
+  const { ExitCode } = await request<{ readonly ExitCode: number | null }>('GET', apiPath`/exec/${Id}/json`, {
+    signal,
+  });
+  if (ExitCode === null) throw new Error('The connection has ended before the command did.');
+  return ExitCode;
+}
+
+function openTerminal(element: HTMLElement, signal: AbortSignal): Terminal {
+  const { fontFamily, backgroundColor: background, color: foreground } = getComputedStyle(element);
+  const terminal = new Terminal({
+    fontFamily,
+    fontSize: 13,
+    minimumContrastRatio: 4.5,
+    theme: { background, foreground },
+  });
+  const fit = new FitAddon();
+  terminal.loadAddon(fit);
+  // A key that the terminal declines does what it does elsewhere: this one moves the focus.
+  terminal.attachCustomKeyEventHandler(({ key, shiftKey }) => !(key === 'Tab' && shiftKey));
+  terminal.open(element);
+  fit.fit();
+  const resizes = new ResizeObserver(() => fit.fit());
+  resizes.observe(element);
+  signal.addEventListener('abort', () => {
+    resizes.disconnect();
+    terminal.dispose();
+  });
+  return terminal;
+}
+
+function showOutput(socket: WebSocket, terminal: Terminal): void {
+  let backlog = 0;
+  let isDropping = false;
+  socket.binaryType = 'arraybuffer';
+  socket.addEventListener('message', ({ data }: MessageEvent<ArrayBuffer>) => {
+    const wasDropping = isDropping;
+    isDropping = backlog > BACKLOG_BYTES_MAX;
+    if (isDropping)
+      return void (wasDropping || terminal.write('\r\n[Some output was too fast to be shown.]\r\n'));
+    backlog += data.byteLength;
+    terminal.write(new Uint8Array(data), () => (backlog -= data.byteLength));
+  });
+}
+
+function sendInput(terminal: Terminal, socket: WebSocket): void {
+  const send = (bytes: Uint8Array<ArrayBuffer>): void => {
+    for (let at = 0; at < bytes.length; at += MESSAGE_BYTES_MAX)
+      socket.send(bytes.subarray(at, at + MESSAGE_BYTES_MAX));
+  };
+  terminal.onData((text) => send(new TextEncoder().encode(text)));
+  terminal.onBinary((text) => send(Uint8Array.from(text, (char) => char.charCodeAt(0))));
+}
+
+/** Sends one size after the other, so that the last one stays. A command that has ended refuses it. */
+function sendSizes(terminal: Terminal, id: string): void {
+  let sent: Promise<unknown> = Promise.resolve();
+  const send = (): Promise<unknown> =>
+    request('POST', apiPath`/exec/${id}/resize?h=${terminal.rows}&w=${terminal.cols}`);
+  terminal.onResize(() => {
+    sent = sent.then(send).catch(() => undefined);
+  });
+}
