@@ -14,7 +14,7 @@ test('console: every page is accessible and complete, light on a desktop and dar
   withCluster(t, SAMPLE_NODES, async (cluster) => {
     await deploySample(cluster);
     await breakSample(cluster);
-    await using browser = await launchBrowser();
+    await using browser = await launchBrowser(cluster);
     for (const look of [{}, { ...PHONE, isDark: true }]) {
       const tab = await openAsAdministrator(browser, cluster.node('m1'), look);
       const faults: string[] = [];

@@ -38,7 +38,7 @@ const STEPS: readonly ((scene: Scene) => Promise<void>)[] = [
 test('console: a user logs in, watches the cluster and finds what is wrong', (t) =>
   withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
     using access = await enableAccess(cluster);
-    await using browser = await launchBrowser();
+    await using browser = await launchBrowser(cluster);
     const tab = await openConsole(browser, `https://${access.address()}`);
     for (const step of STEPS) {
       t.log(step.name);

@@ -1,8 +1,12 @@
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import type { AxeResults } from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import type { LocalCluster } from '#deploy/local/cluster.ts';
 import { enableConsole, linkTo } from '#deploy/local/console.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
+import { addNode, namespaceOf, removeNode } from '#deploy/local/lan.ts';
+import { runCommand } from '#deploy/local/run.ts';
 import { PATIENCE_MS } from '../wait-for.ts';
 
 export interface PageOpts {
@@ -25,10 +29,33 @@ export interface ConsolePage {
 
 export const PHONE = { width: 390, height: 844 };
 
-/** Starts Debian's Chromium. It resolves no names, so it can reach nothing but the addresses that a test gives it. */
-export function launchBrowser(): Promise<Browser> {
-  const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*'];
-  return chromium.launch({ executablePath: '/usr/bin/chromium', args });
+/** It resolves no names, so it can reach nothing but the addresses that a test gives it. */
+const ARGS = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*'];
+const LAPTOP = 'browser';
+
+/**
+ * Starts Debian's Chromium. It aborts its requests whenever an address of its machine changes, as when another test starts a
+ * cluster. So tests give it their cluster, in whose network it gets a namespace of its own, until it is disposed of.
+ */
+export async function launchBrowser(cluster?: LocalCluster): Promise<Browser> {
+  if (cluster === undefined)
+    return await chromium.launch({ executablePath: '/usr/bin/chromium', args: ARGS });
+  const { lan, name, nodes } = cluster;
+  const namespace = namespaceOf(name, LAPTOP);
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => removeNode(lan, name, LAPTOP, nodes.length + 1));
+  await addNode(lan, name, LAPTOP, nodes.length + 1);
+  // The link's IPv6 address would become valid a second later, which is a change, too.
+  await runCommand(['ip', 'netns', 'exec', namespace, 'sysctl', '-qew', 'net.ipv6.conf.eth0.disable_ipv6=1']);
+  const env = { ...process.env, SHOAL_BROWSER_NAMESPACE: namespace };
+  const browser = await chromium.launch({
+    executablePath: join(import.meta.dirname, 'chromium'),
+    args: ARGS,
+    env,
+  });
+  stack.defer(() => browser.close());
+  const running = stack.move();
+  return Object.assign(browser, { [Symbol.asyncDispose]: () => running.disposeAsync() });
 }
 
 /** Returns a new tab, with cookies of its own, for the console at `url`, such as `https://10.0.0.1:2443`. */

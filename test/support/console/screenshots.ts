@@ -36,7 +36,7 @@ async function main(): Promise<void> {
   const local = await startLocalCluster({ name: NAME, ...SAMPLE_NODES });
   const cluster = new E2eCluster(local, { docker, folder: folder.path });
   await deploySample(cluster);
-  await using browser = await launchBrowser();
+  await using browser = await launchBrowser(cluster);
   if (!opts.readme) await shootAll(browser, cluster, 'healthy', []);
   if (opts.broken || opts.readme) await breakSample(cluster);
   if (opts.readme) await shootReadme(browser, cluster);
