@@ -1,5 +1,11 @@
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
-import { CONTROL_PORT, clientOf, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
+import {
+  CONTROL_PORT,
+  clientOf,
+  type LocalCluster,
+  removeLocalCluster,
+  startLocalCluster,
+} from '#deploy/local/cluster.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { AgentProcesses } from '../agents/agent-processes.ts';
 import { someAtATime, unlessAborted, until } from '../agents/waits.ts';
@@ -27,12 +33,11 @@ export class WatchedCluster implements AsyncDisposable {
     this.#workload = workload;
   }
 
-  /** Returns the manager when all tasks run. */
-  async start(signal: AbortSignal): Promise<LocalNode> {
+  /** Resolves when all tasks run. */
+  async start(signal: AbortSignal): Promise<LocalCluster> {
     await removeLocalCluster(CLUSTER);
-    const [manager] = (await startLocalCluster({ name: CLUSTER, managers: 1, workers: 0 })).nodes as [
-      LocalNode,
-    ];
+    const cluster = await startLocalCluster({ name: CLUSTER, managers: 1, workers: 0 });
+    const [manager] = cluster.nodes as [LocalNode];
     const client = clientOf(manager);
     const { agents, services } = this.#workload;
     const { JoinTokens, TLSInfo } = await client.call<SwarmView>('GET', '/swarm', { signal });
@@ -49,7 +54,7 @@ export class WatchedCluster implements AsyncDisposable {
       client.call('POST', '/services/create', { body: this.#spec(number), signal }),
     );
     await this.#untilAllRun(0, signal);
-    return manager;
+    return cluster;
   }
 
   /** Replaces a tenth of the tasks. */

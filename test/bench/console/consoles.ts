@@ -1,17 +1,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
-import { consoleUrl } from '#deploy/cli/access/browser.ts';
+import { consoleLink, consoleUrl } from '#deploy/cli/access/browser.ts';
+import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { enableConsole, linkTo } from '#deploy/local/console.ts';
 import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
-import type { CodeView } from '#manager/access/login/views.ts';
-import { launchBrowser, openConsole } from '#test/support/console/browser.ts';
+import type { CodeView, PortView } from '#manager/access/login/views.ts';
+import { launchBrowser } from '#test/support/console/browser.ts';
 import { cpuMsOf } from '../agents/usage.ts';
+import { unlessAborted } from '../agents/waits.ts';
 import type { Workload } from '../agents/workload.ts';
 import { median } from '../statistics.ts';
 import type { Sample, Subject } from '../subject.ts';
 import { WatchedCluster } from './cluster.ts';
 
+const TAB = { ignoreHTTPSErrors: true, viewport: { width: 1440, height: 900 } };
 const LOADS = 5;
 const CONSOLES = 10;
 const IDLE_MS = 10_000;
@@ -31,13 +34,14 @@ export class Consoles implements Subject {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const manager = await this.#cluster.start(signal);
+    const cluster = await this.#cluster.start(signal);
+    const [manager] = cluster.nodes as [LocalNode];
     await enableConsole(manager);
-    this.#running = { manager, browser: await launchBrowser() };
+    this.#running = { manager, browser: await launchBrowser(cluster) };
   }
 
   async stop(): Promise<void> {
-    await this.#running?.browser.close();
+    await this.#running?.browser[Symbol.asyncDispose]();
     await this.#cluster[Symbol.asyncDispose]();
   }
 
@@ -46,7 +50,10 @@ export class Consoles implements Subject {
     const { manager, browser } = this.#running;
     const update = (): Promise<void> => this.#cluster.update(clientOf(manager), signal);
     try {
-      const figures = await (slice === 'page' ? pageFigures : costFigures)(browser, manager, update);
+      const figures = await unlessAborted(
+        (slice === 'page' ? pageFigures : costFigures)(browser, manager, update),
+        signal,
+      );
       return Object.entries(figures).map(([figure, value]) => ({ figure, value }));
     } finally {
       for (const context of browser.contexts()) await context.close();
@@ -82,14 +89,10 @@ async function costFigures(browser: Browser, manager: LocalNode, update: () => P
   ];
   const without = await shares();
   console.error(`without consoles: ${sharesText(without)}`);
-  const body = { Name: `viewer-${Date.now()}`, Grants: [{ Project: '*', Role: 'viewer' }] };
-  const { Code: token } = await clientOf(manager).call<CodeView>('POST', '/shoal/access/tokens', { body });
-  const session = await logIn(browser, manager);
-  for (let count = 0; count < CONSOLES; count += 2) {
-    await load(browser, manager, session);
-    const { page, visit } = await openConsole(browser, consoleUrl(manager.address).slice(0, -1), { token });
-    await visit('/');
-    await page.locator(USABLE).waitFor();
+  for (const link of [await linkTo(manager), await linkOfViewer(manager)]) {
+    const context = await browser.newContext(TAB);
+    for (let count = 0; count < CONSOLES / 2; count++)
+      await openOverview(context, count === 0 ? link : consoleUrl(manager.address));
   }
   console.error(`${CONSOLES} consoles are open`);
   const watched = await shares();
@@ -104,11 +107,30 @@ function sharesText([idle, update]: readonly [number, number]): string {
   return `${idle.toFixed(1)} % idle, ${update.toFixed(1)} % during an update`;
 }
 
-async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {
-  await using page = await browser.newPage({ ignoreHTTPSErrors: true });
-  await page.goto(await linkTo(manager));
+async function linkOfViewer(manager: LocalNode): Promise<string> {
+  const client = clientOf(manager);
+  const body = { Name: `viewer-${Date.now()}`, Grants: [{ Project: '*', Role: 'viewer' }] };
+  const token = await client.call<CodeView>('POST', '/shoal/access/tokens', { body });
+  const { Authority: ca = '', Port } = await client.call<PortView>('GET', '/shoal/access/port');
+  const port = new EngineClient(`tcp://${manager.address}:${Port}`, undefined, {
+    ca,
+    rejectUnauthorized: true,
+  });
+  const headers = { authorization: `Bearer ${token.Code}` };
+  const { Code } = await port.call<CodeView>('POST', '/shoal/access/links', { headers });
+  return consoleLink(manager.address, 'code', Code);
+}
+
+async function openOverview(context: BrowserContext, url: string): Promise<void> {
+  const page = await context.newPage();
+  await page.goto(url);
   await page.locator(USABLE).waitFor();
-  return await page.context().storageState();
+}
+
+async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {
+  await using context = await browser.newContext(TAB);
+  await openOverview(context, await linkTo(manager));
+  return await context.storageState();
 }
 
 interface Load {
@@ -119,11 +141,7 @@ interface Load {
 }
 
 async function load(browser: Browser, manager: LocalNode, storageState: Session): Promise<Load> {
-  const page = await browser.newPage({
-    ignoreHTTPSErrors: true,
-    storageState,
-    viewport: { width: 1440, height: 900 },
-  });
+  const page = await browser.newPage({ ...TAB, storageState });
   await page.goto(consoleUrl(manager.address), { waitUntil: 'commit' });
   const usableMs = await page.evaluate(async (selector) => {
     const nextFrame = (): Promise<number> => new Promise(requestAnimationFrame);

@@ -14,7 +14,7 @@ releaseTest(
   async (t) => {
     await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {
       using access = await enableAccess(cluster);
-      await using browser = await launchBrowser();
+      await using browser = await launchBrowser(cluster);
       const url = `https://${access.address('m2')}`;
       const { page, errors } = await openConsole(browser, url);
       const open = async (printed: string): Promise<void> => {

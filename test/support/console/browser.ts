@@ -52,6 +52,8 @@ export async function launchBrowser(cluster?: LocalCluster): Promise<Browser> {
     executablePath: join(import.meta.dirname, 'chromium'),
     args: ARGS,
     env,
+    // Playwright would end the process before its cluster is removed.
+    handleSIGINT: false,
   });
   stack.defer(() => browser.close());
   const running = stack.move();
