@@ -2,7 +2,7 @@ import type { ClusterLoadView, LoadView } from '../../../../history/replies.ts';
 import type { ProblemView, ServiceStatusView } from '../../../../status/replies.ts';
 import type { ServiceHealth } from '../../../../status/service-health.ts';
 import { hrefOf, objectHref } from '../address.ts';
-import { counted } from '../format.ts';
+import { counted, numberText } from '../format.ts';
 import { type State, serviceState } from '../tones.ts';
 
 export interface Use {
@@ -93,5 +93,5 @@ export function stacksOf(services: readonly ServiceStatusView[]): StackSummary[]
 /** Returns `2 of 3`; a dash where no task is expected to run, as for a job that has completed. */
 export function tasksText({ Health, RunningTasks, DesiredTasks }: ServiceStatusView): string {
   const isResting = RunningTasks === 0 && healthRank(Health) > healthRank('running');
-  return isResting ? '–' : `${RunningTasks} of ${DesiredTasks}`;
+  return isResting ? '–' : `${numberText(RunningTasks)} of ${numberText(DesiredTasks)}`;
 }

@@ -1,4 +1,5 @@
 import type { ServiceStatusView } from '../../../../status/replies.ts';
+import { numberText } from '../format.ts';
 import type { LiveTask } from '../live.ts';
 
 /** How the map draws a task. `outdated`: it runs, and an update will replace it. `unknown`: its node is down. */
@@ -48,6 +49,10 @@ export function markOf(task: LiveTask, isNodeDown: boolean, newest: ReadonlyMap<
   return task.Version < (newest.get(task.ServiceID) ?? 0) ? 'outdated' : 'running';
 }
 
+export function isChanging(mark: TaskMark): boolean {
+  return mark === 'starting' || mark === 'stopping';
+}
+
 /** Returns at most `max` of the items in their order. Those that change are left out last, so that they can be watched. */
 export function mostTelling<T>(
   items: readonly T[],
@@ -77,7 +82,10 @@ export function taskGroups(
 /** Returns a text such as `2 running, 1 starting`. */
 export function marksText(marks: readonly TaskMark[]): string {
   const counts = TASK_MARKS.map((mark) => [mark, marks.filter((each) => each === mark).length] as const);
-  return counts.flatMap(([mark, count]) => (count > 0 ? [`${count} ${mark}`] : [])).join(', ') || 'no tasks';
+  return (
+    counts.flatMap(([mark, count]) => (count > 0 ? [`${numberText(count)} ${mark}`] : [])).join(', ') ||
+    'no tasks'
+  );
 }
 
 /** Lays out `tiles` tiles, of which the fullest has `tasksMax` tasks. Few tiles get larger tasks. */

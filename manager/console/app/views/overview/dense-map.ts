@@ -7,6 +7,7 @@ import type { Live, LiveNode } from '../../model/live.ts';
 import {
   type Grid,
   gridOf,
+  isChanging,
   markOf,
   marksText,
   mostTelling,
@@ -20,7 +21,7 @@ interface DenseMapProps extends Pick<Live, 'nodes' | 'tasksByNode'> {
   readonly newest: ReadonlyMap<string, number>;
 }
 
-type Palette = Readonly<Record<TaskMark | 'tile' | 'idle', string>>;
+type Palette = Readonly<Record<TaskMark | 'tile' | 'changing' | 'idle', string>>;
 
 /** The gap between two tiles, and the padding of one. */
 const GAP = 3;
@@ -36,9 +37,9 @@ const SHAPES: Readonly<Record<TaskMark, readonly [number, number, number, number
 
 function paletteNow(): Palette {
   return {
-    ...{ running: colourOf('--mark-running'), starting: colourOf('--accent'), outdated: colourOf('--muted') },
+    ...{ running: colourOf('--mark-calm'), starting: colourOf('--accent'), outdated: colourOf('--muted') },
     ...{ stopping: colourOf('--warning'), unknown: colourOf('--error') },
-    ...{ tile: colourOf('--sunken'), idle: colourOf('--muted') },
+    ...{ tile: colourOf('--sunken'), changing: colourOf('--tile-changing'), idle: colourOf('--muted') },
   };
 }
 
@@ -50,11 +51,8 @@ export function DenseMap({ nodes, tasksByNode, newest }: DenseMapProps): Content
   const palette = useMemo(paletteNow, [useCell(isDark)]);
   const marksOn = ({ ID, State }: LiveNode): TaskMark[] =>
     (tasksByNode.get(ID) ?? []).map((task) => markOf(task, State === 'down', newest));
-  const grid = gridOf(
-    nodes.length,
-    Math.max(...nodes.map(({ ID }) => tasksByNode.get(ID)?.length ?? 0)),
-    width,
-  );
+  const marks = useMemo(() => nodes.map(marksOn), [nodes, tasksByNode, newest]);
+  const grid = gridOf(nodes.length, Math.max(...marks.map(({ length }) => length)), width);
   useLayoutEffect(() => {
     const element = canvas.current as HTMLCanvasElement;
     const resizes = new ResizeObserver(() => setWidth(element.clientWidth));
@@ -62,11 +60,18 @@ export function DenseMap({ nodes, tasksByNode, newest }: DenseMapProps): Content
     resizes.observe(element.parentElement as HTMLElement);
     return () => resizes.disconnect();
   }, []);
+  const drawn = useMemo<string[]>(() => [], [width, grid.height, grid.tileStep, nodes.length, palette]);
   useLayoutEffect(() => {
-    const context = width > 0 && cleared(canvas.current as HTMLCanvasElement, width, grid.height);
-    if (context)
-      for (const [at, node] of nodes.entries()) drawTile(context, { grid, palette }, at, node, marksOn(node));
-  }, [nodes, tasksByNode, newest, width, palette]);
+    const element = canvas.current as HTMLCanvasElement;
+    const context = drawn.length === 0 ? cleared(element, width, grid.height) : element.getContext('2d');
+    if (context === null || width === 0) return;
+    for (const [at, node] of nodes.entries()) {
+      // Most tiles stay as they are, also during an update.
+      const look = `${node.State} ${node.Availability} ${marks[at]}`;
+      if (drawn[at] !== look) drawTile(context, { grid, palette }, at, node, marks[at] ?? []);
+      drawn[at] = look;
+    }
+  }, [marks, drawn]);
   const nodeAt = ({ offsetX, offsetY }: MouseEvent): LiveNode | undefined =>
     nodes[tileAt(grid, offsetX, offsetY)];
   const open = (event: MouseEvent): void => {
@@ -74,7 +79,7 @@ export function DenseMap({ nodes, tasksByNode, newest }: DenseMapProps): Content
     if (node !== undefined) location.hash = objectHref('node', node.Name);
   };
   const node = nodes.find(({ ID }) => ID === pointed);
-  const all = `${counted(nodes.length, 'node')}: ${marksText(nodes.flatMap(marksOn))}`;
+  const all = `${counted(nodes.length, 'node')}: ${marksText(marks.flat())}`;
   return html`
     <div class="dense-map">
       <p class="muted">${node ? `${node.Name}, ${nodeState(node).text}: ${marksText(marksOn(node))}` : all}</p>
@@ -91,7 +96,7 @@ function cleared(canvas: HTMLCanvasElement, width: number, height: number): Canv
   return context;
 }
 
-/** A node that is down is crossed out; one that takes no tasks has a dashed frame. */
+/** A tile whose tasks change is tinted. A node that is down is crossed out; one that takes no tasks has a dashed frame. */
 function drawTile(
   context: CanvasRenderingContext2D,
   { grid, palette }: { readonly grid: Grid; readonly palette: Palette },
@@ -101,8 +106,8 @@ function drawTile(
 ): void {
   const { columns, side, taskStep, tileStep } = grid;
   const [left, top] = [(at % columns) * tileStep, Math.floor(at / columns) * tileStep];
-  const [tile, size] = [tileStep - GAP, taskStep * 0.8];
-  context.fillStyle = palette.tile;
+  const [tile, size] = [tileStep - GAP, taskStep - Math.ceil(taskStep / 5)];
+  context.fillStyle = marks.some(isChanging) ? palette.changing : palette.tile;
   context.fillRect(left, top, tile, tile);
   for (const [index, mark] of mostTelling(marks, side ** 2, (each) => each !== 'running').entries()) {
     const [x, y] = [left + GAP + (index % side) * taskStep, top + GAP + Math.floor(index / side) * taskStep];
@@ -116,5 +121,5 @@ function drawTile(
   context.strokeStyle = isDown ? palette.unknown : palette.idle;
   context.setLineDash(isDown ? [] : [2, 2]);
   context.strokeRect(left + 0.5, top + 0.5, tile - 1, tile - 1);
-  if (isDown) context.stroke(new Path2D(`M${left} ${top + tile}l${tile} ${-tile}`));
+  if (isDown) context.stroke(new Path2D(`M${left + 1} ${top + tile - 1}l${tile - 2} ${2 - tile}`));
 }

@@ -6,6 +6,7 @@ import { objectHref } from '../../model/address.ts';
 import { counted, matchesFilter } from '../../model/format.ts';
 import type { LiveNode } from '../../model/live.ts';
 import {
+  isChanging,
   markOf,
   marksText,
   mostTelling,
@@ -88,12 +89,8 @@ function waitingTile(groups: readonly TaskGroup[]): Content {
   return html`<li key="" class="node-tile tone-neutral"><b>Waiting for a node</b>${groupList(groups)}</li>`;
 }
 
-function isChanging({ mark }: TaskGroup['tasks'][number]): boolean {
-  return mark === 'starting' || mark === 'stopping';
-}
-
 function groupList(groups: readonly TaskGroup[]): Content {
-  const shown = mostTelling(groups, GROUPS_MAX, ({ tasks }) => tasks.some(isChanging));
+  const shown = mostTelling(groups, GROUPS_MAX, ({ tasks }) => tasks.some(({ mark }) => isChanging(mark)));
   const rest = groups.length - shown.length;
   return html`
     <ul class="task-groups">
@@ -105,7 +102,7 @@ function groupList(groups: readonly TaskGroup[]): Content {
 
 function groupItem({ service, tasks }: TaskGroup): Content {
   const text = marksText(tasks.map(({ mark }) => mark));
-  const marks = mostTelling(tasks, MARKS_MAX, isChanging).map(
+  const marks = mostTelling(tasks, MARKS_MAX, ({ mark }) => isChanging(mark)).map(
     ({ id, mark }) => html`<i key=${id} class="mark ${mark}" />`,
   );
   return html`
