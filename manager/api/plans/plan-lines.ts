@@ -43,7 +43,7 @@ export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: Volume
     adopt: `use the folder on ${To}`,
     unfollow: `tasks no longer follow it; its folder stays on ${From}`,
     move: `move from ${From} to ${To}`,
-    restore: `restore the last backup on ${To}; newer data stays on ${From}`,
+    restore: `restore a backup on ${To}; newer data stays on ${From}`,
     reset: `start empty on ${To}; the data stays on ${From}`,
     keep: `no service uses it; the data stays on ${To}`,
     stay: `cannot leave ${To}`,

@@ -5,16 +5,17 @@ const TIME_UNITS = [
 ] as const;
 
 /** Returns a duration in its largest unit: `42 s`, `5 min`, `3 h`, `12 d`. */
-export function durationText(ms: number): string {
+export function durationText(ms: number, whole = Math.floor): string {
   const seconds = Math.floor(Math.abs(ms) / 1_000);
   const [unit, size] = TIME_UNITS.find(([, each]) => seconds >= each) ?? ['s', 1];
-  return `${Math.floor(seconds / size)} ${unit}`;
+  return `${whole(seconds / size)} ${unit}`;
 }
 
 /** Returns `5 min ago` or `in 3 h`. Within 5 seconds it is `now`, since the browser's clock is not the cluster's. */
 export function relativeText(atMs: number, nowMs: number): string {
   if (Math.abs(atMs - nowMs) < 5_000) return 'now';
-  return atMs < nowMs ? `${durationText(nowMs - atMs)} ago` : `in ${durationText(atMs - nowMs)}`;
+  // Rounded, so that what was just made valid for 3 days does not end in 2.
+  return atMs < nowMs ? `${durationText(nowMs - atMs)} ago` : `in ${durationText(atMs - nowMs, Math.round)}`;
 }
 
 /** Returns a size in powers of 1024, in which limits and reservations are given: `256 MiB`. */

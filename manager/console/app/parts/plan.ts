@@ -15,15 +15,21 @@ export interface PlannedRequest {
 
 const LINES_MAX = 200;
 
-/** Returns the forecast of the requests' effects, in the words of `shoal service plan`. */
-export async function planOf(requests: readonly PlannedRequest[], signal: AbortSignal): Promise<Content> {
+/** Returns the forecast of the requests' effects, in the words of `shoal service plan`. `own` are effects that it cannot show. */
+export async function planOf(
+  requests: readonly PlannedRequest[],
+  signal: AbortSignal,
+  own: readonly string[] = [],
+): Promise<Content> {
   const Requests = requests.map(({ method, path, body }) => ({
     Method: method,
     Path: path,
     Body: body === undefined ? '' : JSON.stringify(body),
   }));
   const plan = await request<PlanView>('POST', '/shoal/plan', { body: { Requests }, signal });
-  return h(PlanLines, { lines: planLines({ ...plan, Warnings: [] }), warnings: plan.Warnings ?? [] });
+  const isEmpty = plan.Objects.length + plan.Services.length === 0 && plan.Volumes === undefined;
+  const forecast = isEmpty && own.length > 0 ? [] : planLines({ ...plan, Warnings: [] });
+  return h(PlanLines, { lines: [...own, ...forecast], warnings: plan.Warnings ?? [] });
 }
 
 interface PlanLinesProps {

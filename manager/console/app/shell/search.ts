@@ -1,5 +1,6 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { CredentialView } from '../../../access/login/views.ts';
 import type { RouteView } from '../../../api/ingress/json.ts';
 import type { VolumeView } from '../../../api/volumes/replies.ts';
 import { useStatus } from '../client/live.ts';
@@ -33,16 +34,19 @@ export function Search(): Content {
     ${isOpen && h(SearchDialog, { onClose: () => setOpen(false) })}`;
 }
 
+function useNames(path: string | undefined): string[] {
+  return useApi<readonly { readonly Name: string }[]>(path).data?.map(({ Name }) => Name) ?? [];
+}
+
 function useFindables(): Findable[] {
-  type Named = readonly { readonly Spec: { readonly Name: string } }[];
   const { Services = [], Nodes = [] } = useStatus() ?? {};
   const volumes = useApi<readonly VolumeView[]>('/shoal/volumes').data ?? [];
   const routes = useApi<readonly RouteView[]>('/shoal/routes').data ?? [];
-  const secrets = useApi<Named>('/secrets').data ?? [];
-  const configs = useApi<Named>('/configs').data ?? [];
-  const users =
-    useApi<readonly { readonly Name: string }[]>(may('administer') ? '/shoal/access/users' : undefined)
-      .data ?? [];
+  const secrets = useNames('/shoal/secrets');
+  const configs = useNames('/shoal/configs');
+  const projects = useNames('/shoal/projects');
+  const users = useNames(may('administer') ? '/shoal/access/users' : undefined);
+  const credentials = useApi<readonly CredentialView[]>('/shoal/access/credentials').data ?? [];
   const withPage = (kind: Parameters<typeof objectHref>[0], names: readonly string[]): Findable[] =>
     [...new Set(names)].map((name) => ({ name, kind, href: objectHref(kind, name) }));
   const inList = (kind: string, names: readonly string[]): Findable[] =>
@@ -73,17 +77,13 @@ function useFindables(): Findable[] {
       'route',
       routes.flatMap(({ Hosts }) => Hosts.map(({ Host }) => Host)),
     ),
+    ...inList('secret', secrets),
+    ...inList('config', configs),
+    ...inList('project', projects),
+    ...inList('user', users),
     ...inList(
-      'secret',
-      secrets.map(({ Spec }) => Spec.Name),
-    ),
-    ...inList(
-      'config',
-      configs.map(({ Spec }) => Spec.Name),
-    ),
-    ...inList(
-      'user',
-      users.map(({ Name }) => Name),
+      'token',
+      credentials.flatMap(({ Kind, Name }) => (Kind === 'token' ? Name : [])),
     ),
   ];
 }

@@ -35,7 +35,58 @@ export const VIEWS: Readonly<Record<string, readonly View[]>> = {
       load: async () => (await import('../views/logs/logs.ts')).Logs,
       link: { label: 'Logs', icon: 'logs', right: 'logs' },
     },
+    {
+      path: 'routes',
+      load: async () => (await import('../views/routes/routes.ts')).Routes,
+      link: { label: 'Routes', icon: 'route' },
+    },
   ],
-  Cluster: [],
-  Administration: [],
+  Cluster: [
+    {
+      path: 'volumes',
+      load: async () => (await import('../views/volumes/volumes.ts')).Volumes,
+      link: { label: 'Volumes', icon: 'volume' },
+    },
+    {
+      path: 'volumes/:name',
+      load: async () => (await import('../views/volumes/volume.ts')).Volume,
+    },
+    {
+      path: 'secrets',
+      load: async () => (await import('../views/secrets/secrets.ts')).Secrets,
+      link: { label: 'Secrets', icon: 'secret' },
+    },
+    {
+      path: 'configs',
+      load: async () => (await import('../views/secrets/configs.ts')).Configs,
+      link: { label: 'Configs', icon: 'config' },
+    },
+    {
+      path: 'alerts',
+      load: async () => (await import('../views/alerts/alerts.ts')).Alerts,
+      link: { label: 'Alerts', icon: 'alert' },
+    },
+  ],
+  Administration: [
+    {
+      path: 'projects',
+      load: async () => (await import('../views/access/projects.ts')).Projects,
+      link: { label: 'Projects', icon: 'project' },
+    },
+    {
+      path: 'users',
+      load: async () => (await import('../views/access/users.ts')).Users,
+      link: { label: 'Users', icon: 'user', right: 'administer' },
+    },
+    {
+      path: 'tokens',
+      load: async () => (await import('../views/access/tokens.ts')).Tokens,
+      link: { label: 'Tokens', icon: 'token', right: 'account' },
+    },
+    {
+      path: 'audit',
+      load: async () => (await import('../views/audit/audit.ts')).Audit,
+      link: { label: 'Audit', icon: 'audit', right: 'audit' },
+    },
+  ],
 };

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { examplesOf, fullName } from '#deploy/cli/help/examples.ts';
 import { clientCommand } from '#deploy/cli/program.ts';
 import { leafCommands } from '#deploy/package/manual/man-pages.ts';
+import { commandOf } from '#test/support/shoal-command.ts';
 
 test('shoal: commands have the same other names as in docker’s client', (t) => {
   const groups = clientCommand().commands;
@@ -32,27 +33,6 @@ test('shoal: every command has an example', (t) => {
   const without = leafCommands(clientCommand()).filter((command) => examplesOf(command).length === 0);
   t.deepEqual(without.map(fullName), [], 'add one to deploy/cli/help/examples.txt');
 });
-
-/** Parses the call of `shoal` in a line for a shell, and returns the command that it would run. Throws if it is refused. */
-function commandOf(line: string): Command | undefined {
-  const call = /(?:^|\| )shoal (.*?)(?: [|<>] |$)/.exec(line)?.[1] ?? '';
-  const words = [...call.matchAll(/'([^']*)'|"([^"]*)"|\S+/g)].map(
-    ([all, single, double]) => single ?? double ?? all,
-  );
-  const program = clientCommand();
-  let chosen: Command | undefined;
-  const disarm = (command: Command): void => {
-    command.exitOverride().configureOutput({ writeErr: () => undefined });
-    command.commands.forEach(disarm);
-    if (command.commands.length > 0) return;
-    command.action(() => {
-      chosen = command;
-    });
-  };
-  disarm(program);
-  program.parse(words, { from: 'user' });
-  return chosen;
-}
 
 test('shoal: every example is accepted by the command whose help shows it', (t) => {
   for (const { line } of examplesOf(clientCommand())) {

@@ -1,0 +1,29 @@
+import type { AuditRecord } from '#proto/types/access/audit.ts';
+import type { State } from '../tones.ts';
+import { shoalCommand } from './changes.ts';
+
+const FILTERS = ['user', 'action', 'object', 'project', 'result', 'since', 'until'] as const;
+
+export type AuditFilters = Readonly<Record<(typeof FILTERS)[number], string>>;
+
+/** Returns the filters in an address as the API and the command take them, whose durations have no days. */
+export function auditFilters(query: Readonly<Record<string, string>>): AuditFilters {
+  const filters = Object.fromEntries(FILTERS.map((name) => [name, query[name] ?? ''])) as AuditFilters;
+  return {
+    ...filters,
+    since: filters.since.replace(/^(\d+)d$/, (_, days: string) => `${24 * Number(days)}h`),
+  };
+}
+
+export function auditCommand(filters: AuditFilters): string {
+  return shoalCommand(['audit'], filters);
+}
+
+const TONES = { ok: 'done', failed: 'warning', refused: 'error' } as const;
+
+export function resultState({ Result, Status }: Pick<AuditRecord, 'Result' | 'Status'>): State {
+  return {
+    tone: TONES[Result],
+    text: Result === 'ok' || Status === undefined ? Result : `${Result} (${Status})`,
+  };
+}

@@ -1,0 +1,126 @@
+import { h } from 'preact';
+import type { BackupView } from '../../../../api/volumes/backup-replies.ts';
+import type { StartedView, VolumeView } from '../../../../api/volumes/replies.ts';
+import { useStatus } from '../../client/live.ts';
+import { relativeText } from '../../model/format.ts';
+import type { Change } from '../../model/lists/changes.ts';
+import {
+  type MoveValues,
+  moveChange,
+  operationChange,
+  type RestoreValues,
+  repositoryOf,
+  restoreChange,
+  restoreLack,
+} from '../../model/lists/volumes.ts';
+import type { Action } from '../../parts/action.ts';
+import { Checkbox, Field } from '../../parts/field.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { send } from '../../parts/list.ts';
+import { PlanLines, planOf } from '../../parts/plan.ts';
+import { Notice } from '../../parts/states.ts';
+import { Followed } from './progress.ts';
+
+interface NodeFieldProps {
+  readonly value: string;
+  readonly onChange: (node: string) => void;
+  readonly except?: string | undefined;
+}
+
+const ORIGINS = {
+  'this volume': '',
+  'earlier volume': ' The backup is of an earlier volume with this name.',
+  'other cluster': ' The backup is of another cluster.',
+};
+
+function NodeField({ except, ...input }: NodeFieldProps): Content {
+  const names = (useStatus()?.Nodes ?? [])
+    .filter(
+      ({ Name, State, Availability }) => Name !== except && State === 'ready' && Availability === 'active',
+    )
+    .map(({ Name }) => Name);
+  return h(Field, {
+    label: 'Node',
+    options: [{ value: '', label: 'Let the managers choose' }, ...names],
+    ...input,
+  });
+}
+
+async function begin(change: Change): Promise<Content> {
+  return h(Followed, { started: await send<StartedView>(change) });
+}
+
+export function moveAction({ Name, Node }: VolumeView): Action<MoveValues> {
+  const hint = 'Bytes per second while the tasks run. They stop only for the last changes.';
+  return {
+    title: `Move ${Name}`,
+    confirm: 'Move',
+    initial: { node: '', rate: '' },
+    fields: ({ node, rate }, set) => [
+      h(NodeField, { value: node, except: Node, onChange: (value) => set({ node: value }) }),
+      h(Field, {
+        label: 'Speed limit',
+        placeholder: 'such as 50M',
+        hint,
+        value: rate,
+        onChange: (value) => set({ rate: value }),
+      }),
+    ],
+    command: (values) => moveChange(Name, values).command,
+    plan: (values, signal) => planOf([moveChange(Name, values)], signal),
+    run: (values) => begin(moveChange(Name, values)),
+  };
+}
+
+export function backupAction(volume: VolumeView): Action {
+  const change = operationChange(volume.Name, 'backup');
+  const line = `${volume.Node} writes a backup to ${repositoryOf(volume)}. Older ones that shoal.backup.keep does not cover are deleted.`;
+  return {
+    title: `Back up ${volume.Name}`,
+    confirm: 'Back up',
+    initial: {},
+    command: () => change.command,
+    plan: (_, signal) => planOf([change], signal, [line]),
+    run: () => begin(change),
+  };
+}
+
+export function restoreAction({ Name }: VolumeView, backup: BackupView): Action<RestoreValues> {
+  const age = relativeText(Date.parse(backup.At), Date.now());
+  const origin = ORIGINS[backup.Origin];
+  const warning = `Tasks stop, and continue without what was written since the backup (${age}). The replaced folder is set aside.${origin}`;
+  return {
+    title: `Restore ${Name} from backup ${backup.ID}`,
+    confirm: 'Restore',
+    isDangerous: true,
+    initial: { replaces: true, newName: `${Name}_restored`, node: '' },
+    fields: ({ replaces, newName, node }, set) => [
+      h(Checkbox, {
+        label: 'Restore into a new volume, and leave this one as it is',
+        value: !replaces,
+        onChange: (value) => set({ replaces: !value }),
+      }),
+      !replaces &&
+        h(Field, { label: 'New volume', value: newName, onChange: (value) => set({ newName: value }) }),
+      h(NodeField, { value: node, onChange: (value) => set({ node: value }) }),
+    ],
+    lacks: restoreLack,
+    command: (values) => restoreChange(Name, backup, values).command,
+    plan: async (values, signal) =>
+      html`${values.replaces && h(Notice, { tone: 'warning' }, warning)}${await planOf([restoreChange(Name, backup, values)], signal)}`,
+    run: (values) => begin(restoreChange(Name, backup, values)),
+  };
+}
+
+export function cancelAction({ Name }: VolumeView, kind: string): Action {
+  const change = operationChange(Name, 'cancel');
+  return {
+    title: `End the ${kind} of ${Name}`,
+    confirm: `End the ${kind}`,
+    initial: {},
+    command: () => change.command,
+    plan: () =>
+      h(PlanLines, { lines: [`The ${kind} ends. The data stays as it was, and its tasks run there.`] }),
+    run: () => send(change).then(() => `The ${kind} has ended.`),
+  };
+}
