@@ -71,3 +71,8 @@ export function asciiJson(value: object): string {
   const escaped = (char: string): string => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return JSON.stringify(value).replace(/[^ -~]/g, escaped);
 }
+
+/** Shortens the digests in a text to 12 digits, as Docker shows them. */
+export function withShortDigests(text: string): string {
+  return text.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/g, '$1');
+}

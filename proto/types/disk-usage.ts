@@ -16,6 +16,19 @@ export const DISK_PARTS = [
 
 export type DiskPart = (typeof DISK_PARTS)[number];
 
+export const DISK_PART_NAMES: Readonly<Record<DiskPart, string>> = {
+  Images: 'images',
+  Containers: 'containers',
+  ContainerLogs: 'logs',
+  KeptLogs: 'kept logs',
+  Volumes: 'volumes',
+  BuildCache: 'build cache',
+  Raft: 'raft',
+  Audit: 'audit',
+  History: 'history',
+  Other: 'other',
+};
+
 export interface DiskItem {
   readonly Part: DiskPart;
   readonly Name: string;

@@ -1,5 +1,5 @@
 import type { SpecDifference } from '#manager/api/revisions/spec-difference.ts';
-import { withShortDigests } from '../stack/terminal.ts';
+import { withShortDigests } from '#proto/base/text.ts';
 
 /* Describes the difference between two service specs as text. */
 

@@ -67,8 +67,3 @@ export function elapsed(ms: number): string {
   const seconds = Math.floor(ms / 1_000);
   return `${Math.floor(seconds / 60)}m${String(seconds % 60).padStart(2, '0')}s`;
 }
-
-/** Shortens the digests in a text to 12 digits, as Docker shows them. */
-export function withShortDigests(text: string): string {
-  return text.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/g, '$1');
-}

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { type ClusterDisks, DISK_PARTS, type DiskPart, type DiskUsage } from '#proto/types/disk-usage.ts';
+import { type ClusterDisks, DISK_PART_NAMES, DISK_PARTS, type DiskUsage } from '#proto/types/disk-usage.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { humanSize, printJson, printTable } from '../output.ts';
@@ -13,19 +13,6 @@ interface DfOpts {
 }
 
 type NodeDisk = ClusterDisks['Nodes'][number];
-
-const LABELS: Readonly<Record<DiskPart, string>> = {
-  Images: 'images',
-  Containers: 'containers',
-  ContainerLogs: 'logs',
-  KeptLogs: 'kept logs',
-  Volumes: 'volumes',
-  BuildCache: 'build cache',
-  Raft: 'raft',
-  Audit: 'audit',
-  History: 'history',
-  Other: 'other',
-};
 
 const NOTE = `
 The exit status is 1 if a node did not answer.`;
@@ -71,7 +58,7 @@ function printDisks({ Nodes: disks, Missing }: ClusterDisks): void {
   const [first] = disks;
   if (first === undefined) return;
   printTable(
-    ['NODE', 'SIZE', 'FREE', ...DISK_PARTS.map((part) => LABELS[part].toUpperCase())],
+    ['NODE', 'SIZE', 'FREE', ...DISK_PARTS.map((part) => DISK_PART_NAMES[part].toUpperCase())],
     disks.map(({ Node, Size, Free, Parts }) => [
       Node,
       ...[Size, Free, ...DISK_PARTS.map((part) => Parts[part])].map(humanSize),
@@ -90,7 +77,7 @@ function printLargest({ Node, Path, Largest }: NodeDisk): void {
     ['SIZE', 'PART', 'NAME', 'TO FREE IT'],
     Largest.map(({ Size, Part, Name, Command = '(a container uses it)' }) => [
       humanSize(Size),
-      LABELS[Part],
+      DISK_PART_NAMES[Part],
       Name,
       Command,
     ]),

@@ -106,7 +106,8 @@ export async function settled(page: Page): Promise<void> {
 
 /** Returns the serious and critical violations that axe-core finds, one line for each element. */
 export async function accessibilityViolations(page: Page): Promise<string[]> {
-  await page.evaluate((createRequire(import.meta.url)('axe-core') as { readonly source: string }).source);
+  const { source } = createRequire(import.meta.url)('axe-core') as { readonly source: string };
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(source);
   const { violations } = await page.evaluate<AxeResults>('axe.run({ resultTypes: ["violations"] })');
   return violations
     .filter(({ impact }) => impact === 'serious' || impact === 'critical')

@@ -13,12 +13,12 @@ const SHOP = { DB_PASSWORD: 'only for the sample' };
 /** Deploys three stacks, with a database, a migration, a scheduled job, routes with requests, and a history. */
 export async function deploySample(cluster: E2eCluster): Promise<void> {
   await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
-  await deploy(cluster, 'shop', 'Open the shop', { ...SHOP, VERSION: '2.3.0', REPLICAS: '2' });
+  await deploySampleStack(cluster, 'shop', 'Open the shop', { ...SHOP, VERSION: '2.3.0', REPLICAS: '2' });
   await Promise.all([
-    deploy(cluster, 'blog', 'Move the blog here', { VERSION: '5.1' }),
-    deploy(cluster, 'ops', 'Watch the shop', { INGRESS: cluster.node('m1').address }),
+    deploySampleStack(cluster, 'blog', 'Move the blog here', { VERSION: '5.1' }),
+    deploySampleStack(cluster, 'ops', 'Watch the shop', { INGRESS: cluster.node('m1').address }),
   ]);
-  await deploy(cluster, 'shop', 'Add gift cards', { ...SHOP, VERSION: '2.4.0', REPLICAS: '6' });
+  await deploySampleStack(cluster, 'shop', 'Add gift cards', { ...SHOP, VERSION: '2.4.0', REPLICAS: '6' });
 }
 
 /** Causes a crash loop, a deployment that is rolled back, and the loss of a node that has a volume. */
@@ -28,12 +28,12 @@ export async function breakSample(cluster: E2eCluster): Promise<void> {
     ...['m1', 'service', 'create', '--detach', '--name', 'mailer', '--restart-delay', '10s'],
     ...[...fault, 'ops:1.2', 'worker'],
   );
-  await deploy(
+  await deploySampleStack(
     cluster,
     'blog',
     'Try the new theme',
     { VERSION: '5.2', FAULT: 'theme "dusk" not found' },
-    true,
+    { mustFail: true },
   );
   await cluster.kill('w3');
   await waitFor('the status has all three faults', async () => {
@@ -44,17 +44,18 @@ export async function breakSample(cluster: E2eCluster): Promise<void> {
   });
 }
 
-async function deploy(
+/** Deploys one of the stacks in test/data/console. `options` are further ones of `shoal deploy`. */
+export async function deploySampleStack(
   cluster: E2eCluster,
   stack: string,
   message: string,
   env: Readonly<Record<string, string>>,
-  mustFail = false,
+  { mustFail = false, options = [] as readonly string[] } = {},
 ): Promise<void> {
   const folder = join(cluster.folder, stack);
   cpSync(STACKS, folder, { recursive: true });
   copyFileSync('/bin/busybox', join(folder, 'busybox'));
-  const args = ['deploy', '--yes', '--file', `${stack}.yaml`, '--message', message];
+  const args = ['deploy', '--yes', '--file', `${stack}.yaml`, '--message', message, ...options];
   const { code, out, err } = await cluster.tryShoal('m1', args, env, folder);
   if ((code !== 0) !== mustFail) throw new Error(`shoal deploy of ${stack}: exit ${code}: ${err}${out}`);
 }

@@ -1,11 +1,12 @@
 import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
 import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { withShortDigests } from '#proto/base/text.ts';
 import { nameBelow } from '#proto/types/access/image-names.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { MountJson } from '../../compose/mounts.ts';
 import type { Board, Row } from '../board.ts';
-import { elapsed, withShortDigests } from '../terminal.ts';
+import { elapsed } from '../terminal.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';
 import { BuildError, type BuildxOpts } from './buildx.ts';
 import { type BuildxCall, buildxCall } from './buildx-arguments.ts';

@@ -43,10 +43,10 @@ const RESULT_TONES: Readonly<Record<DeploymentResult, Tone>> = {
 
 /** Returns the result of a deployment, or the stage of one that has not ended. */
 export function deploymentState({
-  Stage,
+  Stage = 'updating',
   Result,
 }: {
-  readonly Stage: DeploymentStage;
+  readonly Stage?: DeploymentStage;
   readonly Result?: DeploymentResult | undefined;
 }): State {
   const running = Stage === 'going-back' ? 'warning' : 'busy';

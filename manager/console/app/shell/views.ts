@@ -24,6 +24,7 @@ export const VIEWS: Readonly<Record<string, readonly View[]>> = {
       load: async () => (await import('../views/lists/stacks.ts')).Stacks,
       link: { label: 'Stacks', icon: 'stack' },
     },
+    { path: 'stacks/:name', load: async () => (await import('../views/stack/stack.ts')).Stack },
     {
       path: 'services',
       load: async () => (await import('../views/lists/services.ts')).Services,
@@ -42,6 +43,12 @@ export const VIEWS: Readonly<Record<string, readonly View[]>> = {
     },
   ],
   Cluster: [
+    {
+      path: 'nodes',
+      load: async () => (await import('../views/node/nodes.ts')).Nodes,
+      link: { label: 'Nodes', icon: 'node' },
+    },
+    { path: 'nodes/:name', load: async () => (await import('../views/node/node.ts')).NodePage },
     {
       path: 'volumes',
       load: async () => (await import('../views/volumes/volumes.ts')).Volumes,

@@ -1,3 +1,4 @@
+import { withShortDigests } from '#proto/base/text.ts';
 import type { FieldChange } from '../../../../api/deployments/json.ts';
 import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { specDifference } from '../../../../api/revisions/spec-difference.ts';
@@ -13,9 +14,7 @@ export interface RevisionRow extends RevisionView {
 export function changesBetween(before: unknown, after: unknown): FieldChange[] {
   const { removed, added } = specDifference(before, after);
   const valuesOf = (values: typeof added, field: string): string[] =>
-    values
-      .filter(({ path }) => path.join('.') === field)
-      .map(({ value }) => value.replace(/(sha256:\w{12})\w{52}/g, '$1'));
+    values.filter(({ path }) => path.join('.') === field).map(({ value }) => withShortDigests(value));
   return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
     .sort()
     .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));

@@ -1,10 +1,11 @@
 import { h } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { ClusterLoadView, LoadView } from '../../../../history/replies.ts';
+import type { LoadView } from '../../../../history/replies.ts';
 import type { ServiceStatusView } from '../../../../status/replies.ts';
 import { useParameter } from '../../client/address.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
+import { useLoad } from '../../client/use-load.ts';
 import { objectHref } from '../../model/address.ts';
 import { bytesText, matchesFilter, numberText } from '../../model/format.ts';
 import { healthRank, tasksText } from '../../model/overview/summary.ts';
@@ -28,7 +29,6 @@ interface ServiceJson {
   readonly Spec: { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } };
 }
 
-const LOAD_EVERY_MS = 10_000;
 const SHOWN = [
   { value: 'all', label: 'All' },
   { value: 'problems', label: 'With problems' },
@@ -69,7 +69,7 @@ const COLUMNS: readonly Column<Row>[] = [
 function useRows(): readonly Row[] | undefined {
   const services = useStatus()?.Services;
   const specs = useApi<readonly ServiceJson[]>('/services', { on: ['revision'] }).data;
-  const load = useApi<ClusterLoadView>('/shoal/load', { everyMs: LOAD_EVERY_MS }).data;
+  const load = useLoad();
   return useMemo(() => {
     const images = new Map(
       specs?.map(({ ID, Spec }) => [ID, Spec.TaskTemplate.ContainerSpec.Image.split('@')[0]]),

@@ -1,0 +1,122 @@
+import { conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
+import type { LoadView } from '../../../../history/replies.ts';
+import { objectHref } from '../address.ts';
+import { bytesText, counted, matchesFilter } from '../format.ts';
+import { nodeState, type State } from '../tones.ts';
+
+type Labels = Readonly<Record<string, string>>;
+
+export type Availability = 'active' | 'pause' | 'drain';
+
+/** What the console reads of a node in the Engine API. */
+export interface NodeJson {
+  readonly ID: string;
+  readonly Version: { readonly Index: number };
+  readonly CreatedAt: string;
+  readonly Spec: { readonly Role: string; readonly Availability: Availability; readonly Labels?: Labels };
+  readonly Description: {
+    readonly Hostname?: string;
+    readonly Platform: { readonly OS?: string; readonly Architecture?: string };
+    readonly Engine: { readonly EngineVersion?: string; readonly Labels?: Labels };
+  };
+  readonly Status: { readonly State: string; readonly Addr?: string };
+  readonly ManagerStatus?: {
+    readonly Leader?: boolean;
+    readonly Reachability: string;
+    readonly Addr: string;
+  };
+}
+
+export interface NodeSummary {
+  readonly id: string;
+  readonly name: string;
+  readonly role: string;
+  readonly state: State;
+  readonly address: string | undefined;
+  /** Shoal's release. */
+  readonly release: string | undefined;
+  readonly conditions: readonly NodeCondition[];
+  /** `key=value` */
+  readonly labels: readonly string[];
+}
+
+export interface NodeRow extends NodeSummary {
+  readonly href: string;
+  readonly load: LoadView;
+}
+
+export function summaryOf({ ID, Spec, Description, Status, ManagerStatus }: NodeJson): NodeSummary {
+  const isCutOff = Status.State === 'ready' && ManagerStatus?.Reachability === 'unreachable';
+  return {
+    id: ID,
+    name: Description.Hostname || ID,
+    role: ManagerStatus?.Leader ? 'leader' : Spec.Role,
+    state: isCutOff
+      ? { tone: 'warning', text: 'unreachable' }
+      : nodeState({ State: Status.State, Availability: Spec.Availability }),
+    address: Status.Addr,
+    // The list of nodes appends the kinds of conditions, which begin with a capital.
+    release: /\+shoal\.(.+?)(-[A-Z]\w*)*$/.exec(Description.Engine.EngineVersion ?? '')?.[1],
+    conditions: conditionsIn(Description.Engine.Labels, Status.State),
+    labels: Object.entries(Spec.Labels ?? {}).map(([key, value]) => (value ? `${key}=${value}` : key)),
+  };
+}
+
+const NAMES = new Intl.Collator('en', { numeric: true });
+
+/** Returns the nodes with trouble first. A machine that has joined twice has one name for two nodes, so these link by id. */
+export function nodeRows(
+  nodes: readonly NodeJson[],
+  loads: readonly (LoadView & { ID: string })[],
+): NodeRow[] {
+  const summaries = nodes.map(summaryOf);
+  const byName = Map.groupBy(summaries, ({ name }) => name);
+  const loadById = new Map(loads.map((load) => [load.ID, load]));
+  const rankOf = ({ state, conditions }: NodeSummary): number =>
+    state.tone === 'error' ? 0 : state.tone === 'warning' || conditions.length > 0 ? 1 : 2;
+  return summaries
+    .sort((a, b) => rankOf(a) - rankOf(b) || NAMES.compare(a.name, b.name))
+    .map((node) => ({
+      ...node,
+      href: objectHref('node', byName.get(node.name)?.length === 1 ? node.name : node.id),
+      load: loadById.get(node.id) ?? {},
+    }));
+}
+
+export function isNodeMatch(filter: string, node: NodeSummary): boolean {
+  const { name, role, state, address, conditions, labels } = node;
+  return matchesFilter(
+    filter,
+    name,
+    role,
+    state.text,
+    address,
+    ...labels,
+    ...conditions.map(({ kind }) => kind),
+  );
+}
+
+export const RESOURCES = ['CPU', 'Memory', 'Disk'] as const;
+export type Resource = (typeof RESOURCES)[number];
+
+export interface Usage {
+  readonly percent: number;
+  /** Such as `3 GiB of 16 GiB`. */
+  readonly text: string;
+}
+
+/** Returns how much of the machine is used; undefined if that was not measured. */
+export function usageOf(resource: Resource, load: LoadView): Usage | undefined {
+  const { CPUPercent, Cores } = load;
+  if (resource === 'CPU') {
+    if (CPUPercent === undefined || !Cores) return undefined;
+    return {
+      percent: CPUPercent / Cores,
+      text: `${(CPUPercent / 100).toFixed(1)} of ${counted(Cores, 'core')}`,
+    };
+  }
+  const [used, total] =
+    resource === 'Memory' ? [load.MemoryBytes, load.MemoryTotalBytes] : [load.DiskBytes, load.DiskTotalBytes];
+  if (used === undefined || !total) return undefined;
+  return { percent: (100 * used) / total, text: `${bytesText(used)} of ${bytesText(total)}` };
+}

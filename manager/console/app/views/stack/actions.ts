@@ -1,0 +1,90 @@
+import { h } from 'preact';
+import type { AbortedView, DeploymentStatusView } from '../../../../api/deployments/json.ts';
+import { changeLines } from '../../../../api/plans/stack-plan-lines.ts';
+import type {
+  DeploymentView,
+  RollbackPlanView,
+  StackRollbackView,
+} from '../../../../api/revisions/stack-history.ts';
+import { formatProblem } from '../../../../control/deployments/problems.ts';
+import { apiPath, request } from '../../client/api.ts';
+import { queryText } from '../../model/address.ts';
+import { counted } from '../../model/format.ts';
+import { abortCommand, rollBackCommand } from '../../model/stack/commands.ts';
+import { abortLines } from '../../model/stack/deployments.ts';
+import { type Action, ActionButton } from '../../parts/action.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { PlanLines } from '../../parts/plan.ts';
+
+/** Without a number, it restores the last good deployment. */
+export function rollBackButton(stack: string, project: string | undefined, number?: number): Content {
+  const label = number === undefined ? 'Roll back' : 'Roll back to this';
+  return h(ActionButton, {
+    label,
+    icon: 'undo',
+    right: 'deploy',
+    project,
+    action: () => rollBack(stack, number),
+  });
+}
+
+export function abortButton(stack: string, project: string | undefined): Content {
+  const action = (): Action => abort(stack);
+  return h(ActionButton, { label: 'Abort deployment', icon: 'close', right: 'deploy', project, action });
+}
+
+function rollBack(stack: string, number: number | undefined): Action {
+  const path = apiPath`/shoal/stacks/${stack}/rollback`;
+  // What the plan has shown is restored, and only once, also if the request is repeated after a lost reply.
+  const query = { deployment: number, 'request-id': crypto.randomUUID() };
+  return {
+    title: `Roll back ${stack}`,
+    confirm: 'Roll back',
+    initial: {},
+    command: () => rollBackCommand(stack, number),
+    plan: async (_, signal) => {
+      const dryRun = queryText({ deployment: number, 'dry-run': 1 });
+      const plan = await request<RollbackPlanView>('POST', path + dryRun, { signal });
+      if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('; '));
+      if (plan.Unchanged) throw new Error(`${stack} already runs as after deployment ${plan.Restores}`);
+      query.deployment = plan.Restores;
+      const warnings = [...plan.Dangers.map(formatProblem), ...(plan.Warnings ?? [])];
+      return html`
+        <p>The services get the settings of deployment ${plan.Restores}. The data in volumes stays as it is.</p>
+        ${h(PlanLines, { lines: changeLines(plan), warnings })}`;
+    },
+    run: async () => rollBackText(await request('POST', path + queryText(query))),
+  };
+}
+
+function rollBackText({ Deployment, Restores, Services, Warnings }: StackRollbackView): string {
+  const started =
+    Deployment === undefined
+      ? `${counted(Services.length, 'service')} got the settings of deployment ${Restores}.`
+      : `Deployment ${Deployment} has begun to restore deployment ${Restores}.`;
+  return [started, ...Warnings].join(' ');
+}
+
+function abort(stack: string): Action {
+  const path = apiPath`/shoal/stacks/${stack}`;
+  return {
+    title: `Abort the deployment of ${stack}`,
+    confirm: 'Abort',
+    isDangerous: true,
+    initial: {},
+    command: () => abortCommand(stack),
+    plan: async (_, signal) => {
+      const history = await request<readonly DeploymentView[]>('GET', `${path}/deployments`, { signal });
+      const running = history.filter(({ Result }) => Result === undefined);
+      if (running.length === 0) throw new Error(`no deployment of ${stack} is running any more`);
+      const progresses = running.map(({ Deployment }) =>
+        request<DeploymentStatusView>('GET', `${path}/deployments/${Deployment}`, { signal }),
+      );
+      return h(PlanLines, { lines: (await Promise.all(progresses)).flatMap(abortLines) });
+    },
+    run: async () => {
+      const { Deployments } = await request<AbortedView>('POST', `${path}/abort`);
+      return `Deployment ${Deployments.join(', ')} is aborted, and its services are going back.`;
+    },
+  };
+}
