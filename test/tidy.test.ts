@@ -190,6 +190,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: ['preact', 'preact/hooks', 'htm', 'uplot', '@xterm/xterm', '@xterm/addon-fit'],
   },
   'manager/console/app/model': { sees: ['proto', 'manager'], packages: [], pure: true },
+  'manager/console/feed': { sees: ['proto', 'manager'], packages: ['ws'] },
   'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/base'], packages: [], pure: true },
