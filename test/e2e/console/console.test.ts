@@ -31,6 +31,7 @@ const STEPS: readonly ((scene: Scene) => Promise<void>)[] = [
   showsFirstSteps,
   showsScaleUp,
   showsProblemAsText,
+  createsAndRevokesToken,
   searchesByKeyboard,
   showsLostConnection,
 ];
@@ -100,6 +101,23 @@ async function showsProblemAsText({ t, cluster, page }: Scene): Promise<void> {
   await page.setViewportSize(PHONE);
   t.deepEqual(await cutOffElements(page), []);
   await page.setViewportSize(desktop);
+}
+
+async function createsAndRevokesToken({ t, page }: Scene): Promise<void> {
+  const dialog = page.getByRole('dialog');
+  const confirm = (name: string): Promise<void> => dialog.getByRole('button', { name, exact: true }).click();
+  await page.getByRole('link', { name: 'Tokens', exact: true }).click();
+  await page.getByRole('button', { name: 'Create a token' }).click();
+  await dialog.getByLabel('Name').fill('ci');
+  await confirm('Create');
+  await dialog.getByText(/^shoal_token_/).waitFor();
+  await confirm('Close');
+  const row = page.getByRole('row', { name: 'token:ci' });
+  await row.getByRole('button', { name: 'Revoke' }).click();
+  t.is(await page.getByText(/shoal_token_/).count(), 0, 'the token was shown once');
+  await confirm('Revoke');
+  await confirm('Close');
+  await row.waitFor({ state: 'detached' });
 }
 
 async function searchesByKeyboard({ t, page }: Scene): Promise<void> {

@@ -30,7 +30,7 @@ const COPY_KINDS = { local: 'the node’s own folder', stray: 'stray: no task ge
 const COPY_COLUMNS: readonly Column<CopyView>[] = [
   { heading: 'Node', cell: ({ Node }) => objectLinks('node', [Node]) },
   { heading: 'Folder', cell: ({ Kind, Path }) => withDetail(COPY_KINDS[Kind], Path) },
-  { heading: 'Deleted', cell: ({ Until }) => (Until ? h(Time, { at: Until }) : muted('never')) },
+  { heading: 'Deletion', cell: ({ Until }) => (Until ? h(Time, { at: Until }) : muted('never')) },
   {
     heading: 'Size',
     kind: 'number',

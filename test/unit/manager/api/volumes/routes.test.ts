@@ -186,12 +186,18 @@ test("a deployer backs up to the swarm's repository, whose password it cannot se
   t.is((await inspect(lab, 'copy')).Operation?.Kind, 'restore');
 });
 
-test('plan: forecasts a move, and begins none', async (t) => {
+test('plan: forecasts a move in the own project, and begins none', async (t) => {
   await using lab = await labWith(volumeOn('w1', { copies: [copyOn('w1', { stamp: STAMP, sizeBytes: 5 })] }));
-  const plan = (Path: string) => lab.call('POST', '/shoal/plan', { Requests: [{ Method: 'POST', Path }] });
+  const plan = (Path: string) =>
+    lab.call('POST', '/shoal/plan', { Requests: [{ Method: 'POST', Path, Body: '{}' }] });
   t.like((await plan('/shoal/volumes/data/move?node=two')).body, {
     Volumes: [{ Name: 'data', Action: 'move', From: 'one', To: 'two' }],
   });
   t.is((await inspect(lab)).Operation, undefined);
   t.is((await plan('/shoal/volumes/data/backup')).status, 400, 'there is no repository');
+
+  await lab.call('POST', '/shoal/projects', { Name: 'shop' });
+  lab.caller = callerOf('ann', { shop: 'deployer' });
+  for (const path of ['/shoal/volumes/data/move', '/secrets/key/rotate'])
+    t.is((await plan(path)).status, 404, `${path} is of another project`);
 });
