@@ -10,6 +10,7 @@ import {
   openConsole,
   PHONE,
 } from '#test/support/console/browser.ts';
+import { SERVICE_STEPS } from '#test/support/console/service-steps.ts';
 import { type Access, enableAccess } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
@@ -34,9 +35,10 @@ const STEPS: readonly ((scene: Scene) => Promise<void>)[] = [
   createsAndRevokesToken,
   searchesByKeyboard,
   showsLostConnection,
+  ...SERVICE_STEPS,
 ];
 
-test('console: a user logs in, watches the cluster and finds what is wrong', (t) =>
+test('console: a user logs in, watches the cluster, finds what is wrong and acts on it', (t) =>
   withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
     using access = await enableAccess(cluster);
     await using browser = await launchBrowser(cluster);
@@ -45,7 +47,7 @@ test('console: a user logs in, watches the cluster and finds what is wrong', (t)
       t.log(step.name);
       await step({ t, cluster, access, browser, ...tab });
     }
-    // The last step ends the daemon.
+    // One step ends the daemon.
     t.deepEqual(
       tab.errors.filter((error) => !error.includes('net::ERR_CONNECTION')),
       [],

@@ -34,8 +34,7 @@ export function revisionRows(revisions: readonly RevisionView[]): RevisionRow[] 
 /** Returns how the update to a revision went, if there was one. The whole message is `Outcome`. */
 export function outcomeState({ Outcome }: RevisionView): State | undefined {
   if (Outcome === undefined) return undefined;
-  if (/^update completed$|^rollback completed/.test(Outcome)) return { tone: 'done', text: 'completed' };
   if (/^update (rolled back|paused)|^rollback paused|, but /.test(Outcome))
     return { tone: 'error', text: 'failed' };
-  return undefined;
+  return /^(update|rollback) completed/.test(Outcome) ? { tone: 'done', text: 'completed' } : undefined;
 }

@@ -56,7 +56,8 @@ export function taskRows(
       ...{ id: ID, node, state: stateOf(task), since: Status.Timestamp, load: loads.get(ID) },
       name: place === undefined ? service : `${service}.${place}`,
       image: imageText(task.Spec.ContainerSpec?.Image ?? ''),
-      reason: explained.get(ID)?.Reason ?? Status.Err ?? Status.Message,
+      reason:
+        explained.get(ID)?.Reason ?? Status.Err ?? (Status.Message === Status.State ? '' : Status.Message),
       isCurrent: explained.has(ID) || (!isLeaving(task) && !hasEnded(task)),
       isRunning: Status.State === 'running' && !isLeaving(task),
       isCanary: canaries.has(ID),
@@ -78,6 +79,9 @@ export function hasEnded({ Status }: TaskJson): boolean {
 
 function stateOf(task: TaskJson): State {
   if (isLeaving(task) && !hasEnded(task)) return { tone: 'neutral', text: 'stopping' };
+  // A task is held in this state during the delay of a restart.
+  if (task.DesiredState === 'ready' && task.Status.State === 'ready')
+    return { tone: 'warning', text: 'waiting' };
   return { tone: TONES[task.Status.State] ?? 'busy', text: task.Status.State };
 }
 

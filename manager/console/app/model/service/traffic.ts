@@ -83,7 +83,7 @@ function routePath({
     title: Address,
     detail: Certificate && `certificate: ${Certificate.State}`,
   }));
-  const tasks = Tasks.map(
+  const tasks = Tasks.toSorted((a, b) => Number(b.Active) - Number(a.Active)).map(
     (task): Stop => ({
       title: task.Name,
       detail: `${task.Node}${task.Port === undefined ? '' : `, port ${task.Port}`}`,
