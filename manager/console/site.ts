@@ -8,7 +8,7 @@ import type { CompleteReply } from '#proto/http/types.ts';
 import { ASSETS, type BrowserModule, modulesOf, moduleUrl } from './modules.ts';
 
 /** A page that is one script. Paths are absolute. */
-export interface SiteOpts {
+interface SiteOpts {
   readonly script: string;
   /** Modules that the script loads on demand, but nearly always. */
   readonly preloads?: readonly string[];

@@ -9,7 +9,7 @@ import { addNode, namespaceOf, removeNode } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { PATIENCE_MS } from '../wait-for.ts';
 
-export interface PageOpts {
+interface PageOpts {
   /** Sent with every request. Without it, the page shows the login. */
   readonly token?: string;
   readonly width?: number;

@@ -6,7 +6,7 @@ import type { Tone } from '../model/tones.ts';
 import { type Content, html } from './html.ts';
 import { icon } from './icon.ts';
 
-export interface Series {
+interface Series {
   readonly label: string;
   /** One for each time; null where it is unknown. */
   readonly values: readonly (number | null)[];
@@ -21,7 +21,7 @@ export interface Mark {
   readonly tone: Tone;
 }
 
-export interface ChartProps {
+interface ChartProps {
   readonly title: string;
   /** Ascending. */
   readonly timesMs: readonly number[];

@@ -62,7 +62,7 @@ export function summaryOf({ ID, Spec, Description, Status, ManagerStatus }: Node
   };
 }
 
-const NAMES = new Intl.Collator('en', { numeric: true });
+const NAMES: Readonly<Intl.Collator> = new Intl.Collator('en', { numeric: true });
 
 /** Returns the nodes with trouble first. A machine that has joined twice has one name for two nodes, so these link by id. */
 export function nodeRows(

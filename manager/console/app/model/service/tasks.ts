@@ -38,7 +38,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   remove: 'neutral',
   orphaned: 'neutral',
 };
-const NAMES = new Intl.Collator('en', { numeric: true });
+const NAMES: Readonly<Intl.Collator> = new Intl.Collator('en', { numeric: true });
 
 /** Returns the current tasks by name, and then the others, the newest first. */
 export function taskRows(
