@@ -111,7 +111,7 @@ function startOnWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
   });
 }
 
-/** Nobody can attach to an exec again, so the shell of a closed page would run as long as its container. */
+/** An exec cannot be attached again, so the shell of a closed page would run as long as its container. */
 function hangUp({ execs }: Engine, exec: Exec): void {
   try {
     execs.signal(exec, requestedSignal('HUP'));

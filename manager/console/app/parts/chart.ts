@@ -31,10 +31,13 @@ interface ChartProps {
   /** The time axis; by default from the first to the last time. */
   readonly rangeMs?: readonly [from: number, to: number];
   readonly format: (value: number) => string;
+  /** Puts the lines of the grid at powers of two, which are round numbers of KiB or GiB. */
+  readonly isBytes?: boolean;
 }
 
 const HEIGHT = 160;
 const DASHES = [[], [6, 3], [2, 3]];
+const POWERS_OF_TWO = Array.from({ length: 53 }, (_, power) => 2 ** power);
 const MARKS_LISTED_MAX = 50;
 
 function tokenOf({ tone }: Series, at: number): string {
@@ -89,7 +92,7 @@ function summaryOf({ label, values }: Series, format: ChartProps['format']): str
 }
 
 function optionsOf(props: () => ChartProps, width: number): uPlot.Options {
-  const { series, format } = props();
+  const { series, format, isBytes } = props();
   const axis = {
     stroke: colourOf('--muted'),
     font: `11px ${getComputedStyle(document.body).fontFamily}`,
@@ -109,6 +112,7 @@ function optionsOf(props: () => ChartProps, width: number): uPlot.Options {
       { ...axis, size: 26, space: 70, grid: { show: false }, values: (_, ticks) => ticks.map(timeText) },
       {
         ...axis,
+        ...(isBytes && { incrs: POWERS_OF_TWO }),
         size: 66,
         grid: { stroke: colourOf('--line'), width: 1 },
         values: (_, ticks) => ticks.map(format),

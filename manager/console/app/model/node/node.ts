@@ -101,8 +101,9 @@ export type Resource = (typeof RESOURCES)[number];
 
 export interface Usage {
   readonly percent: number;
-  /** Such as `3 GiB of 16 GiB`. */
-  readonly text: string;
+  /** Together they read `3 GiB of 16 GiB`, or `1.3 of 4 cores`. */
+  readonly used: string;
+  readonly total: string;
 }
 
 /** Returns how much of the machine is used; undefined if that was not measured. */
@@ -112,11 +113,11 @@ export function usageOf(resource: Resource, load: LoadView): Usage | undefined {
     if (CPUPercent === undefined || !Cores) return undefined;
     return {
       percent: CPUPercent / Cores,
-      text: `${(CPUPercent / 100).toFixed(1)} of ${counted(Cores, 'core')}`,
+      used: (CPUPercent / 100).toFixed(1), total: counted(Cores, 'core'),
     };
   }
   const [used, total] =
     resource === 'Memory' ? [load.MemoryBytes, load.MemoryTotalBytes] : [load.DiskBytes, load.DiskTotalBytes];
   if (used === undefined || !total) return undefined;
-  return { percent: (100 * used) / total, text: `${bytesText(used)} of ${bytesText(total)}` };
+  return { percent: (100 * used) / total, used: bytesText(used), total: bytesText(total) };
 }

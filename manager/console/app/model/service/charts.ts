@@ -9,6 +9,7 @@ interface ChartKind {
   /** Labels by the fields of the points. */
   readonly lines: Readonly<Partial<Record<keyof LoadView, string>>>;
   readonly format: (value: number) => string;
+  readonly isBytes?: boolean;
 }
 
 interface LoadChart extends Omit<ChartKind, 'lines'> {
@@ -32,7 +33,7 @@ const KINDS: readonly ChartKind[] = [
     lines: { CPUPercent: 'Mean', CPUPercentMax: 'Peak' },
     format: (value) => `${numberText(value)} %`,
   },
-  { title: 'Memory', lines: { MemoryBytes: 'Mean', MemoryBytesMax: 'Peak' }, format: bytesText },
+  { title: 'Memory', lines: { MemoryBytes: 'Mean', MemoryBytesMax: 'Peak' }, format: bytesText, isBytes: true },
   {
     title: 'Requests a second',
     lines: { RequestsPerSecond: 'All', Errors: 'Status 5xx' },
@@ -47,8 +48,9 @@ const KINDS: readonly ChartKind[] = [
     title: 'Network',
     lines: { ReceivedBytesPerSecond: 'Received', SentBytesPerSecond: 'Sent' },
     format: (value) => `${bytesText(value)}/s`,
+    isBytes: true,
   },
-  { title: 'Disk', lines: { DiskBytes: 'Used', DiskTotalBytes: 'Size' }, format: bytesText },
+  { title: 'Disk', lines: { DiskBytes: 'Used', DiskTotalBytes: 'Size' }, format: bytesText, isBytes: true },
   { title: 'Tasks', lines: { Tasks: 'Running', Restarts: 'Restarts' }, format: numberText },
 ];
 

@@ -56,7 +56,7 @@ function usageColumn(resource: Resource): Column<NodeRow> {
     const usage = usageOf(resource, load);
     if (usage === undefined) return undefined;
     const meter = h(Meter, { label: `${resource} of ${name}`, value: usage.percent, max: 100 });
-    return html`<div class="node-usage"><span class="small">${usage.text}</span>${meter}</div>`;
+    return html`<div class="node-usage"><span class="small">${usage.used} of ${usage.total}</span>${meter}</div>`;
   };
   return { heading: resource, cell, sortBy: ({ load }) => usageOf(resource, load)?.percent ?? -1 };
 }

@@ -61,8 +61,8 @@ function gauge(resource: Resource, load: LoadView): Content {
   const usage = usageOf(resource, load);
   return html`
     <div class="card card-body">
-      <div class="row"><h2>${resource}</h2><span class="muted end">${usage?.text ?? 'not measured yet'}</span></div>
-      <p class="node-percent">${usage ? `${Math.round(usage.percent)} %` : '–'}</p>
+      <h2>${resource}</h2>
+      <p><b class="node-used">${usage?.used ?? '–'}</b> <span class="muted">${usage ? `of ${usage.total}` : 'not measured yet'}</span></p>
       ${h(Meter, { label: resource, value: usage?.percent ?? 0, max: 100 })}
     </div>`;
 }

@@ -2,7 +2,6 @@ import { h } from 'preact';
 import type { AbortedView, DeploymentStatusView } from '../../../../api/deployments/json.ts';
 import { changeLines } from '../../../../api/plans/stack-plan-lines.ts';
 import type {
-  DeploymentView,
   RollbackPlanView,
   StackRollbackView,
 } from '../../../../api/revisions/stack-history.ts';
@@ -28,8 +27,9 @@ export function rollBackButton(stack: string, project: string | undefined, numbe
   });
 }
 
-export function abortButton(stack: string, project: string | undefined): Content {
-  const action = (): Action => abort(stack);
+/** `numbers` are those of the unfinished deployments. */
+export function abortButton(stack: string, project: string | undefined, numbers: readonly number[]): Content {
+  const action = (): Action => abort(stack, numbers);
   return h(ActionButton, { label: 'Abort deployment', icon: 'close', right: 'deploy', project, action });
 }
 
@@ -65,7 +65,7 @@ function rollBackText({ Deployment, Restores, Services, Warnings }: StackRollbac
   return [started, ...Warnings].join(' ');
 }
 
-function abort(stack: string): Action {
+function abort(stack: string, numbers: readonly number[]): Action {
   const path = apiPath`/shoal/stacks/${stack}`;
   return {
     title: `Abort the deployment of ${stack}`,
@@ -74,13 +74,12 @@ function abort(stack: string): Action {
     initial: {},
     command: () => abortCommand(stack),
     plan: async (_, signal) => {
-      const history = await request<readonly DeploymentView[]>('GET', `${path}/deployments`, { signal });
-      const running = history.filter(({ Result }) => Result === undefined);
-      if (running.length === 0) throw new Error(`no deployment of ${stack} is running any more`);
-      const progresses = running.map(({ Deployment }) =>
-        request<DeploymentStatusView>('GET', `${path}/deployments/${Deployment}`, { signal }),
+      const progresses = numbers.map((number) =>
+        request<DeploymentStatusView>('GET', `${path}/deployments/${number}`, { signal }),
       );
-      return h(PlanLines, { lines: (await Promise.all(progresses)).flatMap(abortLines) });
+      const running = (await Promise.all(progresses)).filter(({ Result }) => Result === undefined);
+      if (running.length === 0) throw new Error(`the deployment of ${stack} has ended meanwhile`);
+      return h(PlanLines, { lines: running.flatMap(abortLines) });
     },
     run: async () => {
       const { Deployments } = await request<AbortedView>('POST', `${path}/abort`);

@@ -8,7 +8,7 @@ import { icon } from '../../parts/icon.ts';
 
 /** The part of a column that a box fills. The rest is for the edges. */
 const BOX_WIDTH = 0.8;
-/** Nobody can follow more lines. Such a stack is shown as on a phone: each box says what it needs. */
+/** More lines are too many to follow. Such a stack is shown as on a phone: each box says what it needs. */
 const EDGES_MAX = 120;
 
 /** Boxes that are links, joined by lines. Those without a line stand below. Screen readers get the lines as words. */

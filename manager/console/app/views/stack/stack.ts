@@ -26,7 +26,7 @@ export function Stack({ name, query }: ViewProps): Content {
   const project = services[0]?.Project;
   const state = status && stackState(name, status);
   const tasks = services.reduce((sum, { RunningTasks }) => sum + RunningTasks, 0);
-  const isRunning = status?.Deployments.some(({ Stack }) => Stack === name);
+  const running = status?.Deployments.filter(({ Stack }) => Stack === name).map((each) => each.Number) ?? [];
   const canGoBack = (history.data?.length ?? 0) > 1;
   const page = {
     title: name,
@@ -35,7 +35,7 @@ export function Stack({ name, query }: ViewProps): Content {
     subtitle:
       project &&
       `Project ${project} · ${counted(services.length, 'service')} · ${counted(tasks, 'running task')}`,
-    actions: isRunning ? abortButton(name, project) : canGoBack && rollBackButton(name, project),
+    actions: running.length > 0 ? abortButton(name, project, running) : canGoBack && rollBackButton(name, project),
   };
   const tab = query.tab ?? (query.deployment === undefined ? 'services' : 'deployments');
   return h(
