@@ -16,4 +16,4 @@ services:
 
 configs:
   page:
-    content: ${LABEL}
+    content: ${PAGE}

@@ -32,7 +32,7 @@ export const PLANTED_PAGES = [
 
 /** Adds a stack whose deployment 2 has failed and whose deployment 3 does not end, and a service that cannot start. */
 export async function plantMarkup(cluster: E2eCluster): Promise<void> {
-  const env = { NOTE: 'none', LABEL: PLANTED.label };
+  const env = { NOTE: 'none', LABEL: 'none', PAGE: markupOf('config') };
   await cluster.docker('m1', 'node', 'update', '--label-add', `note=${PLANTED.nodeLabel}`, 'w1');
   await deploySampleStack(cluster, 'planted', PLANTED.message, env);
   await cluster.docker(
@@ -59,7 +59,7 @@ export async function plantMarkup(cluster: E2eCluster): Promise<void> {
     cluster,
     'planted',
     PLANTED.message,
-    { ...env, NOTE: PLANTED.environment },
+    { ...env, NOTE: PLANTED.environment, LABEL: PLANTED.label },
     endless,
   );
 }
