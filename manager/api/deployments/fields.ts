@@ -5,13 +5,10 @@ import { normalSpecOf } from '../../orchestrator/deployments/normal-spec.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
 import type { StoreView } from '../../store/view.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
+import { HIDDEN, shownValue, withoutUrlPasswords } from '../revisions/credentials.ts';
 import { specDifference } from '../revisions/spec-difference.ts';
 import type { FieldChange } from './json.ts';
 
-const HIDDEN = '(hidden)';
-/** Plans end up in the logs of CI systems, and `.env` files hold passwords. */
-const CREDENTIAL_NAME = /pass|secret|token|credential|private|salt|key($|_)|pwd|dsn/i;
-const PASSWORD_IN_URL = /(:\/\/[^\s:/@]*:)[^\s/]+@/g;
 /** Hiding a shorter value wherever it occurs would garble the plan, and show by the gaps what the value is. */
 const SECRET_CHARS_MIN = 4;
 
@@ -29,9 +26,7 @@ export function secretHider(
     .flatMap((value) => [value, JSON.stringify(value).slice(1, -1)])
     .sort((a, b) => b.length - a.length);
   return (text) =>
-    values
-      .reduce((shown, value) => shown.replaceAll(value, HIDDEN), text)
-      .replace(PASSWORD_IN_URL, `$1${HIDDEN}@`);
+    withoutUrlPasswords(values.reduce((shown, value) => shown.replaceAll(value, HIDDEN), text));
 }
 
 /** Returns the fields in which two specs differ in effect, in order of name. `view` has the objects that they refer to. */
@@ -43,20 +38,11 @@ export function fieldChanges(
 ): FieldChange[] {
   const { removed, added } = specDifference(shownSpec(view, before), shownSpec(view, after));
   const valuesOf = (values: typeof removed, field: string): string[] =>
-    values
-      .filter(({ path }) => path.join('.') === field)
-      .map(({ value }) => hide(field.endsWith('.Env') ? shownVariable(value) : value));
+    values.filter(({ path }) => path.join('.') === field).map(({ value }) => hide(shownValue(field, value)));
   const fields = new Set([...removed, ...added].map(({ path }) => path.join('.')));
   return [...fields]
     .sort()
     .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));
-}
-
-function shownVariable(entry: string): string {
-  const [name = ''] = entry.split('=', 1);
-  return entry !== name && CREDENTIAL_NAME.test(name) && !name.endsWith('_FILE')
-    ? `${name}=${HIDDEN}`
-    : entry;
 }
 
 /** Returns the normal form as JSON, with names in place of ids. */

@@ -75,7 +75,11 @@ test('usage is a share of the machine, and unknown without a measurement', (t) =
   const load = { CPUPercent: 150, Cores: 4, MemoryBytes: 2 ** 30, MemoryTotalBytes: 2 ** 32, DiskBytes: 1 };
   t.deepEqual(
     RESOURCES.map((resource) => usageOf(resource, load)),
-    [{ percent: 37.5, used: '1.5', total: '4 cores' }, { percent: 25, used: '1 GiB', total: '4 GiB' }, undefined],
+    [
+      { percent: 37.5, used: '1.5', total: '4 cores' },
+      { percent: 25, used: '1 GiB', total: '4 GiB' },
+      undefined,
+    ],
   );
 });
 

@@ -201,6 +201,15 @@ test('differences need the revision before, and leave out the label that repeats
   t.is(revisionChanges(revisions, 2), undefined);
 });
 
+test('differences hide passwords, as plans do', (t) => {
+  const revisions = [[], ['DB_PASSWORD=hunter2', 'DB=pg://app:hunter2@db']].map((Env, at) => ({
+    Revision: at + 1,
+    CreatedAt: '',
+    Spec: { ContainerSpec: { Env } },
+  }));
+  t.deepEqual(revisionChanges(revisions, 2)?.[0]?.Added, ['DB_PASSWORD=(hidden)', 'DB=pg://app:(hidden)@db']);
+});
+
 test('shoal accepts the commands of the actions', (t) => {
   const commands = [rollBackCommand('shop', undefined), rollBackCommand('shop', 4), abortCommand('shop')];
   t.deepEqual(

@@ -113,7 +113,8 @@ export function usageOf(resource: Resource, load: LoadView): Usage | undefined {
     if (CPUPercent === undefined || !Cores) return undefined;
     return {
       percent: CPUPercent / Cores,
-      used: (CPUPercent / 100).toFixed(1), total: counted(Cores, 'core'),
+      used: (CPUPercent / 100).toFixed(1),
+      total: counted(Cores, 'core'),
     };
   }
   const [used, total] =

@@ -33,7 +33,12 @@ const KINDS: readonly ChartKind[] = [
     lines: { CPUPercent: 'Mean', CPUPercentMax: 'Peak' },
     format: (value) => `${numberText(value)} %`,
   },
-  { title: 'Memory', lines: { MemoryBytes: 'Mean', MemoryBytesMax: 'Peak' }, format: bytesText, isBytes: true },
+  {
+    title: 'Memory',
+    lines: { MemoryBytes: 'Mean', MemoryBytesMax: 'Peak' },
+    format: bytesText,
+    isBytes: true,
+  },
   {
     title: 'Requests a second',
     lines: { RequestsPerSecond: 'All', Errors: 'Status 5xx' },

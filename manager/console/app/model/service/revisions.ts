@@ -1,5 +1,6 @@
 import { withShortDigests } from '#proto/base/text.ts';
 import type { FieldChange } from '../../../../api/deployments/json.ts';
+import { shownValue, withoutUrlPasswords } from '../../../../api/revisions/credentials.ts';
 import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { specDifference } from '../../../../api/revisions/spec-difference.ts';
 import type { State } from '../tones.ts';
@@ -10,11 +11,13 @@ export interface RevisionRow extends RevisionView {
   readonly changes: readonly FieldChange[] | undefined;
 }
 
-/** Returns the fields in which two specs differ, in order of name, with short digests. */
+/** Returns the fields in which two specs differ, in order of name, with short digests and without passwords. */
 export function changesBetween(before: unknown, after: unknown): FieldChange[] {
   const { removed, added } = specDifference(before, after);
   const valuesOf = (values: typeof added, field: string): string[] =>
-    values.filter(({ path }) => path.join('.') === field).map(({ value }) => withShortDigests(value));
+    values
+      .filter(({ path }) => path.join('.') === field)
+      .map(({ value }) => withShortDigests(withoutUrlPasswords(shownValue(field, value))));
   return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
     .sort()
     .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));

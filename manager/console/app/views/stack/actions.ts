@@ -1,10 +1,7 @@
 import { h } from 'preact';
 import type { AbortedView, DeploymentStatusView } from '../../../../api/deployments/json.ts';
 import { changeLines } from '../../../../api/plans/stack-plan-lines.ts';
-import type {
-  RollbackPlanView,
-  StackRollbackView,
-} from '../../../../api/revisions/stack-history.ts';
+import type { RollbackPlanView, StackRollbackView } from '../../../../api/revisions/stack-history.ts';
 import { formatProblem } from '../../../../control/deployments/problems.ts';
 import { apiPath, request } from '../../client/api.ts';
 import { queryText } from '../../model/address.ts';

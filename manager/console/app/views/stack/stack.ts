@@ -35,7 +35,8 @@ export function Stack({ name, query }: ViewProps): Content {
     subtitle:
       project &&
       `Project ${project} · ${counted(services.length, 'service')} · ${counted(tasks, 'running task')}`,
-    actions: running.length > 0 ? abortButton(name, project, running) : canGoBack && rollBackButton(name, project),
+    actions:
+      running.length > 0 ? abortButton(name, project, running) : canGoBack && rollBackButton(name, project),
   };
   const tab = query.tab ?? (query.deployment === undefined ? 'services' : 'deployments');
   return h(
