@@ -17,6 +17,7 @@ import { API_MINOR_MAX, ENGINE_VERSION } from '../types/version.ts';
 import { isAnonymous } from './access.ts';
 import { readAll } from './body.ts';
 import { type Api, dispatch, failureReply } from './dispatch.ts';
+import { withoutSessionKey } from './session.ts';
 import { takeOver, Upgrade } from './takeover.ts';
 import type { RawRequest, Reply, UpgradeEvent } from './types.ts';
 import { writeReply } from './write-reply.ts';
@@ -302,7 +303,7 @@ class Handler {
     const reply = await this.#dispatch(request, { ...connection, method, target, headers }).catch(
       (err: unknown) => {
         if (codeOf(err) === 'INTERNAL' && !connection.signal.aborted)
-          this.#log.warn('request failed', { method, target, err });
+          this.#log.warn('request failed', { method, target: withoutSessionKey(target), err });
         return failureReply(err);
       },
     );
@@ -312,7 +313,7 @@ class Handler {
       for (const [name, value] of Object.entries(this.#opts.headers)) response.setHeader(name, value);
       await writeReply(response, reply);
     } catch (err) {
-      this.#log.debug('response aborted', { method, target, err });
+      this.#log.debug('response aborted', { method, target: withoutSessionKey(target), err });
     }
   }
 

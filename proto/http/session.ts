@@ -26,7 +26,7 @@ export function sessionIn(
   return typeof key === 'string' ? { cookie: pair.slice(COOKIE.length + 1), key } : undefined;
 }
 
-/** Returns a request's target without the key, for code that passes it on to other nodes. */
+/** Returns a request's target without the key, for logs and for other nodes. */
 export function withoutSessionKey(target: string): string {
   const [path = ''] = target.split('?', 1);
   const parameters = queryOf(target);

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { ShoalError } from '#proto/base/errors.ts';
-import { nullLog } from '#proto/base/log.ts';
+import { type Log, nullLog } from '#proto/base/log.ts';
 import { hasBody, skipBody } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiServer, serveApi } from '#proto/http/server.ts';
@@ -337,3 +337,17 @@ for (const [what, sent] of Object.entries(UNFINISHED))
     client.write(sent);
     t.regex(await text(client), /^HTTP\/1\.1 408 .*did not end in time/s);
   });
+
+test('log: a failed request is recorded without the key of its session', async (t) => {
+  const targets: unknown[] = [];
+  const log: Log = {
+    ...nullLog,
+    warn: (_message, fields) => void targets.push(fields?.['target']),
+    child: () => log,
+  };
+  const failing = [route('GET /failing', 'engine', () => Promise.reject(new Error('a fault')))];
+  const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0 } as const];
+  await using own = await serveApi({ listen, routes: failing, ...ADMINISTERED }, { log });
+  await (await fetch(`http://${own.addresses[0]}/failing?a=1&session-key=secret`)).text();
+  t.deepEqual(targets, ['/failing?a=1']);
+});
