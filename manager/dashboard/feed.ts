@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Clock } from '#proto/base/clock.ts';
+import { answerPings } from '#proto/http/pings.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Store } from '../store/view.ts';
 import { type LoadSummary, summarize } from './cluster-summary.ts';
@@ -35,7 +36,7 @@ export interface FeedModules {
 /** Sends the cluster's state to all viewers after each change, except to viewers that still have unsent data. */
 export class Feed implements Disposable {
   readonly #modules: FeedModules;
-  readonly #sockets = new WebSocketServer({ noServer: true, maxPayload: 1024 });
+  readonly #sockets = new WebSocketServer({ noServer: true, autoPong: false, maxPayload: 1024 });
   readonly #unsubscribe: () => void;
   #cancelTimer: (() => void) | undefined;
   #cancelRefresh: (() => void) | undefined;
@@ -51,6 +52,7 @@ export class Feed implements Disposable {
     if (this.#sockets.clients.size >= VIEWERS_MAX) return void socket.destroy();
     this.#sockets.handleUpgrade(request, socket, head, (viewer) => {
       viewer.on('error', () => viewer.terminate());
+      answerPings(viewer);
       viewer.send(this.#text());
       this.#refreshLater();
     });

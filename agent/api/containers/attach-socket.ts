@@ -1,5 +1,6 @@
 import type { Duplex } from 'node:stream';
 import { messageOf } from '#proto/base/errors.ts';
+import { answerPings } from '#proto/http/pings.ts';
 import { type ApiRequest, boolQuery, type Reply, type UpgradeEvent } from '#proto/http/types.ts';
 import type { Engine } from '../../core/open-engine.ts';
 import { type AttachOptions, connectClient, readAttachOptions } from './container-streams.ts';
@@ -28,11 +29,13 @@ export async function serveWebSocket(
   const { createWebSocketStream, WebSocketServer } = await import('ws');
   const server = new WebSocketServer({
     noServer: true,
+    autoPong: false,
     clientTracking: false,
     maxPayload: MESSAGE_BYTES_MAX,
   });
   server.handleUpgrade(...connection, (client) => {
     client.on('error', () => client.terminate());
+    answerPings(client);
     try {
       serve(() => {
         const stream = createWebSocketStream(client);

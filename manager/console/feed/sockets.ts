@@ -1,5 +1,6 @@
 import { WebSocketServer } from 'ws';
 import { dispatchCall } from '#proto/http/call.ts';
+import { answerPings } from '#proto/http/pings.ts';
 import type { UpgradeEvent } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { handlersOf } from '../../api/handlers.ts';
@@ -14,12 +15,18 @@ export type AcceptViewer = (caller: Caller, upgrade: UpgradeEvent) => void;
 export function serveFeed(manager: ManagerApiModules, modules: ClusterApiModules): AcceptViewer {
   const feed = new Feed({ ...modules, store: manager.store, statusFor: statusReader(manager, modules) });
   // Viewers have nothing to say.
-  const server = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: 128 });
+  const server = new WebSocketServer({
+    noServer: true,
+    autoPong: false,
+    clientTracking: false,
+    maxPayload: 128,
+  });
   return (caller, upgrade) => {
     feed.checkRoom(caller);
     server.handleUpgrade(...upgrade, (socket) => {
       const close = (): void => socket.terminate();
       socket.on('error', close);
+      answerPings(socket);
       const leave = feed.add({
         caller,
         close,
