@@ -1,6 +1,13 @@
 import test from 'ava';
 import { loadCharts, marksOf } from '#manager/console/app/model/service/charts.ts';
-import { changing, forcing, formLacks, formOf, scaling } from '#manager/console/app/model/service/edits.ts';
+import {
+  changing,
+  forcing,
+  formLacks,
+  formOf,
+  rollingBack,
+  scaling,
+} from '#manager/console/app/model/service/edits.ts';
 import type {
   RequestJson,
   ServiceJson,
@@ -234,4 +241,15 @@ test('traffic: a path ends at a bounded number of tasks, and a canary counts onl
     medianMs: 10,
     cpuPercent: undefined,
   });
+});
+
+test('edits: a rollback is refused after another one, which has made the bad spec the previous one', (t) => {
+  const good = { ...SPEC, TaskTemplate: { ContainerSpec: { Image: 'web:0' } } };
+  const seen = { ...SERVICE, PreviousSpec: good };
+  const { conflict } = rollingBack(seen);
+  t.is(conflict?.({ ...structuredClone(seen), Version: { Index: 9 } }), undefined);
+  t.regex(
+    conflict?.({ ...SERVICE, Spec: good, PreviousSpec: SPEC }) ?? '',
+    /^web was changed or rolled back/,
+  );
 });

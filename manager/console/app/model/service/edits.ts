@@ -1,8 +1,10 @@
-import type { ContainerJson, SpecJson } from './replies.ts';
+import type { ContainerJson, ServiceJson, SpecJson } from './replies.ts';
 
 /** A change of a spec, which can be applied to a newer one than the user has seen. */
 export interface Edit {
   readonly apply: (spec: SpecJson) => SpecJson;
+  /** Returns why the edit no longer does to this service what the user has seen. */
+  readonly conflict?: (current: ServiceJson) => string | undefined;
   /** The words of the command that does the same. */
   readonly command: readonly string[];
   /** Further parameters of the update. */
@@ -33,9 +35,14 @@ export function forcing(name: string): Edit {
   };
 }
 
-export function rollingBack(name: string): Edit {
+/** A rollback swaps the two specs, so a second one, by another user or after a lost reply, would bring the bad one back. */
+export function rollingBack({ Spec: { Name: name }, PreviousSpec }: ServiceJson): Edit {
   return {
     apply: (spec) => spec,
+    conflict: (current) =>
+      JSON.stringify(current.PreviousSpec) === JSON.stringify(PreviousSpec)
+        ? undefined
+        : `${name} was changed or rolled back meanwhile: close this, and look at it again`,
     command: ['shoal', 'service', 'rollback', name],
     query: { rollback: 'previous' },
   };

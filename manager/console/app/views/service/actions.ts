@@ -65,8 +65,13 @@ export function ServiceActions({ service, project }: ServiceProps): Content {
 }
 
 /** Reads the service again, as the command does: its version changes with every step of an update. */
-async function updateOf({ ID }: ServiceJson, { apply, query }: Omit<Edit, 'command'>): Promise<Update> {
+async function updateOf(
+  { ID }: ServiceJson,
+  { apply, conflict, query }: Omit<Edit, 'command'>,
+): Promise<Update> {
   const current = await request<ServiceJson>('GET', apiPath`/services/${ID}`);
+  const refusal = conflict?.(current);
+  if (refusal !== undefined) throw new Error(refusal);
   const parameters = queryText({ version: current.Version.Index, registryAuthFrom: 'spec', ...query });
   return { current, path: apiPath`/services/${ID}/update` + parameters, body: apply(current.Spec) };
 }
@@ -167,7 +172,7 @@ function rollBack(service: ServiceJson): Action {
     title: `Roll back ${Name}`,
     confirm: 'Roll back',
     initial: {},
-    ...editing(service, () => rollingBack(Name)),
+    ...editing(service, () => rollingBack(service)),
   };
 }
 
