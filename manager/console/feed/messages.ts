@@ -22,7 +22,8 @@ export type WatchedTask = readonly [
 
 export type WatchedStatus = Omit<StatusView, 'Nodes'>;
 
-export type ObjectKind = TableName;
+/** A revision changes with its service. */
+export type ObjectKind = Exclude<TableName, 'revision'>;
 
 /** A message without fields shows that the connection works. */
 export interface WatchMessage {

@@ -5,7 +5,7 @@ import { isTerminal, taskStateName } from '#proto/types/states.ts';
 import { nodeView } from '../../status/view.ts';
 import { TABLES, type TableName } from '../../store/schema.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { WatchedNode, WatchedTask, WatchMessage } from './messages.ts';
+import type { ObjectKind, WatchedNode, WatchedTask, WatchMessage } from './messages.ts';
 
 /** What has changed in the whole store. */
 export interface Touched {
@@ -24,7 +24,7 @@ type Candidates = Map<TaskId, Task | undefined>;
 
 /** A snapshot of this many has 2.7 MB. */
 const TASKS_MAX = 50_000;
-/** A revision changes with its service. Tasks are too many to be counted. */
+/** Tasks are too many to be counted. */
 const COUNTED_TABLES = TABLES.filter((table) => table !== 'task' && table !== 'revision');
 
 /** The nodes and tasks that viewers with equal rights have been told. All views must be scoped to these rights. */
@@ -57,7 +57,7 @@ export class Picture {
         ? this.#allTasks(view)
         : new Map([...tasks].map((id) => [id, view.tasks.get(id)]));
     const differences = this.#updateTasks(candidates);
-    const Changed: TableName[] = COUNTED_TABLES.filter(
+    const Changed: ObjectKind[] = COUNTED_TABLES.filter(
       (table) => (isSightChanged || tables.has(table)) && this.#hasChanged(view, table),
     );
     // A task that has come and ended since the last view makes no difference, but lists show it.

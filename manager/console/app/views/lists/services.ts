@@ -68,7 +68,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 function useRows(): readonly Row[] | undefined {
   const services = useStatus()?.Services;
-  const specs = useApi<readonly ServiceJson[]>('/services', { on: ['revision'] }).data;
+  const specs = useApi<readonly ServiceJson[]>('/services', { on: ['service'] }).data;
   const load = useLoad();
   return useMemo(() => {
     const images = new Map(
