@@ -76,3 +76,10 @@ export function asciiJson(value: object): string {
 export function withShortDigests(text: string): string {
   return text.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}/g, '$1');
 }
+
+/** Joins words to a command line for a POSIX shell, quoting them where needed. */
+export function shellLine(words: readonly string[]): string {
+  return words
+    .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))
+    .join(' ');
+}

@@ -1,5 +1,6 @@
+import { shellLine } from '#proto/base/text.ts';
 import { type Compose, given, type Report } from './compose-values.ts';
-import { entryOptions, shellLine } from './shell-words.ts';
+import { entryOptions } from './shell-words.ts';
 import { fileNameOf, isScoped, ownLabels, stackOf } from './stack-names.ts';
 import type { ApiFile } from './swarm-objects.ts';
 

@@ -1,8 +1,9 @@
 import { containsSubnet, parseSubnets } from '#proto/base/ip.ts';
+import { shellLine } from '#proto/base/text.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { ApiNetwork } from '../docker-source.ts';
 import { type Compose, filled, given, type Report } from './compose-values.ts';
-import { entryOptions, shellLine } from './shell-words.ts';
+import { entryOptions } from './shell-words.ts';
 import { isScoped, ownLabels, stackOf } from './stack-names.ts';
 
 /** Options that Docker sets. */

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
+import { shellLine } from '#proto/base/text.ts';
 import { type SourceOpts, sourceClient, sourceOptions } from '../docker-source.ts';
 import { withProgress } from '../progress/waiting.ts';
-import { shellLine } from './shell-words.ts';
 import type { ImportedStack } from './stack-files.ts';
 import { readSwarm } from './swarm-objects.ts';
 

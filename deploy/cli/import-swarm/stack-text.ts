@@ -1,6 +1,6 @@
 import { Document, isScalar, visit } from 'yaml';
+import { shellLine } from '#proto/base/text.ts';
 import { type Compose, filled, withoutVariables } from './compose-values.ts';
-import { shellLine } from './shell-words.ts';
 
 interface Head {
   readonly stack: string;

@@ -1,8 +1,8 @@
+import { shellLine } from '#proto/base/text.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { ROUTE_PREFIX } from '#proto/types/settings/http-table.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { ComposedFile } from '../compose-files.ts';
-import { shellLine } from '../shell-words.ts';
 import { fileNameOf } from '../stack-names.ts';
 import type { ApiFile } from '../swarm-objects.ts';
 import {

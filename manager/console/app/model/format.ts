@@ -1,3 +1,5 @@
+export { shellLine as commandLine } from '#proto/base/text.ts';
+
 const TIME_UNITS = [
   ['d', 86_400],
   ['h', 3_600],
@@ -33,13 +35,6 @@ export function numberText(value: number): string {
 /** Returns `1 task` or `3 tasks`. */
 export function counted(count: number, noun: string): string {
   return `${numberText(count)} ${noun}${count === 1 ? '' : 's'}`;
-}
-
-/** Returns the words as a line for a POSIX shell, with quotes only where they are needed. */
-export function commandLine(words: readonly string[]): string {
-  return words
-    .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
-    .join(' ');
 }
 
 /** Whether the texts together contain each word of the filter, in any case. */
