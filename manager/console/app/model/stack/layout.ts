@@ -7,7 +7,7 @@ export interface Edge {
 
 export interface Place {
   readonly column: number;
-  /** Of the middle. A box takes up a height of 1. */
+  /** The distance of its middle from the top. A box takes up a height of 1. */
   readonly y: number;
 }
 
