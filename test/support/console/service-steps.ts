@@ -76,7 +76,7 @@ async function followsLog({ t, cluster, page, visit }: Scene): Promise<void> {
   t.deepEqual(await log.locator('.log-text').allInnerTexts(), ['serving version 1', 'a new order']);
   await page.getByRole('searchbox', { name: 'Search the lines' }).fill('ORDER');
   await log.getByText('serving version 1').waitFor({ state: 'detached' });
-  t.is(await log.locator('mark').innerText(), 'order');
+  t.is(await log.locator('mark').textContent(), 'order');
   t.regex(page.url(), /tab=logs&q=ORDER$/);
 }
 
@@ -98,7 +98,7 @@ async function usesShell({ t, cluster, page }: Scene): Promise<void> {
   await open();
   await waitFor('the shell runs', async () => (await shells()) === 1);
   await page.keyboard.press('Shift+Tab');
-  t.is(await page.locator(':focus').innerText(), 'Close');
+  t.is(await page.locator(':focus').textContent(), 'Close');
   await page.keyboard.press('Enter');
   await waitFor('the shell is hung up', async () => (await shells()) === 0);
 }

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { commandLine } from '#manager/console/app/model/format.ts';
 import { loadCharts, marksOf } from '#manager/console/app/model/service/charts.ts';
 import {
   changing,
@@ -19,6 +20,7 @@ import { runRange, runsOf } from '#manager/console/app/model/service/runs.ts';
 import { canRollBack, imageText } from '#manager/console/app/model/service/summary.ts';
 import { lastFailed, type TaskRow, taskRows } from '#manager/console/app/model/service/tasks.ts';
 import { requestPaths, sideOf } from '#manager/console/app/model/service/traffic.ts';
+import { commandOf } from '#test/support/shoal-command.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;
 const CONTAINER = { Image: `web:1@${DIGEST}`, Env: ['A=1', 'B=2', 'KEY=two\nlines'] };
@@ -123,6 +125,15 @@ test('edits: only what the user has changed is applied, also to a newer spec', (
   t.deepEqual(upgrade.query, { resolveImage: '1' });
   t.is(forcing('web').apply(SPEC).TaskTemplate.ForceUpdate, 1);
   t.deepEqual(scaling('web', 0).apply(SPEC).Mode, { Replicated: { Replicas: 0 } });
+});
+
+test('edits: shoal accepts the command of each', (t) => {
+  const change = changing('web', formOf(CONTAINER), { image: 'web:2', env: 'A=x y' });
+  const edits = [scaling('web', 3), forcing('web'), rollingBack('web'), change];
+  t.deepEqual(
+    edits.map(({ command }) => commandOf(commandLine(command))?.name()),
+    ['scale', 'update', 'rollback', 'update'],
+  );
 });
 
 test('edits: a form that is no valid change says why', (t) => {

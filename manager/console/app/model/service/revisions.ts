@@ -11,6 +11,9 @@ export interface RevisionRow extends RevisionView {
   readonly changes: readonly FieldChange[] | undefined;
 }
 
+/** It only repeats the image. */
+const IMAGE_LABEL = 'Labels.com.docker.stack.image';
+
 /** Returns the fields in which two specs differ, in order of name, with short digests and without passwords. */
 export function changesBetween(before: unknown, after: unknown): FieldChange[] {
   const { removed, added } = specDifference(before, after);
@@ -19,6 +22,7 @@ export function changesBetween(before: unknown, after: unknown): FieldChange[] {
       .filter(({ path }) => path.join('.') === field)
       .map(({ value }) => withShortDigests(withoutUrlPasswords(shownValue(field, value))));
   return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
+    .filter((field) => field !== IMAGE_LABEL)
     .sort()
     .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));
 }

@@ -85,7 +85,7 @@ async function planUpdate(
   const after = edit.query?.['rollback'] === undefined ? body : current.PreviousSpec;
   const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
   const forecast = await planOf([{ method: 'POST', path, body }], signal);
-  return html`${changes.length > 0 && h(Differences, { changes })}${forecast}`;
+  return html`<div class="column">${changes.length > 0 && h(Differences, { changes })}${forecast}</div>`;
 }
 
 /** Returns the parts of an action that sends an edit of the spec. */

@@ -4,11 +4,13 @@ import { apiPath } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { bytesText, numberText } from '../../model/format.ts';
+import { changesBetween } from '../../model/service/revisions.ts';
 import type { TaskRow } from '../../model/service/tasks.ts';
 import { type Side, sideOf } from '../../model/service/traffic.ts';
 import { ActionButton } from '../../parts/action.ts';
 import { Card } from '../../parts/card.ts';
-import type { Content } from '../../parts/html.ts';
+import { Differences } from '../../parts/differences.ts';
+import { type Content, html } from '../../parts/html.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { promote } from './actions.ts';
 import type { ServiceProps } from './context.ts';
@@ -76,9 +78,11 @@ export function Canary({
     action: () => promote(service, others.length),
   });
   const columns = log ? [...OF_TASKS, ...OF_REQUESTS] : OF_TASKS;
+  const changes = changesBetween(service.PreviousSpec ?? service.Spec, service.Spec);
   return h(
     Card,
     { title: 'Canary', note: service.UpdateStatus?.Message, actions, isFlush: true },
     h(Table<Row>, { label: 'Canaries and other tasks', columns, rows, keyOf: ({ label }) => label }),
+    changes.length > 0 && html`<div class="card-body service-trial">${h(Differences, { changes })}</div>`,
   );
 }

@@ -68,7 +68,7 @@ const TASK_COLUMNS: readonly Column<TaskRow>[] = [
     cell: ({ node }) => node && html`<a href=${objectHref('node', node)}>${node}</a>`,
     sortBy: ({ node }) => node ?? '',
   },
-  { heading: 'Reason', cell: ({ reason }) => html`<span class="muted small">${reason}</span>` },
+  { heading: 'Reason', cell: ({ reason }) => reason && html`<div class="muted small">${reason}</div>` },
   { heading: 'Since', cell: ({ since }) => h(Time, { at: since }), sortBy: ({ since }) => Date.parse(since) },
 ];
 
