@@ -17,7 +17,7 @@ export function Logs(): Content {
     setName((new FormData(event.currentTarget as HTMLFormElement).get('name') as string).trim());
   };
   const actions = html`
-    <form class="row" onSubmit=${submit}>
+    <form class="row log-source" onSubmit=${submit}>
       <label class="filter">${icon('service')}
         <input key=${name} name="name" list="log-names" defaultValue=${name} autocomplete="off"
           aria-label="Service, stack or task" placeholder="Service, stack or task" />

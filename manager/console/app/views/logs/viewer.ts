@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { address, setQuery } from '../../client/address.ts';
 import { useCell } from '../../client/cell.ts';
 import { counted } from '../../model/format.ts';
@@ -46,7 +46,7 @@ export function LogViewer({ names }: { readonly names: readonly string[] }): Con
 function Toolbar({ query }: { readonly query: Query }): Content {
   const { q = '', match = '', since = '', until, task, paused } = query;
   const [typed, setTyped] = useState(q);
-  useEffect(() => setTyped(q), [q]);
+  useLayoutEffect(() => setTyped(q), [q]);
   useEffect(() => {
     const timer = setTimeout(() => typed !== q && setQuery({ q: typed }), TYPING_MS);
     return () => clearTimeout(timer);

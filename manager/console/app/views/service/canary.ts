@@ -37,14 +37,14 @@ const OF_TASKS: readonly Column<Row>[] = [
   { heading: 'Tasks', cell: ({ label }) => label },
   { heading: 'Image', cell: ({ images }) => images },
   { heading: 'Running', cell: ({ running }) => running },
-  figure('CPU of each', ({ cpuPercent }) => cpuPercent, percentText),
-  figure('Memory of each', ({ memoryBytes }) => memoryBytes, bytesText),
+  figure('Mean CPU', ({ cpuPercent }) => cpuPercent, percentText),
+  figure('Mean memory', ({ memoryBytes }) => memoryBytes, bytesText),
 ];
 const OF_REQUESTS: readonly Column<Row>[] = [
   figure('Last requests', ({ requests }) => requests, numberText),
   figure('Status 5xx', ({ errorPercent }) => errorPercent, percentText),
   figure(
-    'Median latency',
+    'Median time',
     ({ medianMs }) => medianMs,
     (ms) => `${numberText(ms)} ms`,
   ),
