@@ -129,7 +129,7 @@ test('edits: only what the user has changed is applied, also to a newer spec', (
 
 test('edits: shoal accepts the command of each', (t) => {
   const change = changing('web', formOf(CONTAINER), { image: 'web:2', env: 'A=x y' });
-  const edits = [scaling('web', 3), forcing('web'), rollingBack('web'), change];
+  const edits = [scaling('web', 3), forcing('web'), rollingBack(SERVICE), change];
   t.deepEqual(
     edits.map(({ command }) => commandOf(commandLine(command))?.name()),
     ['scale', 'update', 'rollback', 'update'],
