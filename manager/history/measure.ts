@@ -7,6 +7,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import { getsRequests } from '../orchestrator/autoscale/settings.ts';
 import type { RouteRequests } from '../orchestrator/controller.ts';
+import { isUnconfirmed } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Entry, Sample, Subject } from './sample.ts';
 
@@ -38,7 +39,9 @@ export async function measureAll(view: StoreView, { loads, requests }: Measureme
   for (const service of view.services.all()) {
     if (service.pendingDelete) continue;
     const all = view.tasks.lazyByService(service.id);
-    const tasks = all.filter(({ state }) => state === TaskState.Running).length;
+    const tasks = all.filter(
+      (task) => task.state === TaskState.Running && !isUnconfirmed(task, view.nodes),
+    ).length;
     const used = sums.get(service.id) ?? (tasks === 0 ? IDLE : {});
     const counted = isCounting && getsRequests(service.spec) && NO_REQUESTS;
     entries.push({ subject: serviceSubject(view, service), sample: { tasks, ...used, ...counted } });

@@ -168,3 +168,22 @@ test('history: a removed service stays with its project, also when another proje
   for (const ref of ['web', id]) t.is(await seenBy('former', ref), 404);
   t.deepEqual(((await lab.get('/shoal/load')).body as ClusterLoadView).Services, []);
 });
+
+test('recorder: a task on a node that is down does not count as running', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.write(node('w1'), node('w2'));
+  const service = await lab.create(web());
+  for (const slot of [1, 2]) {
+    const taskId = await placeTask(lab.opened, { service, slot, node: `w${slot}` });
+    await lab.write({
+      kind: 'setTaskStatus',
+      taskId,
+      status: { state: TaskState.Running, atMs: 1, message: '' },
+    });
+  }
+  await lab.write({ kind: 'setNodeStatus', nodeId: 'w2' as NodeId, status: { state: 'down', sinceMs: 1 } });
+  const leader = new Leader(lab);
+  await leader.wait(20);
+  t.is(leader.recorder.current?.samples.get(service)?.tasks, 1);
+  await leader.stepDown();
+});
