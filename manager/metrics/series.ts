@@ -4,7 +4,7 @@ import type { CurrentLoad } from '../history/recorder.ts';
 import type { StoreView } from '../store/view.ts';
 
 /** What the leader knows at a scrape. */
-export interface ScrapeFacts {
+interface ScrapeFacts {
   readonly view: StoreView;
   readonly problems: readonly Problem[];
   readonly load: CurrentLoad | undefined;

@@ -6,7 +6,7 @@ import type { StoreView } from '../../store/view.ts';
 /* The waiting times of alerts. They are in the leader's memory only: a new leader waits anew. */
 
 /** What the leader's checks have seen of one key. */
-export interface Sighting {
+interface Sighting {
   /** For how long the problem was found without a cause. Short gaps neither count nor reset it. */
   readonly lastedMs: number;
   /** Undefined if the last check has found the problem. */

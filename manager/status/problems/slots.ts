@@ -30,7 +30,7 @@ const MEASURED_MS = 30_000;
 /** A task may wait this long for a node, for example until its predecessor has released a port. */
 const PLACEMENT_MS_MAX = 10_000;
 
-export interface SlotFault {
+interface SlotFault {
   /** The task whose status tells the cause. */
   readonly task: Task;
   readonly sinceMs: number;

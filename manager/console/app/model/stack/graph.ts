@@ -42,7 +42,7 @@ export interface Box {
   readonly detail: string;
 }
 
-export interface Need extends Edge {
+interface Need extends Edge {
   /** The edge in words: `waits until db is healthy`. */
   readonly text: string;
 }
