@@ -123,7 +123,7 @@ function settings({ service, project }: ServiceProps, load: ServiceLoadView | un
   return html`<div class="grid service-settings">${h(Facts, { facts })}${h(Facts, { facts: used })}</div>`;
 }
 
-/** Of variables only the names, because others may see the screen. */
+/** Variables show only their names, because others may see the screen. */
 function usedObjects({ Spec }: ServiceJson): Record<string, Content> {
   const { Env, Mounts, Secrets, Configs } = Spec.TaskTemplate.ContainerSpec;
   const link = (page: string, q: string): Content => html`<a href=${hrefOf([page], { q })}>${q}</a>`;
