@@ -188,6 +188,9 @@ async function drainsByKeyboard({ t, cluster, page, visit }: Scene): Promise<voi
   await page.reload();
   await reachAndPress(page.getByRole('navigation').getByRole('link', { name: 'Nodes' }));
   await reachAndPress(page.getByRole('table', { name: 'Nodes' }).getByRole('link', { name }));
+  // The next task of a crash loop may wait on the node, so the table need not become empty.
+  const running = page.locator('table[aria-label=Tasks] .badge', { hasText: /running|stopping/ }).first();
+  await running.waitFor();
   await reachAndPress(page.getByRole('button', { name: 'Drain' }));
   const plan = await textOf(dialog.getByRole('list', { name: 'Plan' }));
   t.regex(
@@ -196,7 +199,7 @@ async function drainsByKeyboard({ t, cluster, page, visit }: Scene): Promise<voi
   );
   await reachAndPress(dialog.getByRole('button', { name: 'Drain' }));
   await reachAndPress(dialog.getByRole('button', { name: 'Close' }));
-  await page.getByText('No task runs here').waitFor();
+  await running.waitFor({ state: 'detached' });
   await page.getByRole('link', { name: 'shop_data' }).locator('+ .badge').waitFor({ state: 'detached' });
   t.not(await nodeOfData(), name);
 }

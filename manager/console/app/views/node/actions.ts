@@ -60,7 +60,7 @@ function availabilityAction(node: NodeJson, ref: string, { to, verb, effect, res
     isDangerous: to === 'drain',
     initial: {},
     command: () => availabilityCommand(ref, to),
-    plan: async (_, signal) => html`<p>${effect}</p>${await planOf([await updateOf(node.ID, to)], signal)}`,
+    plan: async (_, signal) => planOf([await updateOf(node.ID, to)], signal, [effect]),
     run: async () => {
       const { method, path, body } = await updateOf(node.ID, to);
       await request(method, path, { body });
