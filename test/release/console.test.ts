@@ -188,8 +188,8 @@ async function drainsByKeyboard({ t, cluster, page, visit }: Scene): Promise<voi
   await page.reload();
   await reachAndPress(page.getByRole('navigation').getByRole('link', { name: 'Nodes' }));
   await reachAndPress(page.getByRole('table', { name: 'Nodes' }).getByRole('link', { name }));
-  // The next task of a crash loop may wait on the node, so the table need not become empty.
-  const running = page.locator('table[aria-label=Tasks] .badge', { hasText: /running|stopping/ }).first();
+  // A start-first task that finds no other node stays, so the table need not become empty.
+  const running = page.getByRole('link', { name: 'shop_db.1' }).first();
   await running.waitFor();
   await reachAndPress(page.getByRole('button', { name: 'Drain' }));
   const plan = await textOf(dialog.getByRole('list', { name: 'Plan' }));

@@ -33,7 +33,7 @@ const CHANGES: readonly Change[] = [
   },
   {
     ...{ to: 'drain', verb: 'Drain', icon: 'leave' },
-    effect: 'The node gets no new tasks, and its tasks leave it, with their volumes.',
+    effect: 'Its tasks leave, with their volumes. A start-first task stays until another node can run it.',
     result: 'is being drained. Its page shows the tasks and volumes that are still there.',
   },
 ];
