@@ -142,8 +142,11 @@ async function createService({ at }: TestCluster): Promise<number> {
     images: { resolve: () => Promise.reject() },
   };
   const control = openControl({ pinImages: false }, modules);
-  const services = watched('control.services', control.services, ['create']);
-  const api = { store, consensus: at.log, control: { ...control, services } } as unknown as ManagerApiModules;
+  const watchedFor: typeof control.for = (requester) => {
+    const own = control.for(requester);
+    return withMembers(own, { services: watched('control.services', own.services, ['create']) });
+  };
+  const api = { store, consensus: at.log, control: { for: watchedFor } } as unknown as ManagerApiModules;
   const routes = serviceRoutes(handlersOf({ ...shared, manager: () => api }));
   const template = { ContainerSpec: { Image: 'web:1' }, Placement: { Constraints: ['node.role==worker'] } };
   const body = Buffer.from(JSON.stringify({ Name: 'web', TaskTemplate: template }));

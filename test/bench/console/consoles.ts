@@ -136,7 +136,7 @@ async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {
 interface Load {
   readonly page: Page;
   readonly usableMs: number;
-  /** Of the console's files, as they were sent. */
+  /** The size of the console's files, as they were sent. */
   readonly bytes: number;
 }
 

@@ -123,14 +123,16 @@ const IMAGES: ByFile = {
 };
 
 const SERVICES: ByFile = {
+  'unit/manager/status/task-counts': {
+    'service status: counts running tasks on nodes that are up, and the desired ones': {
+      'GET /services': '?status',
+    },
+  },
   'unit/manager/api/services': {
     'service names: unique, cannot change, and are free as soon as the service is removed': ofService('Name'),
     'service list: filters by id, name, label and mode; unknown filters are refused': {
       ...ofService('Labels'),
       'GET /services': '?filters.*',
-    },
-    'service status: counts running tasks on nodes that are up, and the desired ones': {
-      'GET /services': '?status',
     },
     'insertDefaults: fills in the default values of the spec': { 'GET /services/{id}': '?insertDefaults' },
     'service: created, listed, updated, rolled back and removed': {
