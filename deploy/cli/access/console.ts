@@ -2,20 +2,18 @@ import { Command } from 'commander';
 import type { CodeView } from '#manager/access/login/views.ts';
 import { addressFor, clientFor } from '../context.ts';
 import { endpointOf } from '../endpoint.ts';
-import { CERTIFICATE_NOTE, consoleLink, maybeOpenBrowser } from './browser.ts';
+import { CERTIFICATE_NOTE, consoleLink } from './browser.ts';
 import { storedLogin } from './session.ts';
 
-/** `shoal console`. */
+/** `shoal console`. It starts no browser, because other users of the machine can read the arguments of programs. */
 export function consoleCommand(): Command {
   return new Command('console')
-    .description('Print an address that opens the console logged in as you, and open it on a desktop')
-    .option('--no-open', 'only print the address')
-    .action(async ({ open }: { open: boolean }, command: Command) => {
+    .description('Print an address that opens the console logged in as you')
+    .action(async (_opts: object, command: Command) => {
       const { Name, Code, Address } = await clientFor(command).call<CodeView>('POST', '/shoal/access/links');
       const url = consoleLink(loginAddress(addressFor(command).address) ?? Address, 'code', Code);
       console.log(url);
       console.error(`\nThis address logs one browser in as ${Name}, within 10 minutes.\n${CERTIFICATE_NOTE}`);
-      if (open) maybeOpenBrowser(url);
     });
 }
 

@@ -22,7 +22,7 @@ releaseTest(
         await page.goto(`${url}/${/#\S+/.exec(printed)?.[0]}`);
       };
 
-      const link = await cluster.shoal('m1', ['console', '--no-open']);
+      const link = await cluster.shoal('m1', ['console']);
       await open(link);
       await page.locator('.node-tile', { hasText: 'm2' }).waitFor();
       t.notRegex(page.url(), /code=/);

@@ -45,7 +45,7 @@ test.serial('from a laptop: invitation, the real clients, password, token, publi
 });
 
 async function useConsoleLink(t: ExecutionContext, access: Access, laptop: Laptop): Promise<void> {
-  const { origin, hash } = new URL(await laptop.shoal(['console', '--no-open']));
+  const { origin, hash } = new URL(await laptop.shoal(['console']));
   t.is(origin, new URL(consoleUrl(access.address())).origin);
   const body = { Link: hash.replace('#code=', '') };
   const reply = await access.client().open('POST', '/shoal/access/session', { body, headers: { origin } });
