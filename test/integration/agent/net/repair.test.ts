@@ -56,6 +56,7 @@ function places(): Record<'node' | 'router' | 'client' | 'local', string> {
 function state(): string {
   const commands = [
     'ip -br link',
+    'ip -br link show group default',
     'ip -br -4 addr',
     'ip -4 route show table all',
     'ip -4 neigh show nud permanent',
@@ -76,10 +77,11 @@ function stateOnceUp(): Promise<string> {
   });
 }
 
-/** Returns the state as soon as it is whole, or after the limit. */
+/** Returns the state as soon as it is whole, or after the limit. A repair may still set objects again that are whole. */
 async function stateOnceRepaired(): Promise<string> {
-  await waitFor('the node is whole again', () => state() === whole, REPAIR_MS_MAX).catch(() => undefined);
-  return state();
+  return await waitFor('the node is whole again', () => state() === whole && whole, REPAIR_MS_MAX).catch(
+    state,
+  );
 }
 
 /** Sorts the lines and leaves out what is random: the other ends of links, MAC addresses that nothing uses. */
