@@ -23,7 +23,12 @@ export function Figures({ status: { Nodes, Services }, load }: FiguresProps): Co
       ${figure('Nodes', numberText(ready), `of ${numberText(Nodes.length)} up`, counted(managers, 'manager'))}
       ${figure('Tasks', numberText(running), 'running', `in ${counted(Services.length, 'service')}`)}
       ${figure('Requests', capacity ? numberText(capacity.requestsPerSecond) : '–', 'a second', failed)}
-      ${resource('Processors', capacity?.cores, (cores) => counted(cores, 'core'))}
+      ${resource(
+        'Processors',
+        capacity?.cores,
+        (cores) => counted(cores, 'core'),
+        ({ used }) => used.toFixed(1),
+      )}
       ${resource('Memory', capacity?.memory, bytesText)}
       ${resource(capacity?.disk ? `Fullest disk (${capacity.disk.node})` : 'Fullest disk', capacity?.disk, bytesText)}
     </section>`;
@@ -38,8 +43,17 @@ function figure(label: string, value: string, unit: string, below: Content): Con
     </div>`;
 }
 
-function resource(label: string, use: Use | undefined, format: (total: number) => string): Content {
+function resource(
+  label: string,
+  use: Use | undefined,
+  format: (total: number) => string,
+  value = shareText,
+): Content {
   if (use === undefined) return figure(label, '–', '', 'not measured yet');
   const meter = h(Meter, { label, value: use.used, max: use.total });
-  return figure(label, `${Math.round((100 * use.used) / use.total)} %`, `of ${format(use.total)}`, meter);
+  return figure(label, value(use), `of ${format(use.total)}`, meter);
+}
+
+function shareText({ used, total }: Use): string {
+  return `${Math.round((100 * used) / total)} %`;
 }

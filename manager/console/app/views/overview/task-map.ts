@@ -5,6 +5,7 @@ import { useLive } from '../../client/live.ts';
 import { objectHref } from '../../model/address.ts';
 import { counted, matchesFilter } from '../../model/format.ts';
 import type { LiveNode } from '../../model/live.ts';
+import { type Resource, type Usage, usageOf } from '../../model/node/node.ts';
 import {
   isChanging,
   markOf,
@@ -68,11 +69,14 @@ export function TaskMap({ load }: { readonly load: ClusterLoadView | undefined }
 
 function nodeTile(node: LiveNode, groups: readonly TaskGroup[], load: LoadView | undefined): Content {
   const state = nodeState(node);
-  const meter = (label: string, value = 0, max = 0): Content =>
-    html`<div>${label} ${max > 0 && `${Math.round((100 * value) / max)} %`}${h(Meter, { label: `${label} of ${node.Name}`, value, max })}</div>`;
+  const meter = (resource: Resource, text: (usage: Usage) => string): Content => {
+    const usage = load && usageOf(resource, load);
+    const label = `${resource} of ${node.Name}`;
+    return html`<div>${usage ? text(usage) : resource}${h(Meter, { label, value: usage?.percent ?? 0, max: 100 })}</div>`;
+  };
   const meters = html`
     <div class="node-load muted small">
-      ${meter('CPU', load?.CPUPercent, 100 * (load?.Cores ?? 0))}${meter('Memory', load?.MemoryBytes, load?.MemoryTotalBytes)}
+      ${meter('CPU', ({ used, total }) => `${used} of ${total}`)}${meter('Memory', ({ percent }) => `Memory ${Math.round(percent)} %`)}
     </div>`;
   return html`
     <li key=${node.ID} class="node-tile tone-${state.tone}">
