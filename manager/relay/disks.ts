@@ -10,7 +10,7 @@ import { callNode, type NodeCallModules, nameOf, wholeBody } from './node-call.t
 const MEASURE_MS_MAX = 60_000;
 /** The commands that nodes suggest (deploy/node/data-root/usage.ts). Operators paste them into a shell, also on a manager. */
 const COMMAND =
-  /^docker (builder prune --all|(service update --force|rm( --force)?|(image|volume) rm)( \w[\w./:@[\]-]*)+)$/;
+  /^docker (builder prune --all|((service update --force \w[\w-]*, then docker )?rm( --force)?|(image|volume) rm)( \w[\w./:@[\]-]*)+)$/;
 
 type Answer = ClusterDisks['Nodes' | 'Missing'][number];
 

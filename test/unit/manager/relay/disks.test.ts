@@ -19,12 +19,16 @@ test('disks: a node can suggest only the commands that free its disk', async (t)
   const usual = [
     ...[
       'docker builder prune --all',
-      'docker service update --force shop_web',
+      'docker service update --force shop_web, then docker rm 0123456789ab',
       'docker rm --force 0123456789ab',
     ],
     ...['docker image rm web:1 example.com:5000/a/b:2', 'docker volume rm shop_data', undefined],
   ];
-  const others = ['docker volume rm a; reboot', 'docker service update --force web --image other', 'reboot'];
+  const others = [
+    'docker volume rm a; reboot',
+    'docker service update --force web --image other, then docker rm a',
+    'reboot',
+  ];
   const Largest = [...usual, ...others].map((Command) => ({ Part: 'Images', Name: 'a', Size: 1, Command }));
   const Parts = Object.fromEntries(DISK_PARTS.map((part) => [part, 1]));
   const routes = [route(DISK_ROUTE, 'engine', () => json({ Parts, Largest }), 'Returns the disk.')];
