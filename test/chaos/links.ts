@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { type Lan, namespaceOf, portOf } from '#deploy/local/lan.ts';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { findProgram } from '#deploy/node/find-program.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /** An absolute path, because an npm package has a program of the same name. */
@@ -39,6 +40,8 @@ export async function delayLink(
   node: LocalNode,
   { lan, folder, delayMs }: { readonly lan: Lan; readonly folder: string; readonly delayMs: number },
 ): Promise<AsyncDisposable> {
+  const missing = ['vde_switch', 'wirefilter'].find((name) => findProgram(name) === undefined);
+  if (missing !== undefined) throw new Error(`${missing} is missing: deploy/setup --release installs it`);
   await using stack = new AsyncDisposableStack();
   const port = portOf(lan, numberOf(node));
   const [near, far, bridge] = [`${port}a`, `${port}b`, `${port}c`];
