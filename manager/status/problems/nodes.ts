@@ -1,7 +1,7 @@
 import { ConditionKind, conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
-import { isBarring } from '#scheduler/conditions.ts';
+import { barringConditions, isBarring } from '#scheduler/conditions.ts';
 import { nodeKey } from './context.ts';
 
 /** Returns the problems of a node. Conditions that it reported before it went down last until it reports again. */
@@ -56,7 +56,7 @@ function conditionProblem({ id }: Node, subject: ProblemSubject, condition: Node
   const { name } = subject;
   const disk = DISK_SUMMARIES.get(condition.kind);
   return {
-    key: `condition/${id}/${disk ? 'disk' : condition.kind}`,
+    key: conditionKey(id, condition),
     kind: disk ? 'disk-nearly-full' : 'node-condition',
     level: isBarring(condition) ? 'error' : 'warning',
     subject,
@@ -69,4 +69,16 @@ function conditionProblem({ id }: Node, subject: ProblemSubject, condition: Node
 /** A node chooses its name, and operators paste the next command into a shell. */
 function wordFor(id: string, name: string): string {
   return /^\w[\w.-]*$/.test(name) ? name : id;
+}
+
+/** Returns the key of the problem that keeps all new tasks from a node; undefined if it has none. */
+export function obstacleKeyOf(node: Node): string | undefined {
+  if (node.status.state === 'down') return nodeKey(node.id);
+  const [condition] = barringConditions(node);
+  return condition && conditionKey(node.id, condition);
+}
+
+function conditionKey(id: Node['id'], { kind }: NodeCondition): string {
+  if (kind === ConditionKind.ShuttingDown) return nodeKey(id);
+  return `condition/${id}/${DISK_SUMMARIES.has(kind) ? 'disk' : kind}`;
 }

@@ -33,7 +33,7 @@ function taskProblemOf(state: ServiceState, nowMs: number): Problem | undefined 
   const [loop] = slots.flatMap((slot) => crashLoopOf(state, slot, nowMs) ?? []);
   if (loop !== undefined) return crashLoopProblem(state, loop);
   const vacancies = slots.flatMap((slot) => vacancyOf(state, slot, nowMs) ?? []);
-  const vacancy = vacancies.find(({ lostNodeId }) => lostNodeId === undefined) ?? vacancies[0];
+  const vacancy = vacancies.find(({ causedBy }) => causedBy === undefined) ?? vacancies[0];
   return vacancy && vacancyProblem(state, vacancy);
 }
 
@@ -51,7 +51,7 @@ function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: Cras
 }
 
 /** Returns the problem of a service or job that has a slot without a task. */
-export function vacancyProblem(state: ServiceState, { task, sinceMs, lostNodeId }: Vacancy): Problem {
+export function vacancyProblem(state: ServiceState, { task, sinceMs, causedBy }: Vacancy): Problem {
   const { view, service } = state;
   const { name } = service.spec;
   const { running, desired } = taskCounts(view, view.nodes, service);
@@ -63,7 +63,7 @@ export function vacancyProblem(state: ServiceState, { task, sinceMs, lostNodeId 
     summary: `service ${name} runs ${running} of ${Math.max(desired, running + 1)} tasks`,
     cause: `${taskText(state, task)}${end}`,
     next: `shoal service explain ${name}`,
-    ...(lostNodeId && { causedBy: nodeKey(lostNodeId) }),
+    ...(causedBy !== undefined && { causedBy }),
   };
 }
 

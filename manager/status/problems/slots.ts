@@ -1,4 +1,3 @@
-import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
@@ -19,6 +18,7 @@ import {
   type Slot,
 } from '../../orchestrator/slots.ts';
 import { isReplaceable } from '../../orchestrator/update-progress.ts';
+import { obstacleKeyOf } from './nodes.ts';
 
 /** This many failures of a slot within the window are a crash loop. At the longest restart delay they take 15 minutes. */
 const FAILURES_MIN = 3;
@@ -43,8 +43,8 @@ export interface CrashLoop extends Pick<SlotFault, 'task'> {
 }
 
 export interface Vacancy extends SlotFault {
-  /** The node that is down, if the slot's last task ran there or its data is there. */
-  readonly lostNodeId: NodeId | undefined;
+  /** The key of the problem that keeps tasks from the node of the slot's last task or of its data. */
+  readonly causedBy: string | undefined;
 }
 
 /** Returns the slots that may have a fault. Decodes no task of the others. */
@@ -90,7 +90,7 @@ export function vacancyOf(state: ServiceState, slot: Slot, nowMs: number): Vacan
   if (slot.tasks.some(isRunning) || hasSucceeded(state.service, task)) return undefined;
   const sinceMs = isTerminal(task.status.state) ? endedAtMs(task) : task.createdAtMs;
   if (nowMs - sinceMs < patienceMsOf(state, slot, task, nowMs)) return undefined;
-  return { task, sinceMs, lostNodeId: lostNodeOf(state, slot) };
+  return { task, sinceMs, causedBy: causeOf(state, slot) };
 }
 
 function patienceMsOf(state: ServiceState, slot: Slot, task: Task, nowMs: number): number {
@@ -103,12 +103,13 @@ function patienceMsOf(state: ServiceState, slot: Slot, task: Task, nowMs: number
   return wait.isProgressing ? Number.POSITIVE_INFINITY : updateDeadlineMs;
 }
 
-function lostNodeOf(state: ServiceState, slot: Slot): NodeId | undefined {
+function causeOf(state: ServiceState, slot: Slot): string | undefined {
   const places = [
     slot.tasks.findLast(({ nodeId }) => nodeId !== undefined)?.nodeId,
     ...state.volumesOf(slot.key).map(({ data }) => data?.nodeId),
   ];
-  return places.find((nodeId) => isLost({ nodeId }, state.view.nodes));
+  const nodes = places.flatMap((id) => (id && state.view.nodes.get(id)) ?? []);
+  return nodes.map(obstacleKeyOf).find((key) => key !== undefined);
 }
 
 /** Returns a task's error or state, with its node. */

@@ -175,6 +175,21 @@ test('status: a lost node is one problem, and the services that wait for it are 
   ]);
 });
 
+test('status: a service that waits for a node that takes no tasks is an effect of its condition', (t) => {
+  const keys = {
+    DiskFull: 'condition/b/disk',
+    DiskReadOnly: 'condition/b/DiskReadOnly',
+    ShuttingDown: 'node/b',
+  };
+  for (const [kind, key] of Object.entries(keys)) {
+    const sim = deployed(spec('db:1', { task: { placement: { constraints: ['node.hostname==b'] } } }));
+    report(sim, 'b', kind);
+    sim.crash('db');
+    sim.advance(MINUTE_MS);
+    t.like(problems(sim), [{ key }, { kind: 'too-few-tasks', causedBy: key }]);
+  }
+});
+
 test('status: a manager that shuts down, goes missing and is down has one key, and so has a disk that fills', (t) => {
   const sim = deployed(spec('web:1', { replicas: 0 }));
   const seen = () => problems(sim).map(({ key, kind, level }) => `${key} ${kind} ${level}`);
