@@ -1,4 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { shellLine } from '#proto/base/text.ts';
 import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -118,7 +119,11 @@ function remedyOf(project: string, violations: readonly Violation[]): string {
 
 /** An administrator will paste the command, so a value from a spec must stay one word of the shell. */
 export function allowCommand(project: string, exceptions: readonly string[]): string {
-  const word = (text: string): string =>
-    /^[\w=/:.+-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-  return `shoal project update ${project} ${exceptions.map((each) => `--allow ${word(each)}`).join(' ')}`;
+  return shellLine([
+    'shoal',
+    'project',
+    'update',
+    project,
+    ...exceptions.flatMap((each) => ['--allow', each]),
+  ]);
 }
