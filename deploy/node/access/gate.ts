@@ -41,6 +41,8 @@ const UNCONFIRMED_MS_MAX = 5_000;
 const BUSY_TABLES: readonly string[] = ['task', 'service', 'revision', 'node'];
 /** These short requests may revoke their own credential, and must still be answered. */
 const OWN_CHANGE = /^(\/v[\d.]+)?\/shoal\/access\//;
+/** The feed keeps the rights of its start, so its client must connect again to see a new project. */
+const LIVE_FEED = /^(\/v[\d.]+)?\/shoal\/watch\b/;
 
 /** Determines the caller of each request to the HTTPS port, and ends the request when the caller loses a right. */
 export class Gate implements Disposable {
@@ -134,7 +136,8 @@ export class Gate implements Disposable {
       // A connection that was taken over without an upgrade does not report its end.
       if (message.socket.destroyed) return true;
       const now = this.#callerNow(proof, caller.address);
-      return now === undefined || !includesRights(now.rights, caller.rights);
+      if (now === undefined || !includesRights(now.rights, caller.rights)) return true;
+      return LIVE_FEED.test(message.url ?? '') && !includesRights(caller.rights, now.rights);
     });
   }
 
