@@ -23,7 +23,10 @@ releaseTest(
       };
 
       const link = await cluster.shoal('m1', ['console']);
+      await cluster.stop('m1');
       await open(link);
+      await page.getByText(/no contact to a leader/).waitFor();
+      await cluster.start('m1');
       await page.locator('.node-tile', { hasText: 'm2' }).waitFor();
       t.notRegex(page.url(), /code=/);
       t.is(await page.evaluate('document.cookie'), '');
@@ -36,6 +39,8 @@ releaseTest(
       await page.getByLabel('New password').fill(PASSWORD);
       await press(page, 'Log in');
       await page.locator('.node-tile', { hasText: 'm2' }).waitFor();
+      await cluster.shoal('m1', ['user', 'grant', 'bob', '--role=deployer', '--project=default']);
+      await page.getByText('deployer of default').waitFor();
       const [session] = await sessionsOf(cluster);
       await cluster.shoal('m1', ['credential', 'rm', session?.ID ?? '']);
       await page.getByLabel('User', { exact: true }).fill('bob');

@@ -53,13 +53,16 @@ export async function resumeSession(): Promise<Arrival> {
   const fragment = new URLSearchParams(location.hash.slice(1));
   const [link, Invitation] = [fragment.get('code'), fragment.get('invitation')];
   const query = new URLSearchParams(location.search).has('state') ? location.search : null;
-  if ((link ?? Invitation ?? query) !== null) history.replaceState(null, '', '/');
-  if (Invitation !== null) return { SingleSignOn: (await readSession()).SingleSignOn, Invitation };
+  // Without a leader this throws, and the address stays for the next try.
+  const session = await readSession();
+  if ((link ?? Invitation ?? query) === null) return session;
+  history.replaceState(null, '', '/');
+  if (Invitation !== null) return { SingleSignOn: session.SingleSignOn, Invitation };
   try {
     if (link !== null) await logIn({ Link: link });
     else if (query !== null) await finishSingleSignOn(query);
   } catch (error) {
-    return { ...(await readSession()), Failure: error instanceof Error ? error.message : String(error) };
+    return { ...session, Failure: error instanceof Error ? error.message : String(error) };
   }
   return await readSession();
 }

@@ -27,7 +27,7 @@ export async function loadUser(read: () => Promise<Arrival> = readSession): Prom
     login.set({ user: arrival.Identity, arrival });
   } catch (failure) {
     if (login.value?.user === undefined) login.set({ error: asApiError(failure) });
-    retry = setTimeout(() => void loadUser(), RETRY_MS);
+    retry = setTimeout(() => void loadUser(read), RETRY_MS);
   }
 }
 
