@@ -51,7 +51,7 @@ async function openConsole(): Promise<Site> {
   const own = new Set([...FIRST_STYLES, ...(await readdir(join(APP, 'styles'))).sort()]);
   return openSite({
     script: join(APP, 'main.ts'),
-    preloads: [join(APP, 'views/overview/overview.ts')],
+    preloads: [join(APP, 'shell/app.ts'), join(APP, 'views/overview/overview.ts')],
     styles: [
       packageFile('uplot', 'uPlot.min.css'),
       packageFile('@xterm/xterm', '../css/xterm.css'),

@@ -55,9 +55,15 @@ export async function openSite({ script, preloads = [], styles }: SiteOpts): Pro
   };
 }
 
+/** Each module is followed by all that it needs, so that the first can run while the later ones load. */
 function withNeeds(urls: readonly string[], modules: ReadonlyMap<string, BrowserModule>): string[] {
-  const all = new Set(urls);
-  for (const url of all) for (const need of modules.get(url)?.needs ?? []) all.add(need);
+  const all = new Set<string>();
+  const add = (url: string): void => {
+    if (all.has(url)) return;
+    all.add(url);
+    modules.get(url)?.needs.forEach(add);
+  };
+  urls.forEach(add);
   return [...all];
 }
 

@@ -1,19 +1,19 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { StatusView } from '../../../status/replies.ts';
 import type { ObjectKind, WatchMessage } from '../../feed/messages.ts';
 import { type Connection, changesOf, type Live, NOTHING_YET, withMessage } from '../model/live.ts';
+import { Cell } from './cell.ts';
 import { readSession, SessionError, socketUrl } from './session.ts';
+import { login } from './user.ts';
 
-/* The page's one connection to the feed. It is open while a component uses it. */
+/* The page's one connection to the feed. */
 
 const RETRY_MS_MIN = 500;
 const RETRY_MS_MAX = 8_000;
 /** A manager sends a message at least every 20 seconds. */
 const SILENT_MS_MAX = 30_000;
 
-const listeners = new Set<() => void>();
-let live = NOTHING_YET;
-let wanted: AbortController | undefined;
+const live = new Cell(NOTHING_YET);
 
 export function useLive(): Live {
   return useSelected((all) => all);
@@ -32,9 +32,9 @@ export function useStatus(): StatusView | undefined {
 
 /** Calls the listener when objects of these kinds may have changed. Returns the function that ends this. */
 export function onChange(kinds: readonly ObjectKind[], listener: () => void): () => void {
-  let seen = changesOf(live, kinds);
-  return subscribe(() => {
-    const newest = changesOf(live, kinds);
+  let seen = changesOf(live.value, kinds);
+  return live.subscribe(() => {
+    const newest = changesOf(live.value, kinds);
     if (newest !== seen && kinds.length > 0) listener();
     seen = newest;
   });
@@ -42,50 +42,49 @@ export function onChange(kinds: readonly ObjectKind[], listener: () => void): ()
 
 /** Makes all views load their data again, as after an action. */
 export function announceChanges(): void {
-  const changes = { ...live.changes, snapshot: (live.changes.snapshot ?? 0) + 1 };
-  if (wanted !== undefined) publish({ ...live, changes }, wanted.signal);
+  const { changes } = live.value;
+  live.set({ ...live.value, changes: { ...changes, snapshot: (changes.snapshot ?? 0) + 1 } });
+}
+
+/** Keeps the connection open while a user is logged in. Another user, or one with other roles, starts with nothing. */
+export function followFeed(): void {
+  let followed: string | undefined;
+  let wanted = new AbortController();
+  login.subscribe(() => {
+    const user = login.value?.user && JSON.stringify(login.value.user);
+    if (user === followed) return;
+    wanted.abort();
+    [followed, wanted] = [user, new AbortController()];
+    live.set(NOTHING_YET);
+    if (user !== undefined) void stayConnected(wanted.signal);
+  });
 }
 
 /** Renders the component again only when the selected value changes. */
 function useSelected<T>(select: (all: Live) => T): T {
-  const [, setSelected] = useState(() => select(live));
+  const [, setSelected] = useState(() => select(live.value));
   const newestSelect = useRef(select);
   newestSelect.current = select;
-  useEffect(() => subscribe(() => setSelected(newestSelect.current(live))), []);
-  return select(live);
+  useLayoutEffect(() => {
+    const update = (): void => setSelected(newestSelect.current(live.value));
+    update();
+    return live.subscribe(update);
+  }, []);
+  return select(live.value);
 }
 
-function subscribe(listener: () => void): () => void {
-  listeners.add(listener);
-  listener();
-  if (wanted === undefined) {
-    wanted = new AbortController();
-    void stayConnected(wanted.signal);
-  }
-  return () => {
-    listeners.delete(listener);
-    if (listeners.size > 0) return;
-    wanted?.abort();
-    wanted = undefined;
-    // The next user may be another one.
-    live = NOTHING_YET;
-  };
-}
-
-function publish(next: Live, signal: AbortSignal): void {
-  if (signal.aborted) return;
-  live = next;
-  for (const listener of [...listeners]) listener();
+function showConnection(connection: Connection, signal: AbortSignal): void {
+  if (!signal.aborted) live.set({ ...live.value, connection });
 }
 
 async function stayConnected(signal: AbortSignal): Promise<void> {
   let retryMs = RETRY_MS_MIN;
   while (!signal.aborted) {
     await follow(signal);
-    retryMs = live.connection === 'live' ? RETRY_MS_MIN : Math.min(retryMs * 2, RETRY_MS_MAX);
-    if (live.connection === 'live') publish({ ...live, connection: 'lost' }, signal);
-    const connection = await reasonOfLoss();
-    publish({ ...live, connection }, signal);
+    const wasLive = live.value.connection === 'live';
+    retryMs = wasLive ? RETRY_MS_MIN : Math.min(retryMs * 2, RETRY_MS_MAX);
+    if (wasLive) showConnection('lost', signal);
+    showConnection(await reasonOfLoss(), signal);
     // By chance, so that the consoles of a restarted manager do not return at once.
     await new Promise((resolve) => setTimeout(resolve, retryMs * (0.5 + Math.random() / 2)));
   }
@@ -107,7 +106,7 @@ function follow(signal: AbortSignal): Promise<void> {
     socket.addEventListener('message', ({ data }: MessageEvent<string>) => {
       clearTimeout(silence);
       silence = setTimeout(end, SILENT_MS_MAX);
-      publish(withMessage(live, JSON.parse(data) as WatchMessage), signal);
+      if (!signal.aborted) live.set(withMessage(live.value, JSON.parse(data) as WatchMessage));
     });
   });
 }

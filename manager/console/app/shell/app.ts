@@ -33,7 +33,7 @@ function Shell(): Content {
   const banner = BANNERS[connection];
   const main = useRef<HTMLElement>(null);
   const path = current.segments.join('/');
-  // The feed is closed when the user's login ends or loses a role.
+  // The feed is closed when the user's login ends or its roles change.
   useEffect(() => void (connection !== 'connecting' && loadUser()), [connection]);
   useEffect(() => {
     scrollTo(0, 0);
