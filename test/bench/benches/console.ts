@@ -37,7 +37,7 @@ export const bench: Bench = {
   slices: Object.keys(GOALS_BY_SLICE),
   warmUp: 'nothing',
   startMsMax: 240_000,
-  sliceMsMax: 180_000,
+  sliceMsMax: 600_000,
   runs: 1,
   subjects: () => Promise.resolve({ ours: new Consoles(WORKLOAD), theirs: goals }),
 };

@@ -18,6 +18,8 @@ const TAB = { ignoreHTTPSErrors: true, viewport: { width: 1440, height: 900 } };
 const LOADS = 5;
 const CONSOLES = 10;
 const IDLE_MS = 10_000;
+/** Whether consoles are open in each round. One update differs from the next by more than they cost, and this order cancels a trend. */
+const ROUNDS = [false, true, true, false, true, false, false, true];
 /** The overview has its status, and its map has nodes. */
 const USABLE = 'body:has(h1):not(:has(.skeleton)):has(.dense-map, .node-tile)';
 
@@ -64,7 +66,7 @@ export class Consoles implements Subject {
 type Figures = Promise<Record<string, number>>;
 
 async function pageFigures(browser: Browser, manager: LocalNode, update: () => Promise<void>): Figures {
-  const session = await logIn(browser, manager);
+  const session = await logIn(browser, await linkTo(manager));
   const loads: Load[] = [];
   while (loads.length < LOADS) {
     await loads.at(-1)?.page.close();
@@ -80,30 +82,47 @@ async function pageFigures(browser: Browser, manager: LocalNode, update: () => P
   };
 }
 
+/** The manager's share of a core, in percent. */
+interface Shares {
+  readonly idle: number;
+  readonly update: number;
+}
+
 /** Half of the consoles are an administrator's, and half a viewer's. */
 async function costFigures(browser: Browser, manager: LocalNode, update: () => Promise<void>): Figures {
   const pids = [(await daemonPid(manager)) as number];
-  const shares = async (): Promise<[idle: number, update: number]> => [
-    await percentDuring(pids, () => sleep(IDLE_MS)),
-    await percentDuring(pids, update),
+  const sessions = [
+    await logIn(browser, await linkTo(manager)),
+    await logIn(browser, await linkOfViewer(manager)),
   ];
-  const without = await shares();
-  console.error(`without consoles: ${sharesText(without)}`);
-  for (const link of [await linkTo(manager), await linkOfViewer(manager)]) {
-    const context = await browser.newContext(TAB);
-    for (let count = 0; count < CONSOLES / 2; count++)
-      await openOverview(context, count === 0 ? link : consoleUrl(manager.address));
+  const differences = { idle: 0, update: 0 };
+  for (const isWatched of ROUNDS) {
+    if (isWatched) await openConsoles(browser, manager, sessions);
+    const shares: Shares = {
+      idle: await percentDuring(pids, () => sleep(IDLE_MS)),
+      update: await percentDuring(pids, update),
+    };
+    console.error(`${isWatched ? 'with' : 'without'} consoles: ${sharesText(shares)}`);
+    for (const key of ['idle', 'update'] as const)
+      differences[key] += ((isWatched ? 2 : -2) * shares[key]) / ROUNDS.length;
+    for (const context of browser.contexts()) await context.close();
   }
-  console.error(`${CONSOLES} consoles are open`);
-  const watched = await shares();
-  console.error(`with them: ${sharesText(watched)}`);
-  return {
-    'cost-idle': Math.max(0, watched[0] - without[0]),
-    'cost-update': Math.max(0, watched[1] - without[1]),
-  };
+  return { 'cost-idle': Math.max(0, differences.idle), 'cost-update': Math.max(0, differences.update) };
 }
 
-function sharesText([idle, update]: readonly [number, number]): string {
+async function openConsoles(
+  browser: Browser,
+  manager: LocalNode,
+  sessions: readonly Session[],
+): Promise<void> {
+  for (const storageState of sessions) {
+    const context = await browser.newContext({ ...TAB, storageState });
+    for (let count = 0; count < CONSOLES / sessions.length; count++)
+      await openOverview(context, consoleUrl(manager.address));
+  }
+}
+
+function sharesText({ idle, update }: Shares): string {
   return `${idle.toFixed(1)} % idle, ${update.toFixed(1)} % during an update`;
 }
 
@@ -127,9 +146,9 @@ async function openOverview(context: BrowserContext, url: string): Promise<void>
   await page.locator(USABLE).waitFor();
 }
 
-async function logIn(browser: Browser, manager: LocalNode): Promise<Session> {
+async function logIn(browser: Browser, link: string): Promise<Session> {
   await using context = await browser.newContext(TAB);
-  await openOverview(context, await linkTo(manager));
+  await openOverview(context, link);
   return await context.storageState();
 }
 
