@@ -20,7 +20,7 @@ export interface ApiServiceSpec {
   readonly Labels?: Record<string, string>;
   readonly TaskTemplate: {
     readonly ContainerSpec: Record<string, unknown> & { readonly Image: string };
-    readonly RestartPolicy?: { readonly Condition?: string };
+    readonly RestartPolicy?: { readonly Condition?: string; readonly MaxAttempts?: number };
   };
   readonly EndpointSpec?: { readonly Ports?: readonly Partial<ApiPort>[] };
   readonly Mode: {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { EngineClient } from '../engine-client.ts';
+import type { ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import type { ApiService } from '../service-spec.ts';
 import { harmless } from '../stack/terminal.ts';
 import { volumeStatusOf } from '../volume/service-status.ts';
@@ -76,33 +77,33 @@ async function updatedTasks(client: Client, { ID }: ApiService): Promise<number>
   return tasks.filter(({ Status }) => Status.State === 'running').length;
 }
 
-interface SlotTask {
-  readonly Slot?: number;
-  readonly CreatedAt: string;
-  readonly DesiredState: string;
-  readonly Status: { readonly State: string; readonly Err?: string };
-}
-
 /** Whether each missing replica has completed, and is not restarted. Throws if one has failed, and is not restarted. */
 async function runsOrHasCompleted(client: Client, service: ApiService): Promise<boolean> {
   const { ID, Spec, ServiceStatus, UpdateStatus } = service;
   const { RunningTasks = 0, DesiredTasks = 0 } = ServiceStatus ?? {};
   if (!Spec.Mode.Replicated || RunningTasks >= DesiredTasks || ACTIVITIES[UpdateStatus?.State ?? ''])
     return false;
-  const condition = Spec.TaskTemplate.RestartPolicy?.Condition ?? 'any';
-  if (condition === 'any') return false;
+  const { Condition = 'any', MaxAttempts } = Spec.TaskTemplate.RestartPolicy ?? {};
+  if (Condition === 'any' && !MaxAttempts) return false;
   const filters = JSON.stringify({ service: [ID], '_up-to-date': ['true'] });
-  const tasks = (await client.call<SlotTask[]>('GET', '/tasks', { query: { filters } }))
-    .filter(({ DesiredState }) => DesiredState !== 'remove')
-    .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
-  const newest = [...new Map(tasks.map(({ Slot, Status }) => [Slot, Status])).values()];
-  const failed =
-    condition === 'none' && newest.find(({ State }) => State === 'failed' || State === 'rejected');
-  if (failed)
-    throw new Error(
-      `a task of service ${Spec.Name} has failed, and is not restarted: ${harmless(failed.Err ?? failed.State)}`,
-    );
-  return newest.filter(({ State }) => State === 'running' || State === 'complete').length >= DesiredTasks;
+  const current = await client.call<{ ID: string }[]>('GET', '/tasks', { query: { filters } });
+  const ids = new Set(current.map((task) => task.ID));
+  const settled = (await slotsOf(client, service)).filter(
+    (task) => ids.has(task.ID) && (task.Final || task.State === 'running'),
+  );
+  const failed = settled.find(({ State }) => State !== 'running' && State !== 'complete');
+  if (failed) throw new Error(`task ${failed.Name} has failed: ${harmless(failed.Reason)}`);
+  return settled.length >= DesiredTasks;
+}
+
+/** Returns none while the leader has 0.3.0, which explains nothing. */
+async function slotsOf(client: Client, { ID }: ApiService): Promise<ServiceExplanation['Tasks']> {
+  try {
+    return (await client.call<ServiceExplanation>('GET', `/shoal/services/${ID}/explain`)).Tasks;
+  } catch (error) {
+    if (isUnknownRoute(error)) return [];
+    throw error;
+  }
 }
 
 /** Returns lines that say how far an update is, and what happens to the service's volumes. */

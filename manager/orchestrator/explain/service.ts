@@ -9,7 +9,7 @@ import type { StoreView } from '../../store/view.ts';
 import { type ScalingView, scalingView } from '../autoscale/view.ts';
 import { openCanaryOf, ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
-import { explainSlot, shownTask } from './task-reason.ts';
+import { explainSlot, isFinal, shownTask } from './task-reason.ts';
 import { explainVolumes, type VolumeExplanation } from './volumes.ts';
 
 /** Why the tasks of a service are where they are; also the reply of GET /shoal/services/{id}/explain. */
@@ -39,6 +39,8 @@ interface TaskExplanation {
   /** Name of the node; absent for a task that has none. */
   readonly Node?: string;
   readonly Reason: string;
+  /** The task has ended, and the restart policy starts no other. */
+  readonly Final?: true;
 }
 
 export interface RefusalView {
@@ -68,6 +70,7 @@ export function explainService(
       State: taskStateName(task.status.state),
       ...(task.nodeId && { Node: nameOf(node, task) }),
       Reason: typeof found === 'string' ? found : explainSlot(state, slot, found),
+      ...(isFinal(state, slot) && { Final: true }),
     };
   };
   return {

@@ -49,12 +49,16 @@ export function unconfirmedStateMessage(task: Task, nodes: NodeLookup): string |
   return `its node ${node.status.state === 'down' ? 'is down' : 'has not reported'}: this is the last known state`;
 }
 
+/** Whether the shown task of a slot has ended, and the restart policy starts no other. */
+export function isFinal(state: ServiceState, slot: Slot): boolean {
+  return endedByItself(shownTask(slot)) && decideRestart(state, slot, 0).kind === 'never';
+}
+
 function endReason(state: ServiceState, slot: Slot, task: Task): string {
   const { status } = task;
   if (status.state === TaskState.Complete && isJob(state.service.spec.mode)) return 'has completed';
   const end = status.error ?? status.message;
-  if (endedByItself(task) && decideRestart(state, slot, 0).kind === 'never')
-    return `${end}; the restart policy starts no other task`;
+  if (isFinal(state, slot)) return `${end}; the restart policy starts no other task`;
   if (!isReplaceable(state, slot)) return `${end}; its node takes no task of this service now`;
   return `${end}; no other task has been created yet`;
 }

@@ -85,17 +85,16 @@ async function showsScaleUp({ cluster, page }: Scene): Promise<void> {
 
 async function showsProblemAsText({ t, cluster, page }: Scene): Promise<void> {
   const restarts = ['--restart-delay', '1ms', '--restart-max-attempts', '3'];
-  await cluster.docker(
-    'm1',
+  const { err } = await cluster.tryShoal('m1', [
     'service',
     'create',
-    '--detach',
     '--name',
     'crash',
     ...restarts,
     'web:1',
     MARKUP,
-  );
+  ]);
+  t.regex(err, /task crash\.1 has failed: .*planted.*the restart policy starts no other task/);
   await page.locator('.problem', { hasText: 'service crash' }).getByText('planted').waitFor();
   t.is(await page.locator('#planted').count(), 0);
   t.deepEqual(await accessibilityViolations(page), []);

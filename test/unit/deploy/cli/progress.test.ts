@@ -45,17 +45,20 @@ test('progress: an update that follows a rollback and is rolled back too fails t
   });
 });
 
-/** Follows a service with a replica for each state, whose tasks are not restarted. */
+/** Follows a service with a replica for each state, whose restarts are used up. */
 function followTasks(...states: readonly string[]): Promise<void> {
-  const tasks = states.map((State, Slot) => ({ Slot, Status: { State, Err: 'task: non-zero exit (3)' } }));
+  const Tasks = states.map((State, at) => ({
+    ...{ ID: `t${at}`, Name: `web.${at + 1}`, State },
+    ...{ Reason: 'task: non-zero exit (3)', Final: State !== 'running' },
+  }));
   const Spec = {
     ...{ Name: 'web', Mode: { Replicated: { Replicas: states.length } } },
-    TaskTemplate: { RestartPolicy: { Condition: 'none' } },
+    TaskTemplate: { RestartPolicy: { MaxAttempts: 2 } },
   };
   const RunningTasks = states.filter((state) => state === 'running').length;
   const service = { ...IDLE, Spec, ServiceStatus: { RunningTasks, DesiredTasks: states.length } };
-  const call = async (_method: string, path: string): Promise<unknown> =>
-    path === '/tasks' ? tasks : [service];
+  const replies: Record<string, unknown> = { '/services': [service], '/tasks': Tasks };
+  const call = async (_method: string, path: string): Promise<unknown> => replies[path] ?? { Tasks };
   return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
 }
 
@@ -63,6 +66,6 @@ test('progress: a task that has ended and is not restarted ends the wait', async
   await t.notThrowsAsync(followTasks('complete'));
   await t.notThrowsAsync(followTasks('running', 'complete'));
   await t.throwsAsync(followTasks('running', 'failed'), {
-    message: 'a task of service web has failed, and is not restarted: task: non-zero exit (3)',
+    message: 'task web.2 has failed: task: non-zero exit (3)',
   });
 });
