@@ -121,6 +121,7 @@ export class Projects {
       const draft = store.draft();
       const project = changed(find(draft), change);
       refuseOverlaps(draft, project);
+      refuseAddressOfLogins(draft, change);
       const put: Change = { kind: 'putProject', project };
       draft.apply(put);
       checkProjectPolicy(draft, project.id);
@@ -175,6 +176,19 @@ function refuseOverlaps({ projects }: StoreView, project: ProjectSettings): void
             `${own} overlaps ${theirs} of project ${other.id}: take that away first`,
           );
       }
+}
+
+/** No service could use it. A range or a wildcard that includes it is still of use. */
+function refuseAddressOfLogins({ accessPorts }: StoreView, { hosts = [], ports = [] }: ProjectLists): void {
+  const logins = accessPorts.first();
+  if (!logins?.isEnabled) return;
+  const taken = [String(logins.port), ...logins.hosts.map((host) => host.toLowerCase())];
+  const wanted = [...ports.map(parsePorts), ...hosts.map(parseHost)].find((each) => taken.includes(each));
+  if (wanted !== undefined)
+    throw new ShoalError(
+      'CONFLICT',
+      `the managers serve logins and the console at ${wanted}: choose another, or move them with "shoal access enable"`,
+    );
 }
 
 function objectsOf(view: StoreView, project: string): string[] {

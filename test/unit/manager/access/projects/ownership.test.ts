@@ -151,8 +151,18 @@ test('create and update: refuse bad input and overlaps, and change nothing', asy
   await using lab = await ProjectLab.open();
   await lab.change('blog', { Hosts: ['*.Blog.example'], Ports: ['9000-9099/tcp'], Stacks: ['news'] });
   t.like(lab.view.projects.get('blog'), { hosts: ['*.blog.example'], ports: ['9000-9099'] });
+  const accessPort = {
+    id: 'port',
+    isEnabled: true,
+    port: 2443,
+    hosts: ['Cluster.example'],
+    source: 'authority',
+  } as const;
+  lab.store.write([{ kind: 'putAccessPort', accessPort: { ...accessPort, root: '', key: '' } }]);
   const cases: [object, RegExp][] = [
     [{ Name: 'A b' }, /^400 invalid project name/],
+    [{ Ports: ['2443/tcp'] }, /^409 the managers serve logins and the console at 2443/],
+    [{ Hosts: ['cluster.example'] }, /^409 the managers serve logins/],
     [{ Name: 'default' }, /^409 project default already exists/],
     [{ Ports: ['9050'] }, /^409 9050 overlaps 9000-9099 of project blog/],
     [{ Ports: ['0'] }, /^400 invalid port/],
