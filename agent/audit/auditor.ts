@@ -125,6 +125,7 @@ export class Auditor implements AuditSource, AsyncDisposable {
       Action: action,
       Object: recordable(facts.object ?? ''),
       Project: recordable(facts.project ?? ''),
+      ...(facts.roles !== undefined && { Roles: recordable(facts.roles) }),
       ...result,
     });
   }

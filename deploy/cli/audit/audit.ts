@@ -47,8 +47,9 @@ function explain(cause: unknown): never {
 }
 
 function rowOf(record: AuditView['Records'][number]): string[] {
-  const { Time, Node, User, Address, Action, Project, Result, Status, Count } = record;
-  const object = Count === undefined ? record.Object : `${Count} requests`;
+  const { Time, Node, User, Address, Action, Project, Roles, Result, Status, Count } = record;
+  const named = Roles === undefined ? record.Object : `${record.Object} (${Roles})`;
+  const object = Count === undefined ? named : `${Count} requests`;
   const result = Result === 'ok' || Status === undefined ? Result : `${Result} (${Status})`;
   return [Time, Node, User, Address, Action, object, Project, result].map(harmless);
 }

@@ -4,6 +4,7 @@ import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '
 import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
+import { noteRoles } from '../audit/roles.ts';
 import {
   bodyOf,
   creationBody,
@@ -157,7 +158,9 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
       writes(async ({ users }, request) => {
         const body = await bodyOf(request, creationBody);
         request.note({ object: body.name });
-        return json(shown(await users.create(body.name, body, body)), 201);
+        const invitation = await users.create(body.name, body, body);
+        noteRoles(request, { isAdministrator: body.isAdministrator ?? false, grants: body.grants ?? [] });
+        return json(shown(invitation), 201);
       }),
       'Creates a user, and returns an invitation.',
     ),
@@ -165,7 +168,9 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
       'POST /shoal/access/users/{name}/roles',
       'administer',
       writes(async ({ users }, request) => {
-        return json(userView(await users.changeRights(request.ref, await bodyOf(request, rightsBody))));
+        const user = await users.changeRights(request.ref, await bodyOf(request, rightsBody));
+        noteRoles(request, user.rights);
+        return json(userView(user));
       }),
       'Grants or revokes roles of a user, and returns the user.',
     ),
@@ -202,6 +207,7 @@ function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: M
           request.caller,
         );
         request.note({ object: token.credential.name });
+        noteRoles(request, { isAdministrator, grants });
         return json(shown(token), 201);
       }),
       'Creates a token with at most the caller’s roles. Only this reply contains it.',

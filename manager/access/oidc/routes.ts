@@ -1,6 +1,7 @@
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
+import { noteRoles } from '../audit/roles.ts';
 import { bodyOf } from '../login/bodies.ts';
 import { keyHolder } from '../login/clients.ts';
 import { type LoginView, rightsView } from '../login/views.ts';
@@ -56,7 +57,9 @@ function providerRoutes({ reads, writes }: OidcHandlers): Route[] {
       writes(async ({ provider }, request) => {
         const { group, ...change } = await bodyOf(request, groupBody);
         request.note({ object: group });
-        return json(rightsView(await provider.changeGroup(group, change)));
+        const rights = await provider.changeGroup(group, change);
+        noteRoles(request, rights);
+        return json(rightsView(rights));
       }),
       'Grants or revokes roles of a `Group`, and returns its roles.',
     ),
@@ -80,6 +83,7 @@ function ruleRoutes({ reads, writes }: OidcHandlers): Route[] {
         const body = await bodyOf(request, ruleBody);
         const rule = await rules.add(body);
         request.note({ object: body.id });
+        noteRoles(request, rule.rights);
         return json({ Audience: rule.audience }, 201);
       }),
       'Adds a rule that gives roles to the CI jobs of a repository, and returns its audience.',

@@ -25,6 +25,7 @@ export const auditFacts = messageConverter<AuditFacts, wire.AuditFacts>('audit f
   credential: optional(text),
   object: optional(text),
   project: optional(text),
+  roles: optional(text),
 });
 
 const TEXT_FIELDS = ['Time', 'User', 'Credential', 'Address', 'Action', 'Object', 'Project', 'Result'];

@@ -11,6 +11,8 @@ export interface AuditFacts {
   readonly object?: string;
   /** The project of the object. Its operators can read the record. */
   readonly project?: string;
+  /** The roles that the object has after the request, which has set them. */
+  readonly roles?: string;
 }
 
 export const AUDIT_RESULTS = ['ok', 'failed', 'refused'] as const;
@@ -26,6 +28,7 @@ export interface AuditRecord {
   readonly Action: string;
   readonly Object: string;
   readonly Project: string;
+  readonly Roles?: string;
   readonly Result: (typeof AUDIT_RESULTS)[number];
   /** The HTTP status; absent if the connection was taken over. */
   readonly Status?: number;

@@ -180,11 +180,14 @@ async function hasRecords(t: ExecutionContext, { cluster, laptop }: Scene): Prom
   const lines = (await laptop.shoal(['audit', '--json', '--limit', '1000'])).split('\n');
   const records = lines.map((line) => JSON.parse(line) as AuditView['Records'][number]);
   const texts = records.map((each) =>
-    [each.Node, each.User, each.Action, each.Object, each.Project, each.Result].filter(Boolean).join(' '),
+    [each.Node, each.User, each.Action, each.Object, each.Project, each.Roles, each.Result]
+      .filter(Boolean)
+      .join(' '),
   );
   for (const expected of [
     `m1 ${OWNER} access.enable ok`,
-    `m1 ${OWNER} user.create ann ok`,
+    `m1 ${OWNER} user.create ann administrator ok`,
+    `m1 ${OWNER} token.create token:watcher viewer in default ok`,
     'm2 ann login ok',
     'm2 ann login refused',
     'm2 anonymous login refused',

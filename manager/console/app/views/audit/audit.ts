@@ -11,7 +11,7 @@ import { Card } from '../../parts/card.ts';
 import { Command } from '../../parts/command.ts';
 import { Choice, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { muted } from '../../parts/list.ts';
+import { muted, withDetail } from '../../parts/list.ts';
 import { Page, type ViewProps } from '../../parts/page.ts';
 import { Empty, loaded, Notice } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<Row>[] = [
     cell: ({ Action, Count }) =>
       html`${narrowing('action', Action)}${Count !== undefined && muted(` × ${Count}`)}`,
   },
-  { heading: 'Object', cell: (row) => narrowing('object', row.Object) },
+  { heading: 'Object', cell: (row) => withDetail(narrowing('object', row.Object), row.Roles) },
   { heading: 'Project', cell: ({ Project }) => narrowing('project', Project) },
   { heading: 'User', cell: ({ User }) => narrowing('user', User) },
   { heading: 'Result', cell: (row) => h(Badge, resultState(row)) },
