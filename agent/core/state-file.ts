@@ -14,6 +14,7 @@ import {
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { resultCode, SQLITE } from '#proto/base/sqlite/errors.ts';
 
 /* Opens the engine's database and detects lost state, which matters because the engine deletes unknown containers. */
 
@@ -31,9 +32,6 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS facts (id TEXT PRIMARY KEY, json TEXT NOT NULL) WITHOUT ROWID;
 `;
 const JSON_TABLES = ['networks', 'volumes', 'plugin_volumes', 'tasks', 'facts'];
-
-/** Primary result codes of SQLite (https://sqlite.org/rescode.html). */
-const SQLITE = { error: 1, ioError: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 };
 
 export interface StateFileOpts {
   readonly folder: string;
@@ -139,20 +137,6 @@ function setAside(folder: string): void {
   mkdirSync(aside);
   for (const name of [`${DATABASE}-shm`, `${DATABASE}-wal`, DATABASE])
     if (existsSync(join(folder, name))) renameSync(join(folder, name), join(aside, name));
-}
-
-function resultCode(error: unknown): number | undefined {
-  const { errcode } = error as { readonly errcode?: number };
-  return errcode === undefined ? undefined : errcode & 0xff;
-}
-
-/** Returns true if a write may have failed because the disk is full. SQLite does not always report SQLITE_FULL then. */
-export function mayBeDiskFullError(error: unknown): boolean {
-  return [SQLITE.full, SQLITE.ioError, SQLITE.cannotOpen].includes(resultCode(error) ?? 0);
-}
-
-export function isDamageError(error: unknown): boolean {
-  return [SQLITE.corrupt, SQLITE.notADatabase].includes(resultCode(error) ?? 0);
 }
 
 function storedSerial(database: DatabaseSync): number {

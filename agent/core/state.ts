@@ -2,16 +2,11 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { mayBeDiskFullError } from '#proto/base/sqlite/errors.ts';
 import type { ContainerRun, ContainerSpec } from './containers/record.ts';
 import { GroupCommit } from './group-commit.ts';
 import { tryLockFile } from './linux/files/lock.ts';
-import {
-  databasePath,
-  mayBeDiskFullError,
-  openDatabase,
-  type StateFileOpts,
-  SyncSerial,
-} from './state-file.ts';
+import { databasePath, openDatabase, type StateFileOpts, SyncSerial } from './state-file.ts';
 
 /** JSON rows by id. Each write is on disk when its call returns. */
 export interface JsonTable<T> {

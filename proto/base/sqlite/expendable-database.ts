@@ -2,14 +2,13 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite';
 import type { Log } from '../log.ts';
+import { isDamageError } from './errors.ts';
 
 /** A commit does not wait for the disk: a power loss may undo the last ones, but leaves the file whole. The cache is 256 KiB. */
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
   PRAGMA cache_size = -256; PRAGMA journal_size_limit = 4194304;
 `;
-/** SQLITE_CORRUPT and SQLITE_NOTADB. */
-const DAMAGE_CODES = [11, 26];
 
 /** A SQLite file that the daemon can do without. It is opened at the first use, and begins anew if it is damaged. */
 export class ExpendableDatabase implements Disposable {
@@ -32,7 +31,7 @@ export class ExpendableDatabase implements Disposable {
     try {
       return this.#prepared(sql).all(...values) as unknown as Row[];
     } catch (err) {
-      if (!DAMAGE_CODES.includes(((err as { errcode?: number }).errcode ?? 0) & 0xff)) throw err;
+      if (!isDamageError(err)) throw err;
       const wasInTransaction = this.#database?.isTransaction;
       this.#log.warn('a database is damaged, beginning a new one', { path: this.#path, err });
       this.#close();

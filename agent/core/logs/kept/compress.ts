@@ -1,5 +1,5 @@
 import { messageOf } from '#proto/base/errors.ts';
-import { isDamageError, mayBeDiskFullError } from '../../state-file.ts';
+import { isDamageError, mayBeDiskFullError } from '#proto/base/sqlite/errors.ts';
 import { BlockStore } from './block-store.ts';
 import { fairShareBytes, type KeptLogLimits, waitingBytesMax } from './limits.ts';
 import { BLOCK_BYTES, LogFile, release } from './log-file.ts';
