@@ -170,6 +170,10 @@ export function beginRestore(
   context: OperationContext,
 ): Started {
   const check = checkFor('restore', name);
+  if (request.as === name)
+    throw invalid(
+      `cannot restore volume ${name} as ${name}: a new volume needs another name. To replace the data, leave out --as`,
+    );
   const volume = volumeToRestore(view, name, request.as ?? name);
   check(volume.data === undefined && volume.users.length > 0 ? NOT_FOLLOWED : undefined);
   check(whyNoRepository(view, view.volumes.get(name) ?? volume));

@@ -53,6 +53,7 @@ test('restore under another name: creates a volume with the repository, but with
   t.deepEqual(cluster.volume('trial').labels, REPOSITORY);
   t.is(cluster.tasks(db).length, 1);
   t.throws(() => restore(cluster, 'data', { as: 'trial' }), { code: 'CONFLICT' });
+  t.throws(() => restore(cluster, 'data', { as: 'data' }), { message: /a new volume needs another name/ });
   t.throws(() => restore(cluster, 'data', { as: '../x' }), { code: 'INVALID_ARGUMENT' });
   t.throws(() => restore(cluster, 'other'), { message: /no repository for backups is set/ });
 });
