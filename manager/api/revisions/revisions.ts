@@ -51,7 +51,11 @@ export function revisionRoutes({ reads, writes }: Handlers): Route[] {
   ];
 }
 
-function revisionView({ number, createdAtMs, author, outcome, spec }: ServiceRevision): RevisionView {
+function revisionView(revision: ServiceRevision, at: number, all: readonly ServiceRevision[]): RevisionView {
+  const { number, createdAtMs, author, spec } = revision;
+  // An earlier revision has kept the last message of its update.
+  const isOvertaken = at < all.length - 1 && revision.outcome?.startsWith('update in progress');
+  const outcome = isOvertaken ? 'replaced before its update ended' : revision.outcome;
   return {
     Revision: number,
     CreatedAt: timestamp(createdAtMs),

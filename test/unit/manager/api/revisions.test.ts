@@ -3,6 +3,7 @@ import type { RevisionView } from '#manager/api/revisions/revisions.ts';
 import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { ApiLab, node, web } from './lab.ts';
 
@@ -127,6 +128,26 @@ test('stacks: an unknown stack or deployment is refused', async (t) => {
   });
   t.deepEqual(await refusal('/shoal/stacks/shop/rollback'), {
     message: 'stack shop has no deployment before the last one',
+  });
+});
+
+test('revisions: only the newest one can have an update in progress', async (t) => {
+  await using lab = await openLab();
+  const serviceId = (await lab.create(web())) as ServiceId;
+  const update = { state: 'updating', startedAtMs: 1, message: 'update in progress' } as const;
+  for (const forceUpdate of [1, 2]) {
+    const { spec } = lab.view.services.get(serviceId) as Service;
+    const task = { ...spec.task, forceUpdate };
+    await lab.write({ kind: 'putService', service: { id: serviceId, spec: { ...spec, task } } });
+    const targetVersion = lab.view.services.get(serviceId)?.specVersion ?? 0;
+    await lab.write({ kind: 'setUpdateStatus', serviceId, update: { ...update, targetVersion } });
+  }
+  t.like(await lab.call('GET', '/shoal/services/web/revisions'), {
+    body: [
+      { Revision: 1 },
+      { Outcome: 'replaced before its update ended' },
+      { Outcome: 'update in progress' },
+    ],
   });
 });
 
