@@ -2,7 +2,7 @@ import { codeOf, messageOf } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
-import type { LineConditions, LogRights } from '#proto/types/log-search.ts';
+import { type LineConditions, type LogRights, unknownNameWarning } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { StoreView } from '../store/view.ts';
 import {
@@ -94,7 +94,5 @@ function unknownNames(view: StoreView, { caller, names }: LogSearchQuery): Line[
   const known = new Set(readable.flatMap(({ id, spec }) => [id, spec.name, spec.labels?.[STACK_LABEL]]));
   return names
     .filter((name) => !known.has(name) && !known.has(name.split('.')[0]))
-    .map((name) =>
-      warningLine({ warning: `no line was found for ${name}, and no service or stack has this name now` }),
-    );
+    .map((name) => warningLine({ warning: unknownNameWarning(name) }));
 }

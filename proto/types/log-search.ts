@@ -54,14 +54,22 @@ export interface FieldCondition {
   readonly value: string;
 }
 
-/** Parses `level=error`, `user.id!=7` or `status>=500`. Throws INVALID_ARGUMENT for other text. */
+/** Parses `level=error`, `user.id!=7` or `status >= 500`. Throws INVALID_ARGUMENT for other text. */
 export function parseFieldCondition(text: string): FieldCondition {
-  const [, key, operator, value = ''] = /^([^=!<>]+)(!=|[<>]=?|=)(.*)$/s.exec(text) ?? [];
-  if (key === undefined)
+  const [, left = '', operator, right = ''] = /^([^=!<>]+)(!=|[<>]=?|=)(.*)$/s.exec(text) ?? [];
+  const key = left.trim();
+  // In `a= b`, the space belongs to the value.
+  const value = left.endsWith(' ') ? right.trim() : right;
+  if (key === '')
     throw invalid(
       `invalid field ${JSON.stringify(text)}: expected a condition such as level=error or status>=500`,
     );
   if (operator !== '=' && operator !== '!=' && !/^-?\d+(\.\d+)?$/.test(value))
     throw invalid(`invalid field ${JSON.stringify(text)}: expected a number after ${operator}`);
   return { key, operator: operator as FieldCondition['operator'], value };
+}
+
+/** Returns the warning of a search that has found no line, for a name that may be mistyped. */
+export function unknownNameWarning(name: string): string {
+  return `no line was found for ${name}, and no service or stack has this name now`;
 }

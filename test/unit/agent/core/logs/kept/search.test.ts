@@ -161,6 +161,7 @@ test('search: conditions select by text, pattern and fields of JSON lines', (t) 
   t.deepEqual(found({ pattern: '^.RGER|\\d{3}"' }), [1, 2]);
   t.deepEqual(found({ fields: ['level=error'] }), [0]);
   t.deepEqual(found({ fields: ['level!=error'] }), [1]);
+  t.deepEqual(found({ fields: ['level = error', 'http.status >= 500'] }), [0]);
   t.deepEqual(found({ fields: ['http.status>=200', 'http.status<503'] }), [1]);
   t.deepEqual(found({ fields: ['constructor!=x'] }), []);
 });
