@@ -1,5 +1,5 @@
 import { parseDurationOrDays } from '#proto/base/duration.ts';
-import type { FoundLine } from '#proto/types/log-search.ts';
+import { type FoundLine, unknownNameWarning } from '#proto/types/log-search.ts';
 import { queryText } from './address.ts';
 import { counted } from './format.ts';
 
@@ -14,6 +14,8 @@ export interface LogSearch {
   readonly match?: string | undefined;
   readonly since?: string | undefined;
   readonly until?: string | undefined;
+  /** How many of the last lines at `until` are left out. Lines that a task writes at once have one time. */
+  readonly skip?: number;
   readonly tail: number;
 }
 
@@ -33,6 +35,8 @@ export const EMPTY_LOG: Log = { lines: [], warnings: [] };
 
 const LINE_CHARS_MAX = 4_000;
 const WARNINGS_MAX = 5;
+/** With the lines that are shown, it stays within the API's limit for `tail`. */
+const SKIP_MAX = 90_000;
 /** In one line; each is an element of the page. */
 const MATCHES_MAX = 10;
 
@@ -48,10 +52,10 @@ export function unixSeconds(moment: string | undefined, nowMs: number): string |
 
 /** Returns the request for a search. With `after`, it follows the lines that come after those. */
 export function logsPath(search: LogSearch, nowMs: number, after?: Log): string {
-  const { names, text, match, tail } = search;
+  const { names, text, match, tail, skip = 0 } = search;
   const last = after?.lines.at(-1);
   const query = queryText({
-    tail,
+    tail: tail + skip,
     [match === 'regex' || match === 'field' ? match : 'text']: text,
     'ignore-case': true,
     since: last ? justAfter(last.time) : unixSeconds(search.since, nowMs),
@@ -78,6 +82,33 @@ export function withEntries(log: Log, entries: readonly LogEntry<FoundLine>[], l
     lines: [...log.lines, ...added].slice(-linesMax),
     warnings: [...new Set([...log.warnings, ...warnings])].slice(0, WARNINGS_MAX),
     error: entries.find((entry) => 'error' in entry)?.error ?? log.error,
+  };
+}
+
+/** Returns `skip` of a search from its text in the address. */
+export function skipOf({ until, skip = '' }: Readonly<Partial<Record<string, string>>>): number {
+  return until && /^\d+$/.test(skip) ? Math.min(Number(skip), SKIP_MAX) : 0;
+}
+
+/** Returns the end of the search that finds the lines before these. */
+export function olderThan({ lines }: Log, { until, skip = 0 }: LogSearch): Pick<LogSearch, 'until' | 'skip'> {
+  const time = lines[0]?.time;
+  return {
+    until: time,
+    skip: lines.filter((line) => line.time === time).length + (time === until ? skip : 0),
+  };
+}
+
+/** Returns what is shown of the lines that a search has found. */
+export function shownLog(log: Log, { names, until, skip = 0, tail }: LogSearch): Log {
+  const { lines, warnings } = log;
+  const isSkipped = ({ time }: ShownLine, at: number): boolean => at >= lines.length - skip && time === until;
+  // The request that follows has found no line, unlike the one before it.
+  const untrue = lines.length > 0 ? names.map(unknownNameWarning) : [];
+  return {
+    ...log,
+    lines: lines.filter((line, at) => !isSkipped(line, at)).slice(-tail),
+    warnings: warnings.filter((warning) => !untrue.includes(warning)),
   };
 }
 

@@ -28,6 +28,7 @@ export function Skeleton(): Content {
 
 const FAILURES: Readonly<Record<number, EmptyProps>> = {
   0: { icon: 'warning', title: 'No connection' },
+  400: { icon: 'warning', title: 'This is not valid' },
   403: { icon: 'secret', title: 'Your role does not allow this' },
   404: { icon: 'search', title: 'Not found' },
   503: { icon: 'warning', title: 'The cluster cannot answer now' },

@@ -1,13 +1,18 @@
 import test from 'ava';
 import {
   EMPTY_LOG,
+  type Log,
+  type LogSearch,
   logsPath,
+  olderThan,
   shortTaskName,
+  shownLog,
+  skipOf,
   splitAtMatches,
   unixSeconds,
   withEntries,
 } from '#manager/console/app/model/logs.ts';
-import type { FoundLine } from '#proto/types/log-search.ts';
+import { type FoundLine, unknownNameWarning } from '#proto/types/log-search.ts';
 
 const NOW_MS = Date.parse('2026-01-31T13:00:00Z');
 
@@ -63,4 +68,31 @@ test('matches are literal, in any case, and bounded without a loss of text', (t)
   t.is(parts.length, 21);
   t.is(parts.join(''), 'a'.repeat(100));
   t.is(shortTaskName(line('').task), 'web.1.k3v9x');
+});
+
+test('older lines: each line is shown once, also if more than a page of them have one time', (t) => {
+  const all = [1, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3].map((second, at) =>
+    line(`${at}`, `2026-01-31T12:00:0${second}Z`),
+  );
+  const page = (search: LogSearch): Log => {
+    const tail = Number(/tail=(\d+)/.exec(logsPath(search, NOW_MS))?.[1]);
+    const found = all.filter(({ time }) => time <= (search.until ?? time));
+    return shownLog(withEntries(EMPTY_LOG, found, tail), search);
+  };
+  let search: LogSearch = { names: [], tail: 3 };
+  const pages = Array.from({ length: 4 }, () => {
+    const log = page(search);
+    search = { ...search, ...olderThan(log, search) };
+    return log.lines.map(({ text }) => text).join();
+  });
+  t.deepEqual(pages, ['8,9,10', '5,6,7', '2,3,4', '0,1']);
+  const queries = [{ skip: '7' }, ...['7', '-1', '9'.repeat(30)].map((skip) => ({ until: '1h', skip }))];
+  t.deepEqual(queries.map(skipOf), [0, 7, 0, 90_000]);
+});
+
+test('a name is called unknown only if it has no line', (t) => {
+  const warning = unknownNameWarning('web');
+  const warningsWith = (...lines: FoundLine[]): readonly string[] =>
+    shownLog(withEntries(EMPTY_LOG, [...lines, { warning }], 5), { names: ['web'], tail: 5 }).warnings;
+  t.deepEqual([warningsWith(), warningsWith(line('a'))], [[warning], []]);
 });

@@ -12,7 +12,7 @@ interface LinesProps {
 
 /** Within this distance from the end, the list moves on with new lines. */
 const NEAR_END_PIXELS = 40;
-const TIME = new Intl.DateTimeFormat('en-GB', {
+export const TIME = new Intl.DateTimeFormat('en-GB', {
   ...{ month: 'short', day: 'numeric' },
   ...{ hour: '2-digit', minute: '2-digit', second: '2-digit' },
 });

@@ -7,6 +7,7 @@ import {
   type LogEntry,
   type LogSearch,
   logsPath,
+  shownLog,
   withEntries,
 } from '../../model/logs.ts';
 
@@ -30,7 +31,10 @@ export function useLog(search: LogSearch, follows: boolean): LogState {
       latest = undefined;
     };
     const timer = setInterval(render, RENDER_EVERY_MS);
-    void keepReading(search, follows, (next) => (latest = next), ended.signal);
+    const report = ({ log, failure }: LogState): void => {
+      latest = { log: log && shownLog(log, search), failure };
+    };
+    void keepReading(search, follows, report, ended.signal);
     return () => {
       clearInterval(timer);
       ended.abort();
@@ -55,7 +59,7 @@ async function keepReading(
         logsPath(search, Date.now(), known),
         signal,
       )) {
-        log = withEntries(log, entries, search.tail);
+        log = withEntries(log, entries, search.tail + (search.skip ?? 0));
         if (isFirst) continue;
         known = log;
         report({ log });

@@ -3,13 +3,13 @@ import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { address, setQuery } from '../../client/address.ts';
 import { useCell } from '../../client/cell.ts';
 import { counted } from '../../model/format.ts';
-import { type Log, shortTaskName } from '../../model/logs.ts';
+import { type Log, type LogSearch, olderThan, shortTaskName, skipOf } from '../../model/logs.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
 import { Checkbox, Choice, Filter } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Empty, Failure, Notice, Skeleton } from '../../parts/states.ts';
-import { LogLines } from './lines.ts';
+import { LogLines, TIME } from './lines.ts';
 import { useLog } from './use-log.ts';
 
 type Query = Readonly<Partial<Record<string, string>>>;
@@ -17,6 +17,7 @@ type Query = Readonly<Partial<Record<string, string>>>;
 const LINES_MAX = 1_000;
 /** A search waits this long for the next key, because it occupies every node. */
 const TYPING_MS = 300;
+const UNTIL_NOW = { until: undefined, skip: undefined };
 const RANGES = ['15m', '1h', '24h', '7d', { value: '', label: 'All' }];
 const MATCHES = [
   { value: '', label: 'Text', hint: 'Search the lines' },
@@ -26,12 +27,20 @@ const MATCHES = [
 
 /**
  * The output of services, stacks or tasks; without names, of all. The address holds the rest: `q`, `match`, `since`,
- * `until`, `paused`, and `task` for one task.
+ * `until`, `skip`, `paused`, and `task` for one task.
  */
 export function LogViewer({ names }: { readonly names: readonly string[] }): Content {
   const query: Query = useCell(address).query;
   const { q, match, since, until, task, paused } = query;
-  const search = { names: task ? [task] : names, text: q, match, since, until, tail: LINES_MAX };
+  const search = {
+    names: task ? [task] : names,
+    text: q,
+    match,
+    since,
+    until,
+    skip: skipOf(query),
+    tail: LINES_MAX,
+  };
   const { log, failure } = useLog(search, !paused && !until);
   const waiting = failure
     ? h(Failure, { error: failure })
@@ -40,7 +49,7 @@ export function LogViewer({ names }: { readonly names: readonly string[] }): Con
     ${h(Toolbar, { query })}
     ${log && failure && h(Notice, { tone: 'warning' }, `New lines are missing: ${failure.message}`)}
     ${log?.error !== undefined && h(Notice, { tone: 'error' }, log.error)}
-    ${h(Card, { isFlush: true }, log ? result(log, query) : waiting)}`;
+    ${h(Card, { isFlush: true }, log ? result(log, search) : waiting)}`;
 }
 
 function Toolbar({ query }: { readonly query: Query }): Content {
@@ -48,29 +57,37 @@ function Toolbar({ query }: { readonly query: Query }): Content {
   const [typed, setTyped] = useState(q);
   useLayoutEffect(() => setTyped(q), [q]);
   useEffect(() => {
-    const timer = setTimeout(() => typed !== q && setQuery({ q: typed }), TYPING_MS);
+    const timer = setTimeout(() => typed !== q && setQuery({ q: typed, skip: undefined }), TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
   const label = MATCHES.find(({ value }) => value === match)?.hint ?? 'Search the lines';
   const limit = (key: string, text: string): Content =>
-    h(Button, { label: text, icon: 'close', onClick: () => setQuery({ [key]: undefined }) });
-  const follow = (isOn: boolean): void => setQuery({ paused: isOn ? undefined : 1, until: undefined });
-  const setRange = (value: string): void => setQuery({ since: value, until: undefined });
+    h(Button, { label: text, icon: 'close', onClick: () => setQuery({ [key]: undefined, skip: undefined }) });
+  const follow = (isOn: boolean): void => setQuery({ paused: isOn ? undefined : 1, ...UNTIL_NOW });
+  const setRange = (value: string): void => setQuery({ since: value, ...UNTIL_NOW });
   return html`
     <div class="row">
       ${h(Filter, { label, value: typed, onChange: setTyped })}
-      ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value }) })}
+      ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value, skip: undefined }) })}
       ${task && limit('task', `Only ${shortTaskName(task)}`)}
-      ${until && limit('until', `Until ${until.replace(/\.\d+/, '')}`)}
+      ${until && limit('until', `Until ${momentText(until)}`)}
       <span class="end" />
       ${h(Checkbox, { label: 'Follow', value: !paused && !until, onChange: follow })}
       ${h(Choice, { label: 'Time range', value: since, options: RANGES, onChange: setRange })}
     </div>`;
 }
 
-function result({ lines, warnings }: Log, { q, match, since }: Query): Content {
+/** Returns a time as the lines have it, in the browser's zone. Other text stays. */
+function momentText(moment: string): string {
+  const ms = /^\d{4}-/.test(moment) ? Date.parse(moment) : Number.NaN;
+  return Number.isNaN(ms) ? moment : TIME.format(ms);
+}
+
+function result(log: Log, search: LogSearch): Content {
+  const { lines, warnings } = log;
+  const { text: q, match, since } = search;
   const isCut = lines.length === LINES_MAX;
-  const older = (): void => setQuery({ until: lines[0]?.time });
+  const older = (): void => setQuery(olderThan(log, search));
   const hint =
     q || since ? 'Try another search, or a longer time.' : 'No task has written a line that is still kept.';
   const list =
