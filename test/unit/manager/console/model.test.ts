@@ -3,6 +3,7 @@ import test from 'ava';
 import { hrefOf, matchedName, parseAddress } from '#manager/console/app/model/address.ts';
 import { bytesText, commandLine, relativeText } from '#manager/console/app/model/format.ts';
 import { search } from '#manager/console/app/model/search.ts';
+import { commandWords } from '#manager/console/app/model/service/words.ts';
 import fc from '#test/support/fast-check.ts';
 
 test('address: names and parameters with any characters are read as they were written', (t) => {
@@ -27,6 +28,22 @@ test('commandLine: a shell reads the same words', (t) => {
   const line = commandLine(['printf', '%s|', ...words]);
   t.is(execFileSync('sh', ['-c', line]).toString(), `${words.join('|')}|`);
   t.is(commandLine(['shoal', 'service', 'scale', 'web=3']), 'shoal service scale web=3');
+});
+
+test('commandWords: quotes hold a word together, and any text is split or refused', (t) => {
+  t.deepEqual(commandWords(` sh -c "echo 'a  b' \\"$X\\"" a\\ b ''`), [
+    'sh',
+    '-c',
+    `echo 'a  b' "$X"`,
+    'a b',
+    '',
+  ]);
+  for (const open of ['"a', `a 'b`, 'a\\']) t.is(commandWords(open), undefined);
+  const text = fc.string({ unit: fc.constantFrom(...`a '"\\$\n`) });
+  fc.assert(
+    fc.property(fc.array(text), (words) => void t.deepEqual(commandWords(commandLine(words)), words)),
+  );
+  fc.assert(fc.property(text, (line) => void commandWords(line)));
 });
 
 test('format: sizes and times have their largest unit', (t) => {

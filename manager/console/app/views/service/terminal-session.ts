@@ -1,12 +1,13 @@
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
-import { apiPath, request } from '../../client/api.ts';
+import { apiPath, asApiError, request } from '../../client/api.ts';
 import { socketUrl } from '../../client/session.ts';
 
 interface TerminalOpts {
   readonly element: HTMLElement;
   readonly taskId: string;
   readonly words: readonly string[];
+  readonly hasScreenReader: boolean;
   readonly onOpen: () => void;
 }
 
@@ -17,11 +18,11 @@ const MESSAGE_BYTES_MAX = 64 * 2 ** 10;
 
 /** Runs a command in a task, and returns its exit status. The signal hangs up, and removes the terminal. */
 export async function runInTerminal(
-  { element, taskId, words, onOpen }: TerminalOpts,
+  { element, taskId, words, hasScreenReader, onOpen }: TerminalOpts,
   signal: AbortSignal,
 ): Promise<number> {
   signal.throwIfAborted();
-  const terminal = openTerminal(element, signal);
+  const terminal = openTerminal(element, hasScreenReader, signal);
   const body = {
     ...{ Cmd: words, Env: ['TERM=xterm-256color'], Tty: true, ConsoleSize: [terminal.rows, terminal.cols] },
     ...{ AttachStdin: true, AttachStdout: true, AttachStderr: true },
@@ -42,19 +43,28 @@ export async function runInTerminal(
   await new Promise((resolve) => socket.addEventListener('close', resolve));
   signal.throwIfAborted();
   terminal.options.disableStdin = true;
-  const { ExitCode } = await request<{ readonly ExitCode: number | null }>('GET', apiPath`/exec/${Id}/json`, {
+  return await exitCodeOf(Id, signal);
+}
+
+async function exitCodeOf(id: string, signal: AbortSignal): Promise<number> {
+  const lost = (cause: string): Error =>
+    new Error(`The connection was lost (${cause}). Close this terminal, and open another.`);
+  const { ExitCode } = await request<{ readonly ExitCode: number | null }>('GET', apiPath`/exec/${id}/json`, {
     signal,
+  }).catch((error: unknown) => {
+    throw lost(asApiError(error).message);
   });
-  if (ExitCode === null) throw new Error('The connection has ended before the command did.');
+  if (ExitCode === null) throw lost('the command had not ended');
   return ExitCode;
 }
 
-function openTerminal(element: HTMLElement, signal: AbortSignal): Terminal {
+function openTerminal(element: HTMLElement, screenReaderMode: boolean, signal: AbortSignal): Terminal {
   const { fontFamily, backgroundColor: background, color: foreground } = getComputedStyle(element);
   const terminal = new Terminal({
     fontFamily,
     fontSize: 13,
     minimumContrastRatio: 4.5,
+    screenReaderMode,
     theme: { background, foreground },
   });
   const fit = new FitAddon();

@@ -4,12 +4,13 @@ import { useParameter } from '../../client/address.ts';
 import { asApiError } from '../../client/api.ts';
 import { commandLine } from '../../model/format.ts';
 import type { TaskRow } from '../../model/service/tasks.ts';
+import { commandWords } from '../../model/service/words.ts';
 import type { State } from '../../model/tones.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
 import { Command } from '../../parts/command.ts';
-import { Field } from '../../parts/field.ts';
+import { Checkbox, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Empty, loaded, Notice } from '../../parts/states.ts';
 import { type ServiceProps, useServiceTasks } from './context.ts';
@@ -17,7 +18,11 @@ import { type ServiceProps, useServiceTasks } from './context.ts';
 interface Session {
   readonly task: TaskRow;
   readonly words: readonly string[];
+  readonly hasScreenReader: boolean;
 }
+
+/** In the browser's storage. The mode is a choice, because it slows the terminal down. */
+const SCREEN_READER_KEY = 'shoal.screen-reader';
 
 /** A command in a running task. An address never starts one: that takes the user's own click. */
 export function TerminalTab({ service }: ServiceProps): Content {
@@ -42,6 +47,7 @@ interface ChooserProps {
 function Chooser({ service, tasks, onOpen }: ChooserProps): Content {
   const [wanted, setWanted] = useParameter('task');
   const [command, setCommand] = useState('sh');
+  const [hasScreenReader, setScreenReader] = useState(localStorage.getItem(SCREEN_READER_KEY) === 'true');
   const task = tasks.find(({ id }) => id === wanted) ?? tasks[0];
   if (task === undefined)
     return h(
@@ -49,12 +55,13 @@ function Chooser({ service, tasks, onOpen }: ChooserProps): Content {
       {},
       h(Empty, { icon: 'terminal', title: 'No task runs' }, html`<p>The overview tells why.</p>`),
     );
-  const words = command.split(/\s+/).filter(Boolean);
+  const words = commandWords(command) ?? [];
   const options = tasks.map(({ id, name, node }) => ({ value: id, label: `${name} on ${node}` }));
   const place = /\.\d+$/.test(task.name) ? [task.name] : ['--node', task.node ?? '', service];
   const submit = (event: Event): void => {
     event.preventDefault();
-    onOpen({ task, words });
+    localStorage.setItem(SCREEN_READER_KEY, `${hasScreenReader}`);
+    onOpen({ task, words, hasScreenReader });
   };
   return h(
     Card,
@@ -68,7 +75,14 @@ function Chooser({ service, tasks, onOpen }: ChooserProps): Content {
         ${h(Field, { label: 'Command', value: command, onChange: setCommand })}
         ${h(Button, { label: 'Open terminal', icon: 'terminal', kind: 'primary', isDisabled: words.length === 0 })}
       </form>`,
-    h(Command, { text: commandLine(['shoal', 'service', 'exec', ...place, '--', ...words]) }),
+    h(Checkbox, {
+      label: 'Let a screen reader read the output',
+      value: hasScreenReader,
+      onChange: setScreenReader,
+    }),
+    words.length === 0
+      ? html`<p class="muted">Enter a command, and close its quotes.</p>`
+      : h(Command, { text: commandLine(['shoal', 'service', 'exec', ...place, '--', ...words]) }),
   );
 }
 
@@ -82,10 +96,8 @@ function Screen({ session, onClose }: { readonly session: Session; readonly onCl
       const { runInTerminal } = await import('./terminal-session.ts');
       const onOpen = (): void => setState({ tone: 'good', text: 'connected' });
       const element = holder.current as HTMLDivElement;
-      const code = await runInTerminal(
-        { element, taskId: session.task.id, words: session.words, onOpen },
-        ended.signal,
-      );
+      const { task, ...opts } = session;
+      const code = await runInTerminal({ element, taskId: task.id, ...opts, onOpen }, ended.signal);
       setState({ tone: code === 0 ? 'done' : 'error', text: `exit status ${code}` });
     };
     run().catch((failure: unknown) => {
