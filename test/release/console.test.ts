@@ -13,6 +13,7 @@ import {
   PHONE,
   settled,
 } from '#test/support/console/browser.ts';
+import { CHANGE_STEPS } from '#test/support/console/change-steps.ts';
 import { BROKEN_OBJECTS, eachPage } from '#test/support/console/pages.ts';
 import { PLANTED, PLANTED_ELEMENTS, PLANTED_PAGES, plantMarkup } from '#test/support/console/planted.ts';
 import { breakSample, deploySample, SAMPLE_NODES } from '#test/support/console/sample-cluster.ts';
@@ -43,22 +44,41 @@ const STEPS = [
   drainsByKeyboard,
 ];
 
-test('console: every view is accessible, complete and safe, and stacks and nodes can be changed', (t) =>
-  withCluster(t, SAMPLE_NODES, async (cluster) => {
-    await deploySample(cluster);
-    await plantMarkup(cluster);
-    await breakSample(cluster);
+test.serial(
+  'console: every view is accessible, complete and safe, and stacks and nodes can be changed',
+  (t) =>
+    withCluster(t, SAMPLE_NODES, async (cluster) => {
+      await deploySample(cluster);
+      await plantMarkup(cluster);
+      await breakSample(cluster);
+      await using browser = await launchBrowser(cluster);
+      const tab = await openAsAdministrator(browser, cluster.node('m1'));
+      const hosts = hostsAskedBy(tab.page);
+      await tab.page.reload();
+      for (const step of STEPS) {
+        t.log(step.name);
+        await step({ t, cluster, browser, ...tab });
+      }
+      t.deepEqual([...hosts], [new URL(tab.page.url()).host], 'no request leaves the origin');
+      t.deepEqual(tab.errors, [], 'no error, and no violation of the content policy');
+    }),
+);
+
+test.serial('console: changes, searches and failures tell what has happened', (t) =>
+  withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
     await using browser = await launchBrowser(cluster);
     const tab = await openAsAdministrator(browser, cluster.node('m1'));
-    const hosts = hostsAskedBy(tab.page);
-    await tab.page.reload();
-    for (const step of STEPS) {
+    for (const step of CHANGE_STEPS) {
       t.log(step.name);
-      await step({ t, cluster, browser, ...tab });
+      await step({ t, cluster, ...tab });
     }
-    t.deepEqual([...hosts], [new URL(tab.page.url()).host], 'no request leaves the origin');
-    t.deepEqual(tab.errors, [], 'no error, and no violation of the content policy');
-  }));
+    // One step kills the daemon.
+    t.deepEqual(
+      tab.errors.filter((error) => !error.includes('net::ERR_')),
+      [],
+    );
+  }),
+);
 
 /** Returns a set that collects the hosts and ports of the page's requests and WebSockets. */
 function hostsAskedBy(page: Page): ReadonlySet<string> {

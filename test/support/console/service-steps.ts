@@ -7,12 +7,12 @@ import type { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 import type { ConsolePage } from './browser.ts';
 
-interface Scene extends ConsolePage {
+export interface Scene extends ConsolePage {
   readonly t: ExecutionContext;
   readonly cluster: E2eCluster;
 }
 
-const CREATE = ['service', 'create', '--detach', '--no-resolve-image', '--name'];
+export const CREATE = ['service', 'create', '--detach', '--no-resolve-image', '--name'];
 const MARKUP = '<img src=x onerror=alert(1)>';
 const CRASH = `printf '\\033[31mSMTP_URL is missing ${MARKUP}\\n' >&2; exit 1`;
 const CRASH_SHOWN = `\\x1b[31mSMTP_URL is missing ${MARKUP}`;
@@ -27,7 +27,7 @@ export const SERVICE_STEPS = [
   onlyLooks,
 ];
 
-function button(within: Pick<Page, 'getByRole'>, name: string): ReturnType<Page['getByRole']> {
+export function button(within: Pick<Page, 'getByRole'>, name: string): ReturnType<Page['getByRole']> {
   return within.getByRole('button', { name, exact: true });
 }
 

@@ -1,9 +1,9 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Action as Right } from '#proto/http/access.ts';
-import { asApiError } from '../client/api.ts';
+import { ApiError, asApiError } from '../client/api.ts';
 import { Cell, useCell } from '../client/cell.ts';
-import { announceChanges } from '../client/live.ts';
+import { announceChanges, useConnection } from '../client/live.ts';
 import { may } from '../client/user.ts';
 import { commandLine } from '../model/format.ts';
 import { Button, type ButtonProps } from './button.ts';
@@ -46,6 +46,9 @@ interface Outcome {
 
 /** A plan waits this long for the next key. */
 const TYPING_MS = 300;
+const NO_REPLY =
+  'The manager has not answered, so it is unknown whether this was done. Check that before you try again.';
+const NOT_LIVE = 'The cluster does not answer now. This is the last known state.';
 
 /** The shell shows the dialog, so that it outlasts the row of an object that it removes. */
 const openDialog = new Cell<Content>(undefined);
@@ -72,16 +75,21 @@ export function OpenAction(): Content {
   return useCell(openDialog);
 }
 
-async function outcomeOf(work: () => Content | Promise<Content>): Promise<Outcome> {
+async function outcomeOf(work: () => Content | Promise<Content>, noReply?: string): Promise<Outcome> {
   try {
     return { content: await work() };
   } catch (error) {
-    return { error: asApiError(error).message };
+    const isUnanswered = error instanceof ApiError && error.status === 0;
+    return { error: (isUnanswered ? noReply : undefined) ?? asApiError(error).message };
   }
 }
 
-/** Returns the plan for exactly these values; undefined until it has arrived. */
-function usePlan<Values extends object>(action: Action<Values>, values: Values): Outcome | undefined {
+/** Returns the plan for exactly these values; undefined until it has arrived. It is made again when `isLive` changes. */
+function usePlan<Values extends object>(
+  action: Action<Values>,
+  values: Values,
+  isLive: boolean,
+): Outcome | undefined {
   const [plan, setPlan] = useState<Outcome & { readonly values: Values }>();
   useEffect(() => {
     if (action.lacks?.(values) !== undefined) return undefined;
@@ -95,7 +103,7 @@ function usePlan<Values extends object>(action: Action<Values>, values: Values):
       clearTimeout(timer);
       ended.abort();
     };
-  }, [action, values]);
+  }, [action, values, isLive]);
   return plan?.values === values ? plan : undefined;
 }
 
@@ -103,32 +111,44 @@ function ActionDialog<Values extends object>({ action }: { readonly action: Acti
   const [values, setValues] = useState(action.initial);
   const [isBusy, setBusy] = useState(false);
   const [result, setResult] = useState<Outcome>();
-  const plan = usePlan(action, values);
+  const isLive = useConnection() === 'live';
+  const isDone = result !== undefined && result.error === undefined;
+  // Without a connection, the reply may never come.
+  const isLocked = isBusy && isLive;
+  const plan = usePlan(action, values, isLive);
   const isReady = plan !== undefined && plan.error === undefined && !isBusy;
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
     if (!isReady) return;
     setBusy(true);
-    setResult(await outcomeOf(() => action.run(values)));
+    setResult(await outcomeOf(() => action.run(values), NO_REPLY));
     setBusy(false);
     announceChanges();
+  };
+  const change = (changes: Partial<Values>): void => {
+    setValues((old) => ({ ...old, ...changes }));
+    setResult(undefined);
   };
   const kind = action.isDangerous ? 'danger' : 'primary';
   const form = html`
     <form onSubmit=${submit}>
       <div class="dialog-body">
-        ${action.fields?.(values, (changes) => setValues((old) => ({ ...old, ...changes })))}
+        ${action.fields?.(values, change)}
         ${preview(action, values, plan)}
         ${result?.error !== undefined && h(Notice, { tone: 'error' }, result.error)}
       </div>
       <footer>
-        ${h(Button, { label: 'Cancel', isDisabled: isBusy, onClick: close })}
+        ${h(Button, { label: 'Cancel', isDisabled: isLocked, onClick: close })}
         ${h(Button, { label: action.confirm, kind, isDisabled: !isReady, icon: isBusy ? 'busy' : undefined })}
       </footer>
     </form>`;
-  const isDone = result !== undefined && result.error === undefined;
-  const body = isDone ? h(Result, {}, result.content) : form;
-  return h(Dialog, { label: action.title, onClose: close, isBusy }, html`<h2>${action.title}</h2>`, body);
+  const body = isDone ? h(Result, { isLive }, result.content) : form;
+  return h(
+    Dialog,
+    { label: action.title, onClose: close, isBusy: isLocked },
+    html`<h2>${action.title}</h2>`,
+    body,
+  );
 }
 
 function preview<Values extends object>(
@@ -152,10 +172,11 @@ function focus(element: HTMLElement | null): void {
   element?.focus();
 }
 
-function Result({ children }: { readonly children?: Content }): Content {
+function Result({ isLive, children }: { readonly isLive: boolean; readonly children?: Content }): Content {
   return html`
     <div class="dialog-body" role="status" tabindex="-1" ref=${focus}>
       ${typeof children === 'string' ? h(Notice, { tone: 'good' }, children) : children}
+      ${!isLive && h(Notice, { tone: 'warning' }, NOT_LIVE)}
     </div>
     <footer>${h(Button, { label: 'Close', kind: 'primary', onClick: close })}</footer>`;
 }

@@ -16,8 +16,10 @@ export function Command({ text }: { readonly text: string }): Content {
   const look = isCopied
     ? ({ label: 'Copied', icon: 'done' } as const)
     : ({ label: 'Copy', icon: 'copy' } as const);
+  // The lines of a file must not be wrapped. They scroll instead, also by keyboard.
+  const file = text.includes('\n') && { class: 'file', tabindex: 0 };
   return html`
     <div class="command">
-      <code>${text}</code>${h(Button, { ...look, kind: 'quiet', isIconOnly: true, onClick: () => void copy() })}
+      <code ...${file}>${text}</code>${h(Button, { ...look, kind: 'quiet', isIconOnly: true, onClick: () => void copy() })}
     </div>`;
 }

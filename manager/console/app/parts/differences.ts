@@ -5,7 +5,7 @@ import { type Content, html } from './html.ts';
 export function Differences({ changes }: { readonly changes: readonly FieldChange[] }): Content {
   const fields = changes.map(
     ({ Field, Removed, Added }) => html`
-      <dt>${Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '')}</dt>
+      <dt>${Field.replace(/^(TaskTemplate\.(ContainerSpec\.)?|Mode\.Replicated\.)/, '')}</dt>
       <dd>
         ${Removed.map((value) => html`<del><b>−</b>${value}</del>`)}
         ${Added.map((value) => html`<ins><b>+</b>${value}</ins>`)}

@@ -29,7 +29,14 @@ export async function planOf(
   const plan = await request<PlanView>('POST', '/shoal/plan', { body: { Requests }, signal });
   const isEmpty = plan.Objects.length + plan.Services.length === 0 && plan.Volumes === undefined;
   const forecast = isEmpty && own.length > 0 ? [] : planLines({ ...plan, Warnings: [] });
-  return h(PlanLines, { lines: [...own, ...forecast], warnings: plan.Warnings ?? [] });
+  return h(PlanLines, { lines: [...own, ...forecast], warnings: warningsOf(plan) });
+}
+
+/** Includes those that the requests would be answered with, as of an image that no registry has. */
+function warningsOf({ Replies, Warnings = [] }: PlanView): string[] {
+  const ofReply = (text: string): readonly string[] =>
+    (JSON.parse(text || '{}') as { readonly Warnings?: readonly string[] | null }).Warnings ?? [];
+  return [...Warnings, ...Replies.flatMap(ofReply)];
 }
 
 interface PlanLinesProps {

@@ -3,19 +3,22 @@ import { commandLine } from '#manager/console/app/model/format.ts';
 import { loadCharts, marksOf } from '#manager/console/app/model/service/charts.ts';
 import {
   changing,
+  environmentHint,
   forcing,
   formLacks,
   formOf,
   rollingBack,
   scaling,
+  unforecastLines,
 } from '#manager/console/app/model/service/edits.ts';
+import { awaitedRun, changeState, tellingTasks } from '#manager/console/app/model/service/progress.ts';
 import type {
   RequestJson,
   ServiceJson,
   SpecJson,
   TaskJson,
 } from '#manager/console/app/model/service/replies.ts';
-import { outcomeState, revisionRows } from '#manager/console/app/model/service/revisions.ts';
+import { changesBetween, outcomeState, revisionRows } from '#manager/console/app/model/service/revisions.ts';
 import { runRange, runsOf } from '#manager/console/app/model/service/runs.ts';
 import { canRollBack, imageText } from '#manager/console/app/model/service/summary.ts';
 import { lastFailed, type TaskRow, taskRows } from '#manager/console/app/model/service/tasks.ts';
@@ -109,6 +112,7 @@ test('runs: a failed task counts unless another has completed its slot', (t) => 
 test('edits: only what the user has changed is applied, also to a newer spec', (t) => {
   const before = formOf(CONTAINER);
   t.deepEqual(before, { image: 'web:1', env: 'A=1\nB=2' });
+  t.regex(environmentHint(CONTAINER), /not shown, and stay: KEY\.$/);
   const edit = changing('web', before, { ...before, env: 'A=3\n\nC=x y' });
   const newer = {
     ...SPEC,
@@ -263,4 +267,49 @@ test('edits: a rollback is refused after another one, which has made the bad spe
     conflict?.({ ...SERVICE, Spec: good, PreviousSpec: SPEC }) ?? '',
     /^web was changed or rolled back/,
   );
+});
+
+test('edits: a plan tells of canaries, and whether a scheduled job runs', (t) => {
+  const linesOf = (label: string, apply: (spec: SpecJson) => SpecJson): string => {
+    const spec = { ...SPEC, Labels: { [label]: '1' } };
+    return unforecastLines(spec, apply(spec)).join();
+  };
+  const change = changing('web', formOf(CONTAINER), { image: 'web:2', env: '' }).apply;
+  t.regex(linesOf('shoal.update.canary', change), /^Canaries \(1\) come first/);
+  t.is(linesOf('shoal.update.canary', scaling('web', 3).apply), '');
+  t.is(linesOf('other', change), '');
+  t.regex(linesOf('shoal.schedule', forcing('web').apply), /^The job runs now/);
+  t.regex(linesOf('shoal.schedule', change), /^The job does not run/);
+});
+
+test('progress: old tasks and earlier runs are not the success of a change', (t) => {
+  const stateIn = (State: string): string =>
+    changeState({ ...SERVICE, UpdateStatus: { State, StartedAt: at(0), Message: '' } }, 'running').text;
+  t.deepEqual(['updating', 'paused', 'completed'].map(stateIn), ['updating', 'paused', 'running']);
+  const failed = 'f'.repeat(25);
+  const rows = rowsOf([
+    task('a', 'running', 1),
+    task('b', 'preparing', 2),
+    task('c', 'failed', 1),
+    task(failed, 'failed', 1),
+  ]);
+  const UpdateStatus = { State: 'paused', StartedAt: at(0), Message: `update paused due to task ${failed}` };
+  t.deepEqual(
+    tellingTasks({ ...SERVICE, UpdateStatus }, rows).map(({ id }) => id),
+    [failed, 'b'],
+  );
+  const tasks = [task('a', 'complete', 1, { JobIteration: { Index: 0 } })];
+  const resultOf = (Index: number): unknown =>
+    awaitedRun({ ...SERVICE, JobStatus: { JobIteration: { Index } } }, tasks)?.Result;
+  t.deepEqual([0, 1].map(resultOf), ['completed', undefined]);
+});
+
+test('revisions: a rotated secret is shown by its name, id and file', (t) => {
+  const File = { Name: 'key', UID: '0', GID: '0', Mode: 0o444 };
+  const using = (SecretID: string): unknown => ({
+    TaskTemplate: { ContainerSpec: { Secrets: [{ File, SecretID, SecretName: 'db' }] } },
+  });
+  t.like(changesBetween(using('old'), using('new')), [
+    { Removed: ['db (old) at key (0:0, mode 444)'], Added: ['db (new) at key (0:0, mode 444)'] },
+  ]);
 });

@@ -52,8 +52,17 @@ export function rollingBack({ Spec: { Name: name }, PreviousSpec }: ServiceJson)
 export function formOf({ Image, Env = [] }: ContainerJson): ContainerForm {
   return {
     image: Image.replace(/(?<=:[\w.-]+)@sha256:\w+$/, ''),
-    env: Env.filter((entry) => !/[\r\n]/.test(entry)).join('\n'),
+    env: Env.filter((entry) => !hasLines(entry)).join('\n'),
   };
+}
+
+export function environmentHint({ Env = [] }: ContainerJson): string {
+  const hidden = Env.filter(hasLines).map(keyOf).join(', ');
+  return `NAME=VALUE on each line.${hidden && ` Values with several lines are not shown, and stay: ${hidden}.`}`;
+}
+
+function hasLines(entry: string): boolean {
+  return /[\r\n]/.test(entry);
 }
 
 function entriesOf({ env }: ContainerForm): string[] {
@@ -108,4 +117,18 @@ export function changing(name: string, before: ContainerForm, after: ContainerFo
     ],
     ...(Image !== undefined && { query: { resolveImage: '1' } }),
   };
+}
+
+/** Returns the effects of an update that a forecast lacks: it has no schedules, and goes past the wait of canaries. */
+export function unforecastLines({ TaskTemplate: old }: SpecJson, after: SpecJson): string[] {
+  const { Labels = {}, TaskTemplate: now } = after;
+  const canaries = Labels['shoal.update.canary'];
+  const isForced = (now.ForceUpdate ?? 0) !== (old.ForceUpdate ?? 0);
+  if (Labels['shoal.schedule'] !== undefined)
+    return [
+      isForced ? 'The job runs now, or after its run in progress.' : 'The job does not run until it is due.',
+    ];
+  return canaries !== undefined && JSON.stringify(old) !== JSON.stringify(now)
+    ? [`Canaries (${canaries}) come first. The other tasks follow when these are promoted.`]
+    : [];
 }

@@ -49,6 +49,8 @@ export interface ServiceJson {
     readonly Ports?: readonly PortJson[];
     readonly VirtualIPs?: readonly { readonly Addr: string }[];
   };
+  /** The run that was requested last. It may not have begun. */
+  readonly JobStatus?: { readonly JobIteration: { readonly Index: number } };
   readonly UpdateStatus?: { readonly State: string; readonly StartedAt: string; readonly Message: string };
 }
 

@@ -20,11 +20,29 @@ export function changesBetween(before: unknown, after: unknown): FieldChange[] {
   const valuesOf = (values: typeof added, field: string): string[] =>
     values
       .filter(({ path }) => path.join('.') === field)
-      .map(({ value }) => withShortDigests(withoutUrlPasswords(shownValue(field, value))));
+      .map(({ value }) => withShortDigests(withoutUrlPasswords(shownValue(field, valueText(field, value)))));
   return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
     .filter((field) => field !== IMAGE_LABEL)
     .sort()
     .map((Field) => ({ Field, Removed: valuesOf(removed, Field), Added: valuesOf(added, Field) }));
+}
+
+/** A secret or config, as a spec refers to it. */
+type ReferenceJson = Partial<Record<`${'Secret' | 'Config'}${'ID' | 'Name'}`, string>> & {
+  readonly File?: {
+    readonly Name: string;
+    readonly UID: string;
+    readonly GID: string;
+    readonly Mode: number;
+  };
+};
+
+/** The versions of a rotated secret or config differ only in their ids. */
+function valueText(field: string, value: string): string {
+  if (!/^TaskTemplate\.ContainerSpec\.(Secrets|Configs)$/.test(field)) return value;
+  const { SecretName, SecretID, ConfigName, ConfigID, File } = JSON.parse(value) as ReferenceJson;
+  const name = `${SecretName ?? ConfigName} (${(SecretID ?? ConfigID)?.slice(0, 12)})`;
+  return File ? `${name} at ${File.Name} (${File.UID}:${File.GID}, mode ${File.Mode.toString(8)})` : name;
 }
 
 /** Returns the revisions, the newest first. */

@@ -1,5 +1,6 @@
 import { h } from 'preact';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
+import { checkName } from '../../../../access/login/checks.ts';
 import type { CodeView, RightsView } from '../../../../access/login/views.ts';
 import { creationChange, creationLines, type GrantValues, grantableRoles } from '../../model/lists/access.ts';
 import type { Action } from '../../parts/action.ts';
@@ -12,6 +13,8 @@ interface Creation {
   readonly kind: 'user' | 'token';
   readonly creator: RightsView;
   readonly projects: readonly string[];
+  /** Names that exist, as far as they are known. */
+  readonly taken?: readonly string[] | undefined;
   /** Shows the invitation or the token, which no later reply has. */
   readonly show: (code: CodeView) => Content;
 }
@@ -27,7 +30,7 @@ const LOOKS = {
 };
 
 export function creationAction(creation: Creation): Action<GrantValues> {
-  const { kind, projects, show } = creation;
+  const { kind, projects, taken = [], show } = creation;
   const { title, confirm, expires } = LOOKS[kind];
   return {
     title,
@@ -36,7 +39,12 @@ export function creationAction(creation: Creation): Action<GrantValues> {
     fields: (values, set) => fields(creation, values, set),
     lacks: ({ name }) => (name === '' ? 'Enter a name.' : undefined),
     command: (values) => creationChange(kind, values).command,
-    plan: (values) => h(PlanLines, { lines: creationLines(kind, values) }),
+    plan: (values) => {
+      checkName(kind, values.name);
+      if (taken.includes(values.name))
+        throw new Error(`${kind} ${values.name} already exists: choose another name`);
+      return h(PlanLines, { lines: creationLines(kind, values) });
+    },
     run: async (values) => show(await send<CodeView>(creationChange(kind, values))),
   };
 }

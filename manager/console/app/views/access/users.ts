@@ -84,6 +84,7 @@ function inviteAgain(name: string): Action<InviteValues> {
 export function Users(): Content {
   const users = useApi<readonly UserView[]>('/shoal/access/users', { on: ['user'] });
   const projects = useProjects().data?.map(({ Name }) => Name);
+  const taken = users.data?.map(({ Name }) => Name);
   const creator = { Administrator: true, Grants: [] };
   const invite = h(ActionButton<GrantValues>, {
     label: 'Invite a user',
@@ -91,7 +92,8 @@ export function Users(): Content {
     kind: 'primary',
     right: 'administer',
     isDisabled: projects === undefined,
-    action: () => creationAction({ kind: 'user', creator, projects: projects ?? [], show: invitation }),
+    action: () =>
+      creationAction({ kind: 'user', creator, projects: projects ?? [], taken, show: invitation }),
   });
   return h(
     Page,

@@ -1,32 +1,31 @@
 import { h } from 'preact';
 import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { apiPath, request } from '../../client/api.ts';
-import { useStatus } from '../../client/live.ts';
-import { useApi } from '../../client/use-api.ts';
 import { queryText } from '../../model/address.ts';
 import { counted } from '../../model/format.ts';
 import {
   type ContainerForm,
   changing,
   type Edit,
+  environmentHint,
   forcing,
   formLacks,
   formOf,
   rollingBack,
   scaling,
+  unforecastLines,
 } from '../../model/service/edits.ts';
 import type { ServiceJson, SpecJson } from '../../model/service/replies.ts';
 import { changesBetween } from '../../model/service/revisions.ts';
-import { canRollBack, isJob, updateState } from '../../model/service/summary.ts';
-import { serviceState } from '../../model/tones.ts';
+import { canRollBack, isJob } from '../../model/service/summary.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
-import { Badge } from '../../parts/badge.ts';
 import { Differences } from '../../parts/differences.ts';
 import { Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines, planOf } from '../../parts/plan.ts';
 import { Notice } from '../../parts/states.ts';
 import type { ServiceProps } from './context.ts';
+import { Progress } from './progress.ts';
 
 interface Update {
   readonly current: ServiceJson;
@@ -82,9 +81,11 @@ async function planUpdate(
   signal: AbortSignal,
 ): Promise<Content> {
   const { current, path, body } = await updateOf(service, edit);
-  const after = edit.query?.['rollback'] === undefined ? body : current.PreviousSpec;
+  const isRollback = edit.query?.['rollback'] !== undefined;
+  const after = isRollback ? current.PreviousSpec : body;
   const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
-  const forecast = await planOf([{ method: 'POST', path, body }], signal);
+  const own = isRollback ? [] : unforecastLines(current.Spec, body);
+  const forecast = await planOf([{ method: 'POST', path, body }], signal, own);
   return html`<div class="column">${changes.length > 0 && h(Differences, { changes })}${forecast}</div>`;
 }
 
@@ -106,25 +107,6 @@ function editing<Values extends object>(
   };
 }
 
-/** The manager answers when it has stored a change. This shows what then comes of it. */
-function Progress({
-  id,
-  warnings = [],
-}: {
-  readonly id: string;
-  readonly warnings?: readonly string[];
-}): Content {
-  const service = useApi<ServiceJson>(apiPath`/services/${id}`, { on: ['service'] }).data;
-  const status = useStatus()?.Services.find(({ ID }) => ID === id);
-  const update = service && updateState(service);
-  const count = status && `${status.RunningTasks} of ${counted(status.DesiredTasks, 'task')} running`;
-  return html`
-    ${h(Notice, { tone: 'good' }, 'The change is stored. The cluster carries it out, also if you close this.')}
-    ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
-    ${status && html`<p class="row">Now: ${h(Badge, serviceState(status.Health))} ${count}</p>`}
-    ${update && html`<p class="muted">Last update: ${update.text}</p>`}`;
-}
-
 function scale(service: ServiceJson): Action<Replicas> {
   const { Name, Mode } = service.Spec;
   const now = Mode.Replicated?.Replicas ?? 0;
@@ -140,7 +122,7 @@ function scale(service: ServiceJson): Action<Replicas> {
     lacks: ({ replicas }) =>
       /^\d{1,9}$/.test(replicas) && Number(replicas) !== now
         ? undefined
-        : `Enter a whole number other than ${now}.`,
+        : `Enter a number of tasks other than ${now}.`,
     ...editing<Replicas>(service, ({ replicas }) => scaling(Name, Number(replicas))),
   };
 }
@@ -159,7 +141,7 @@ function change(service: ServiceJson): Action<ContainerForm> {
     ...{ title: `Change ${Name}`, confirm: 'Update', initial },
     fields: ({ image, env }, set) => html`
       ${h(Field, { label: 'Image', value: image, onChange: (value) => set({ image: value }) })}
-      ${h(Field, { label: 'Environment', type: 'lines', hint: 'NAME=VALUE on each line', value: env, onChange: (value) => set({ env: value }) })}
+      ${h(Field, { label: 'Environment', type: 'lines', hint: environmentHint(TaskTemplate.ContainerSpec), value: env, onChange: (value) => set({ env: value }) })}
       ${stack && h(Notice, { tone: 'neutral' }, `Change the file of the stack ${stack}, too: its next deployment applies what is in the file.`)}`,
     lacks: (form) => formLacks(initial, form),
     ...editing<ContainerForm>(service, (form) => changing(Name, initial, form)),

@@ -13,6 +13,7 @@ export interface ServiceProps {
 }
 
 interface ServiceTasks {
+  readonly tasks: readonly TaskJson[] | undefined;
   readonly rows: Loading<readonly TaskRow[]>;
   readonly explanation: ServiceExplanation | undefined;
   readonly load: ServiceLoadView | undefined;
@@ -35,6 +36,7 @@ export function useServiceTasks(service: ServiceJson): ServiceTasks {
   const facts = { service: service.Spec.Name, nodes, explanation: explained.data, load };
   const isComplete = data !== undefined && (explained.data ?? explained.error) !== undefined;
   return {
+    tasks: data,
     rows: { data: isComplete ? taskRows(data, facts) : undefined, error },
     explanation: explained.data,
     load,

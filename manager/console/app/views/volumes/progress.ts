@@ -17,7 +17,7 @@ const DONE = {
 };
 
 export function useVolume(name: string): Loading<VolumeView> {
-  return useApi(apiPath`/shoal/volumes/${name}`, { on: ['volume', 'node'] });
+  return useApi(apiPath`/shoal/volumes/${name}`, { on: ['volume', 'node', 'cluster'] });
 }
 
 export function Progress({ operation }: { readonly operation: OperationView }): Content {
