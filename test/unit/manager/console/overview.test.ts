@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { LiveTask } from '#manager/console/app/model/live.ts';
+import { loginStep } from '#manager/console/app/model/overview/login-step.ts';
 import { capacityOf, problemHref, stacksOf, tasksText } from '#manager/console/app/model/overview/summary.ts';
 import {
   gridOf,
@@ -89,4 +90,16 @@ test('map: each tile has room for its tasks, fits the width, and is found at its
   t.true(grid.side ** 2 >= 11 && grid.columns * grid.tileStep <= 800);
   t.is(tileAt(grid, grid.tileStep * 2 + 1, grid.tileStep + 1), grid.columns + 2);
   t.is(tileAt(grid, grid.columns * grid.tileStep, 0), -1);
+});
+
+test('first stack: each kind of user gets a command with a way to log in', (t) => {
+  t.deepEqual(
+    ['ann', 'sso:ann', 'token:ci', 'unix:root'].map((user) => loginStep(user, 'host:2443').command.join(' ')),
+    [
+      'shoal login host:2443 --user ann',
+      'shoal login host:2443 --sso',
+      'shoal login host:2443 --token-stdin',
+      'shoal user create me --role administrator',
+    ],
+  );
 });

@@ -1,6 +1,7 @@
 import { h } from 'preact';
 import { login, may } from '../../client/user.ts';
 import { commandLine } from '../../model/format.ts';
+import { loginStep } from '../../model/overview/login-step.ts';
 import { Card } from '../../parts/card.ts';
 import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -23,18 +24,11 @@ export function FirstStack(): Content {
       {},
       h(Empty, { icon: 'stack', title: 'No services yet' }, 'Those of your projects appear here.'),
     );
-  const name = login.value?.user?.Name ?? '';
-  // Tokens and the users of a provider have a prefix, and no password.
-  const logIn = commandLine([
-    'shoal',
-    'login',
-    location.host,
-    ...(name.includes(':') ? [] : ['--user', name]),
-  ]);
+  const logIn = loginStep(login.value?.user?.Name ?? '', location.host);
   const steps = html`
     <ol class="first-steps grid">
       <li><h3>Describe it</h3><p class="muted">Any Compose project will do. Or save this as compose.yaml.</p>${h(Command, { text: COMPOSE_FILE })}</li>
-      <li><h3>Log in</h3><p class="muted">From your own machine. On a manager, you need no login.</p>${h(Command, { text: logIn })}</li>
+      <li><h3>Log in</h3><p class="muted">${logIn.text}</p>${h(Command, { text: commandLine(logIn.command) })}</li>
       <li><h3>Deploy</h3><p class="muted">In the project’s folder. You can watch its tasks start on this page.</p>${h(Command, { text: 'shoal deploy' })}</li>
     </ol>`;
   return h(Card, { title: 'Deploy your first stack' }, steps);
