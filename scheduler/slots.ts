@@ -51,6 +51,14 @@ export function runningSinceMs(task: Task): number | undefined {
   return task.status.state === TaskState.Running ? endedAtMs(task) : undefined;
 }
 
+/**
+ * From when a running task counts as watched for failures: when the managers have stored its state. Its node's time would
+ * shorten the watch if that clock is behind.
+ */
+export function watchedSinceMs(task: Task): number {
+  return task.updatedAtMs;
+}
+
 /** Clamps a node's time. If the node's clock is far behind, returns `high`, so that no restart delay is shortened. */
 function between(low: number, value: number, high: number): number {
   if (value < low - LIMITS.clockStepMsMin) return Math.max(low, high);

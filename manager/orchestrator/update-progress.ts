@@ -5,7 +5,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
-import { compareAge, endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
+import { compareAge, endedAtMs, isActive, runningSinceMs, watchedSinceMs } from '#scheduler/slots.ts';
 import { isBeingDeployed } from './deployments/stack.ts';
 import { openCanaryOf, type ServiceState } from './service-state.ts';
 import {
@@ -136,9 +136,8 @@ export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot
   if (state.isOutdatedSlot(slot)) return Number.POSITIVE_INFINITY;
   const fit = taskToKeep(state, slot);
   if (fit === undefined) return 0;
-  const sinceMs = fit.status.state === TaskState.Running ? runningSinceMs(fit) : undefined;
-  if (sinceMs !== undefined && !isOfUpdate(status, fit, nowMs)) return 0;
-  return sinceMs === undefined ? overdueAtMs(state, fit) : sinceMs + config.monitorNs / NS_PER_MS;
+  if (fit.status.state !== TaskState.Running) return overdueAtMs(state, fit);
+  return isOfUpdate(status, fit, nowMs) ? watchedSinceMs(fit) + config.monitorNs / NS_PER_MS : 0;
 }
 
 /**

@@ -2,7 +2,7 @@ import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { runningSinceMs } from '#scheduler/slots.ts';
+import { watchedSinceMs } from '#scheduler/slots.ts';
 import { isPaused, type ServiceState } from '../service-state.ts';
 import { isRunning } from '../slots.ts';
 import { type Cause, causeOfStoppedUpdate, judge, type Verdict } from './failures.ts';
@@ -107,7 +107,7 @@ function answeredFromMs(members: Members, dependent: Member): number {
 function lastStartMs({ slots }: ServiceState, untilMs: number): number {
   return slots
     .flatMap(({ tasks }) => tasks.filter(isRunning))
-    .map((task) => Math.min(runningSinceMs(task) ?? 0, task.attempt ? Number.POSITIVE_INFINITY : untilMs))
+    .map((task) => Math.min(watchedSinceMs(task), task.attempt ? Number.POSITIVE_INFINITY : untilMs))
     .reduce((last, ms) => Math.max(last, ms), 0);
 }
 

@@ -312,6 +312,21 @@ test('a step of the clock neither shortens nor lengthens the observation', (t) =
   }
 });
 
+test('a node whose clock is behind does not shorten the observation of a restarted task', (t) => {
+  const sim = new SimulatedStack();
+  sim.actsAs.set('web:1', 'crash');
+  sim.submit([spec('web:1')]);
+  sim.advance(6_000);
+  sim.actsAs.clear();
+  sim.advance(11_000);
+  for (const task of sim.running(sim.idOf('web')))
+    sim.report(task, { ...task.status, message: 'started just now' });
+  sim.advance(4_999);
+  t.is(sim.status().result, undefined);
+  sim.advance(1);
+  t.is(sim.status().result, 'succeeded');
+});
+
 test('history: keeps 20 deployments and the last good ones; all go a day after the stack', (t) => {
   const sim = deployed(spec('web:1', { replicas: 0 }));
   const taken = spec('web:2', { mode: { kind: 'global' } });
