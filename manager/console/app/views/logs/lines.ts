@@ -24,8 +24,8 @@ export function LogLines({ label, lines, searched = '' }: LinesProps): Content {
   useLayoutEffect(() => {
     if (isAtEnd.current) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [lines]);
-  const onScroll = (): void => {
-    const { scrollHeight, scrollTop, clientHeight } = box.current as HTMLDivElement;
+  const onScroll = ({ currentTarget }: Event): void => {
+    const { scrollHeight, scrollTop, clientHeight } = currentTarget as HTMLDivElement;
     isAtEnd.current = scrollHeight - scrollTop - clientHeight < NEAR_END_PIXELS;
   };
   return html`
