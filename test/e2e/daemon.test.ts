@@ -49,7 +49,8 @@ test.serial(
     await service.killAll();
     await service.run(() => daemon.start(timeLimit()));
     t.is(await docker('inspect', '-f', '{{.State.Status}} {{.RestartCount}}', id), 'running 0');
-    await docker('exec', id, 'busybox', 'touch', '/go');
+    // Detached, because the end of the container may kill the command before it exits.
+    await docker('exec', '-d', id, 'busybox', 'touch', '/go');
     t.is(await docker('wait', id), '7');
     t.is(await docker('logs', id), 'before\nafter');
     await docker('rm', id);
