@@ -236,18 +236,6 @@ test('update: when a node reports a failure late, the update uses the times of t
   t.is(stateOf(sim, web), 'paused');
 });
 
-test('update: when the clock of a node is behind, its task is monitored for the whole period', (t) => {
-  const { sim, web } = cluster(1, { monitorNs: 5 * SECOND_NS });
-  sim.image(web, 'web:2');
-  sim.settle();
-  sim.nowMs += 4_000;
-  for (const task of sim.running(web)) sim.report(task, { ...task.status, message: 'started just now' });
-  sim.advance(4_999);
-  t.is(stateOf(sim, web), 'updating');
-  sim.advance(1);
-  t.is(stateOf(sim, web), 'completed');
-});
-
 test('update: when tasks fail, the update pauses only above maxFailureRatio', (t) => {
   for (const [failing, state] of [
     [2, 'completed'],

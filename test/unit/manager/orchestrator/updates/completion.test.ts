@@ -14,3 +14,18 @@ test('update: when the service is scaled to 0 and gets a new spec during an upda
   sim.advance(60_000);
   t.is(sim.get(web).update?.state, 'completed');
 });
+
+test('update: when the clock of a node is behind, its task is monitored for the whole period', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas: 1 }, update: { monitorNs: 5e9 } });
+  sim.settle();
+  sim.image(web, 'web:2');
+  sim.settle();
+  sim.nowMs += 4_000;
+  for (const task of sim.running(web)) sim.report(task, { ...task.status, message: 'started just now' });
+  sim.advance(4_999);
+  t.is(sim.get(web).update?.state, 'updating');
+  sim.advance(1);
+  t.is(sim.get(web).update?.state, 'completed');
+});
