@@ -4,8 +4,8 @@ import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } fro
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { DOCKER_PLUGINS, dockerClient } from '../cli/docker-programs.ts';
 import type { LocalNode } from '../local/daemon.ts';
-import { DOCKER_PLUGINS, dockerClient } from './docker-client.ts';
 
 const SHOAL = join(import.meta.dirname, '../bin/shoal');
 const BUSYBOX = '/bin/busybox';
@@ -34,7 +34,7 @@ export class Project implements Disposable {
 
   /** Runs `shoal` in the project's folder against a node, and returns its exit status. */
   async shoal({ socket }: LocalNode, { args, env, onLine }: ShoalCall): Promise<number | null> {
-    const own = { PATH: `${process.env.PATH}:${dirname(dockerClient())}`, DOCKER_CONFIG: this.#config };
+    const own = { PATH: process.env.PATH, DOCKER_CONFIG: this.#config };
     const child = spawn(SHOAL, ['-H', `unix://${socket}`, ...args], {
       cwd: this.folder,
       env: { ...own, ...env },

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { dockerClient } from '#deploy/demo/docker-client.ts';
+import { dockerClient } from '#deploy/cli/docker-programs.ts';
 import { buildArchive } from '#deploy/package/archive/archive.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { DebianServer } from '#test/support/debian/debian-server.ts';

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { invalid } from '#proto/base/errors.ts';
+import { fetchedPlugin } from '../docker-programs.ts';
 import { keysNamedByRoutes } from '../route/compose-labels.ts';
 import { readMessages } from './compose-messages.ts';
 import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-program.ts';
@@ -41,7 +42,7 @@ export class ComposeFiles {
   readonly #input: Uint8Array | undefined;
 
   static async open(opts: LoadOpts): Promise<ComposeFiles> {
-    const program = await findCompose(opts);
+    const program = await findCompose(opts, fetchedPlugin('compose'));
     return new ComposeFiles(
       opts,
       program,

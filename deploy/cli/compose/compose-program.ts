@@ -25,10 +25,13 @@ const COMMANDS = [['docker', 'compose'], ['docker-compose']] as const;
 /** Compose may fetch the files of `include` from Git or a registry. */
 const RUN_MAX_MS = 300_000;
 
-/** Finds Compose 2 or later. Throws FAILED_PRECONDITION, with what to install, if there is none. */
-export async function findCompose(opts: RunOpts): Promise<ComposeProgram> {
+/**
+ * Finds Compose 2 or later on the machine, or else takes the program at `fetched`. Throws FAILED_PRECONDITION, with what to
+ * install, if there is none.
+ */
+export async function findCompose(opts: RunOpts, fetched?: string): Promise<ComposeProgram> {
   let found = 'neither `docker compose` nor `docker-compose` works here';
-  for (const [program, ...first] of COMMANDS) {
+  for (const [program, ...first] of fetched === undefined ? COMMANDS : [...COMMANDS, [fetched] as const]) {
     const { succeeded, stdout } = await run(program, [...first, 'version', '--short'], opts);
     const version = stdout.trim().replace(/^v/, '');
     if (succeeded && !version.startsWith('1.'))

@@ -8,6 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { PlanView } from '#manager/api/plan.ts';
 import { errorText } from '../context.ts';
+import { dockerClient } from '../docker-programs.ts';
 import { ApiError, type EngineClient } from '../engine-client.ts';
 
 interface Recorded {
@@ -44,7 +45,10 @@ export async function planOfCommand(client: EngineClient, args: readonly string[
 /** Runs docker's client. Its output would claim that objects were created, so only the errors of a failed run are shown. */
 async function runDocker(host: string, args: readonly string[]): Promise<void> {
   const { DOCKER_TLS_VERIFY: _tls, DOCKER_TLS: _old, DOCKER_CONTEXT: _context, ...env } = process.env;
-  const child = spawn('docker', ['--host', host, ...args], { env, stdio: ['inherit', 'ignore', 'pipe'] });
+  const child = spawn(dockerClient(), ['--host', host, ...args], {
+    env,
+    stdio: ['inherit', 'ignore', 'pipe'],
+  });
   const errors = buffer(child.stderr);
   const [code] = await once(child, 'close').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;

@@ -1,9 +1,10 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { fetchedPlugin } from '../../docker-programs.ts';
 import type { BuildxCall } from './buildx-arguments.ts';
 
 export interface BuildxOpts {
@@ -37,7 +38,8 @@ export async function runBuildx(call: BuildxCall, { address, signal, onStep }: B
   const metadata = join(folder.path, 'metadata.json');
   const { builder, env } = builderAt(address, process.env);
   const args = [`--builder=${builder}`, '--progress=plain', `--metadata-file=${metadata}`, ...call.args];
-  const child = spawn('docker', ['buildx', 'build', ...args], {
+  const [program, ...first] = buildxCommand();
+  const child = spawn(program, [...first, 'build', ...args], {
     env: { ...env, ...call.env },
     signal,
     stdio: ['pipe', 'ignore', 'pipe'],
@@ -57,6 +59,12 @@ export async function runBuildx(call: BuildxCall, { address, signal, onStep }: B
       [],
     );
   throw new BuildError('see the output above', output);
+}
+
+function buildxCommand(): readonly [string, ...string[]] {
+  const fetched = fetchedPlugin('buildx');
+  const isInstalled = (): boolean => spawnSync('docker', ['buildx', 'version']).status === 0;
+  return fetched === undefined || isInstalled() ? ['docker', 'buildx'] : [fetched];
 }
 
 /** Selects the daemon's own builder, whichever one `docker buildx use` or a Docker context has chosen. */

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { WebSocket } from 'ws';
-import { dockerClient } from '#deploy/demo/docker-client.ts';
+import { dockerClient } from '#deploy/cli/docker-programs.ts';
 import type { ApiServer } from '#proto/http/server.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { serveEngine } from '#test/support/engine/engine-server.ts';

@@ -3,11 +3,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 
-const OWN_PROGRAMS = join(import.meta.dirname, '../../../../node_modules/.docker-client/usr/bin');
-
-/** An environment with the machine's `docker compose`, or else the `docker-compose` that `deploy/setup --test` has fetched. */
+/** The environment of a user who has no variables that Compose files could read. */
 export const COMPOSE_ENV: NodeJS.ProcessEnv = {
-  PATH: `${OWN_PROGRAMS}:${process.env.PATH}`,
+  PATH: process.env.PATH,
   DOCKER_CONFIG: process.env['DOCKER_CONFIG'],
   HOME: '/srv/user',
 };

@@ -1,6 +1,7 @@
 import { chmodSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { findCompose } from '#deploy/cli/compose/compose-program.ts';
 import { loadStack } from '#deploy/cli/compose/load.ts';
 import fc from '#test/support/fast-check.ts';
 import { sized } from '#test/support/suite.ts';
@@ -196,11 +197,11 @@ test('compose: if it cannot read the files, the error has its reason and the uns
 
 test('compose: without it, or with version 1, the error says what to install', async (t) => {
   const cwd = writeProject(t, { 'old/docker-compose': '#!/bin/sh\necho 1.29.2\n' });
-  await t.throwsAsync(loadStack({ cwd, env: { PATH: cwd } }), {
+  await t.throwsAsync(findCompose({ cwd, env: { PATH: cwd } }), {
     message: /neither.*Install the package docker-compose/,
   });
   chmodSync(join(cwd, 'old/docker-compose'), 0o755);
-  await t.throwsAsync(loadStack({ cwd, env: { PATH: join(cwd, 'old') } }), {
+  await t.throwsAsync(findCompose({ cwd, env: { PATH: join(cwd, 'old') } }), {
     message: /has version 1\.29\.2\. Install/,
   });
 });
