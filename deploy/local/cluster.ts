@@ -1,9 +1,11 @@
-import { mkdir, readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EngineClient } from '../cli/engine-client.ts';
-import { type LocalNode, startDaemon, stopDaemon } from './daemon.ts';
+import { removeIfEmpty } from '../node/config/own-files.ts';
+import { type ExitListener, type LocalNode, startDaemon, stopDaemon } from './daemon.ts';
 import { addNode, closeLan, type Lan, nodeAddress, openLan, removeNode } from './lan.ts';
+import { whyNoContainers } from './requirements.ts';
 
 /** A cluster on one machine: each node is a daemon in its own network namespace, connected by a bridge. */
 export interface LocalCluster {
@@ -21,6 +23,7 @@ export interface UpOpts {
   readonly program?: string;
   /** Called after each step. */
   readonly progress?: (step: string) => void;
+  readonly onExit?: ExitListener;
 }
 
 const STATE_ROOT = '/var/lib/shoal/local';
@@ -52,6 +55,8 @@ export function clientOf(node: LocalNode): EngineClient {
  */
 export async function startLocalCluster(opts: UpOpts): Promise<LocalCluster> {
   checkOpts(opts);
+  const refusal = await whyNoContainers();
+  if (refusal !== undefined) throw new Error(refusal);
   if ((await findLocalCluster(opts.name)) !== undefined) {
     throw new Error(
       `a local cluster named ${opts.name} is up already: shoal down --name ${opts.name} takes it down`,
@@ -74,7 +79,6 @@ function checkOpts({ name, managers, workers }: UpOpts): void {
     throw new Error(
       `${managers + workers} nodes are too many for one machine: at most ${NODES_MAX} have addresses`,
     );
-  if (process.getuid?.() !== 0) throw new Error('a cluster needs network namespaces: run this as root');
 }
 
 async function build(opts: UpOpts): Promise<LocalCluster> {
@@ -82,7 +86,7 @@ async function build(opts: UpOpts): Promise<LocalCluster> {
   const cluster: LocalCluster = { name: opts.name, lan, nodes: plannedNodes(opts, lan) };
   await save(cluster);
   for (const [index, node] of cluster.nodes.entries()) await addNode(lan, opts.name, node.name, index + 1);
-  await Promise.all(cluster.nodes.map((node) => startDaemon(node, opts.program)));
+  await Promise.all(cluster.nodes.map((node) => startDaemon(node, opts.program, opts.onExit)));
   opts.progress?.(`${cluster.nodes.length} daemons are running`);
   await form(cluster, opts);
   return cluster;
@@ -188,14 +192,5 @@ export async function removeLocalCluster(name: string): Promise<void> {
   await closeLan(cluster.lan);
   await rm(join(RUN_ROOT, name), { recursive: true, force: true });
   await rm(join(STATE_ROOT, name), { recursive: true, force: true });
-  for (const root of [RUN_ROOT, STATE_ROOT]) await removeIfEmpty(root);
-}
-
-/** Removes the directory and its parent if they are empty. */
-async function removeIfEmpty(folder: string): Promise<void> {
-  for (const path of [folder, dirname(folder)]) {
-    await rmdir(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOTEMPTY' && error.code !== 'ENOENT') throw error;
-    });
-  }
+  for (const root of [RUN_ROOT, STATE_ROOT]) for (const path of [root, dirname(root)]) removeIfEmpty(path);
 }

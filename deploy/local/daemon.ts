@@ -20,6 +20,9 @@ export interface LocalNode {
   readonly logFile: string;
 }
 
+/** Receives the end of a daemon that has answered. */
+export type ExitListener = (node: LocalNode, code: number | null, signal: NodeJS.Signals | null) => void;
+
 /** The daemon of this checkout. */
 export const SHOALD = join(import.meta.dirname, '..', 'bin', 'shoald');
 /** Port for metrics and dashboard, as in dockerd's documentation. */
@@ -32,7 +35,7 @@ const POLL_MS = 20;
  * Starts the node's daemon in its namespace and waits until it responds. Throws with the end of its log if it does not.
  * `program` is the path of a `shoald`, for nodes of another release.
  */
-export async function startDaemon(node: LocalNode, program = SHOALD): Promise<void> {
+export async function startDaemon(node: LocalNode, program = SHOALD, onExit?: ExitListener): Promise<void> {
   await mkdir(dirname(node.socket), { recursive: true });
   await mkdir(dirname(node.logFile), { recursive: true });
   const log = await open(node.logFile, 'a');
@@ -55,6 +58,7 @@ export async function startDaemon(node: LocalNode, program = SHOALD): Promise<vo
     child.kill('SIGKILL');
     throw new Error(`${node.name} did not start: ${(error as Error).message}\n${await logTail(node)}`);
   }
+  child.on('exit', (code, signal) => onExit?.(node, code, signal));
 }
 
 /** Returns the nsenter command that runs a command in the node's network namespace. */

@@ -1,11 +1,13 @@
 import { closeSync } from 'node:fs';
-import { rawSocket } from '../sys.ts';
+import { inNewNetworkNamespace, rawSocket } from '../sys.ts';
 import { netlinkMessage, uint16 } from './netlink.ts';
 import { errorIn, NETLINK_NETFILTER, openRequests } from './rtnetlink.ts';
 
 /** Subsystem of nftables: the high byte of its message types. */
 const NFTABLES = 10;
 const BATCH = { BEGIN: 16, END: 17 } as const;
+const GET_GENERATION = 16;
+const NLMSG_ERROR = 2;
 const SOL_SOCKET = 1;
 const SO_SNDBUFFORCE = 32;
 /** The kernel refuses a transaction that does not fit into the send buffer, which has 208 KiB by default. */
@@ -55,6 +57,18 @@ export class TableChanger implements Disposable {
   [Symbol.dispose](): void {
     for (const netns of [...this.#sockets.keys()]) this.release(netns);
   }
+}
+
+/** Asks nftables a question in a new network namespace. Throws if the kernel has none, or this process may not use it. */
+export async function checkNftables(): Promise<void> {
+  using stack = new DisposableStack();
+  const socket = inNewNetworkNamespace(() => openRequests(undefined, NETLINK_NETFILTER));
+  stack.adopt(socket, closeSync);
+  await rawSocket.sendAside(socket, nftablesMessage(GET_GENERATION, 0, 0, []));
+  const answer = Buffer.alloc(4_096);
+  rawSocket.receive(socket, answer);
+  const error = answer.readUInt16LE(4) === NLMSG_ERROR ? errorIn(answer) : undefined;
+  if (error !== undefined) throw new Error(error.message);
 }
 
 /** Returns the message that begins or ends a transaction. */
