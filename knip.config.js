@@ -7,7 +7,7 @@ export default ({ production }) => ({
         '{agent,deploy}/**/main.ts!',
         'deploy/bin/*.{ts,mjs}!',
         '{proto,deploy/package/manual}/generate.ts!',
-        'deploy/{check,demo/load}.ts!',
+        'deploy/demo/{check-machine,load}.ts!',
         'manager/dashboard/page/app.ts!',
         'manager/console/app/main.ts!',
         'test/**/*.ts',

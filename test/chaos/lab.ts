@@ -12,6 +12,7 @@ import type { Lan } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { Disk } from './disks.ts';
 import { fence } from './links.ts';
 import { MANAGERS, NODES, WORKERS } from './plan.ts';
@@ -30,7 +31,7 @@ export interface Lab extends AsyncDisposable {
 export async function openLab(): Promise<Lab> {
   await using stack = new AsyncDisposableStack();
   // Unique among the processes of this machine, and short enough for names of devices.
-  const name = `x${process.pid.toString(36)}`;
+  const name = uniqueName('x');
   const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   stack.defer(() => removeLocalCluster(name));

@@ -7,12 +7,13 @@ import test from 'ava';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Builds by docker's plugins buildx and compose, as users run them, on a single daemon. */
 
-const name = uniqueDaemonName('bk');
+const name = uniqueName('bk');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 

@@ -6,12 +6,13 @@ import { runCommand } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { ServiceGroup } from '#test/support/e2e/service-group.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Operations on a single daemon: stop its service, reload its configuration, remove it. */
 
-const name = uniqueDaemonName('dm');
+const name = uniqueName('dm');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 const service = new ServiceGroup(`shoal-${name}`);

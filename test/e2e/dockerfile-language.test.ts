@@ -1,15 +1,17 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: Dockerfiles have placeholders of their own
+
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /* What the steps of a build see, and where their stages start, with a real daemon and client. */
 
-const name = uniqueDaemonName('dl');
+const name = uniqueName('dl');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 let serial = 0;

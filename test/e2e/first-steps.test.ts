@@ -2,8 +2,9 @@ import { join } from 'node:path';
 import test from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { pageSteps } from '#test/support/page-steps.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Runs the commands of docs/first-steps.md as they are. Small images stand in for the published ones. */
@@ -19,7 +20,7 @@ CMD ["httpd", "-f", "-p", "80"]
 `;
 const IMAGES = ['busybox', 'nginx:1.28-alpine', 'nginx:1.29-alpine', 'redis:7-alpine'];
 
-const name = uniqueDaemonName('fs');
+const name = uniqueName('fs');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 

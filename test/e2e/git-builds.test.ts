@@ -7,12 +7,13 @@ import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /* Builds from Git repositories that a server offers on the loopback address of the daemon's network namespace. */
 
-const name = uniqueDaemonName('gb');
+const name = uniqueName('gb');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 const PORT = 8080;

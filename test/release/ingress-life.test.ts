@@ -9,13 +9,14 @@ import { instanceOf } from '#deploy/node/machine.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { ServiceGroup } from '#test/support/e2e/service-group.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { foreignListener } from '#test/support/servers/foreign-listener.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* When the HAProxy of a real daemon starts and ends. */
 
-const name = uniqueDaemonName('il');
+const name = uniqueName('il');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 const service = new ServiceGroup(`shoal-${name}`);

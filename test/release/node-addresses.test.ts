@@ -7,6 +7,7 @@ import { namespaceOf } from '#deploy/local/lan.ts';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /*
@@ -14,7 +15,7 @@ import { waitFor } from '#test/support/wait-for.ts';
  * does not let a node reach its own public address. A private network 192.168.9.0/24 on eth1 connects them directly.
  */
 
-const name = `a${process.pid.toString(36)}`;
+const name = uniqueName('a');
 const folder = mkdtempSync(join(tmpdir(), 'shoal-nat-'));
 const cli = new DockerCli(name);
 const ROUTER = namespaceOf(name, 'router');

@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /* The commands of docs/install.md for npm, on the last commit. npm fetches the dependencies from its registry. */
@@ -33,7 +34,7 @@ async function runsService(t: ExecutionContext, bin: string): Promise<void> {
   const asUser = [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'];
   t.regex(await run(folder, 'setpriv', ...asUser, shoal, '--version'), /^\d+\.\d+\.\d+$/);
 
-  const name = uniqueDaemonName('npm');
+  const name = uniqueName('npm');
   const daemon = new LoneDaemon(name);
   daemon.program = join(bin, 'shoald');
   t.teardown(() => daemon.down());

@@ -8,7 +8,8 @@ import { createWeb, runningContainers, runningTasks } from '#test/support/e2e/e2
 import { fastWeb } from '#test/support/e2e/fast-web.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /** `SHOAL_OLD_RELEASE` is the folder of an installed checkout of the previous release. Without it, a stand-in is used. */
@@ -69,7 +70,7 @@ test.serial(
 test.serial(
   'upgrade: containers outside a swarm keep their addresses, routes, names and ports',
   async (t) => {
-    const name = uniqueDaemonName('up');
+    const name = uniqueName('up');
     const daemon = new LoneDaemon(name);
     const { program } = daemon;
     using cli = new DockerCli(name);

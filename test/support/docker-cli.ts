@@ -2,7 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { DOCKER_PLUGINS, dockerClient } from '#deploy/demo/docker-client.ts';
+import { DOCKER_PLUGINS, dockerClient } from '#deploy/cli/docker-programs.ts';
+import { crashSignal } from './crashes.ts';
 
 /** Result of a docker command; `code` is null if the command was killed after its time limit. */
 export interface DockerAnswer {
@@ -87,7 +88,7 @@ export class DockerCli implements Disposable {
   ): Promise<DockerAnswer> {
     return new Promise((resolve, reject) => {
       // The docker client reports success when SIGTERM ends it.
-      const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
+      const limit = { timeout: timeoutMs, killSignal: 'SIGKILL', signal: crashSignal() } as const;
       const child = spawn(program, args, { cwd, env: { ...this.env(socket), ...env }, ...limit });
       let out = '';
       let err = '';
@@ -102,7 +103,7 @@ export class DockerCli implements Disposable {
   /** Returns the environment in which programs find this client with its plugins. */
   env(socket: string): NodeJS.ProcessEnv {
     return {
-      // `shoal deploy` runs the docker client.
+      // Scripts run the docker client.
       PATH: `${process.env.PATH}:${dirname(this.#program)}`,
       HOME: this.#folder,
       TMPDIR: this.#folder,

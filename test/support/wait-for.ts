@@ -1,4 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect, isDeepStrictEqual } from 'node:util';
+import type { ExecutionContext } from 'ava';
+import { crashSignal } from './crashes.ts';
 
 const POLL_MS = 150;
 
@@ -8,14 +11,14 @@ const POLL_MS = 150;
  */
 export const PATIENCE_MS = 180_000;
 
-/** Returns a signal that aborts after the time limit. */
+/** Returns a signal that aborts after the time limit, or when a daemon crashes. */
 export function timeLimit(): AbortSignal {
-  return AbortSignal.timeout(PATIENCE_MS);
+  return AbortSignal.any([AbortSignal.timeout(PATIENCE_MS), crashSignal()]);
 }
 
 /**
  * Repeats `ask` until its result is neither false nor undefined, and returns that. An exception counts as false;
- * after `deadlineMs`, the last one is the cause of the error.
+ * after `deadlineMs`, the last one is the cause of the error. Fails at once if a daemon has crashed.
  */
 export async function waitFor<T>(
   what: string,
@@ -24,6 +27,8 @@ export async function waitFor<T>(
 ): Promise<T> {
   const untilMs = performance.now() + deadlineMs;
   for (;;) {
+    // Read first, because the crash may be what `ask` waits for.
+    const { aborted: hasCrashed, reason: cause } = crashSignal();
     let reason = '';
     try {
       const answer = await ask();
@@ -31,9 +36,24 @@ export async function waitFor<T>(
     } catch (error) {
       reason = `: ${(error as Error).message}`;
     }
+    if (hasCrashed) throw new Error(`while waiting until ${what}: ${cause.message}`);
     if (performance.now() > untilMs) throw new Error(`not within ${deadlineMs / 1000} s: ${what}${reason}`);
     await sleep(POLL_MS);
   }
+}
+
+/** Asserts a value that may still be changing: repeats `read` until it returns `expected`. The error has the last value. */
+export async function eventually<T>(
+  t: ExecutionContext,
+  read: () => Promise<T> | T,
+  expected: T,
+): Promise<void> {
+  await waitFor(`the value is ${inspect(expected, { depth: 5 })}`, async () => {
+    const found = await read();
+    if (isDeepStrictEqual(found, expected)) return true;
+    throw new Error(`found ${inspect(found, { depth: 5 })}`);
+  });
+  t.pass();
 }
 
 /** Repeats `step`, which advances a virtual clock or waits for an event, until the condition holds. Throws after the time limit. */

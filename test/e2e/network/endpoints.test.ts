@@ -2,12 +2,13 @@ import { join } from 'node:path';
 import test from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* The options of networks and endpoints, from Docker's client to the interfaces of containers. */
 
-const name = uniqueDaemonName('ep');
+const name = uniqueName('ep');
 const daemon = new LoneDaemon(name, '1.54');
 const cli = new DockerCli(name);
 const ENDPOINT = 'driver-opt=com.docker.network.endpoint';

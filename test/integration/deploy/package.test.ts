@@ -6,7 +6,8 @@ import test, { type ExecutionContext } from 'ava';
 import { VERSIONS_MIN } from '#deploy/node/program-versions.ts';
 import { compileProgram, programFiles } from '#deploy/package/compile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { PATIENCE_MS } from '#test/support/wait-for.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
@@ -39,7 +40,7 @@ test('Debian package: its client and daemon work without the checkout', async (t
   const program = join(folder, 'root', 'usr', 'bin');
   t.regex(run(join(program, 'shoal'), '--version'), /^\d+\.\d+\.\d+$/);
 
-  const daemon = new LoneDaemon(uniqueDaemonName('deb'));
+  const daemon = new LoneDaemon(uniqueName('deb'));
   daemon.program = join(program, 'shoald');
   t.teardown(() => daemon.down());
   await daemon.up(AbortSignal.timeout(PATIENCE_MS));

@@ -2,7 +2,8 @@ import { mkdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Memory that the daemon uses for large build contexts, compared with a daemon that has never built anything. */
@@ -13,7 +14,7 @@ const ABOVE_REST_MIB_MAX = 128;
 /** Resets the peak of a process (proc(5), clear_refs). */
 const RESET_PEAK = '5';
 
-const name = uniqueDaemonName('bm');
+const name = uniqueName('bm');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 

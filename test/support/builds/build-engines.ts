@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { DockerEngine } from '../../bench/engines/docker-engine.ts';
 import { findPeer, installPeer, type Peer } from '../../bench/peers/peer.ts';
-import { LoneDaemon, uniqueDaemonName } from '../engine/lone-daemon.ts';
+import { LoneDaemon } from '../engine/lone-daemon.ts';
+import { uniqueName } from '../unique-name.ts';
 import { timeLimit } from '../wait-for.ts';
 import { writeFiles } from './case-files.ts';
 import { ClientBuilder } from './client-build.ts';
@@ -28,7 +29,7 @@ const NO_REGISTRIES = [
 
 /** Starts a daemon of this checkout, or the `shoald` that SHOAL_TEST_DAEMON names. `prefix` has up to three letters. */
 export async function startShoal(prefix = 'bs'): Promise<BuildEngine> {
-  const daemon = new LoneDaemon(uniqueDaemonName(prefix));
+  const daemon = new LoneDaemon(uniqueName(prefix));
   daemon.program = process.env['SHOAL_TEST_DAEMON'] ?? daemon.program;
   await using stack = new AsyncDisposableStack();
   stack.defer(() => daemon.down());
@@ -41,7 +42,7 @@ export async function startPeer(peer: Peer): Promise<BuildEngine> {
   if (findPeer(peer) === undefined) await installPeer(peer);
   const programs = findPeer(peer);
   if (programs === undefined) throw new Error(`the packages of ${peer.name} lack one of its programs`);
-  const cluster = uniqueDaemonName(`b${peer.name.slice(-2)}`);
+  const cluster = uniqueName(`b${peer.name.slice(-2)}`);
   const daemon = new DockerEngine(programs, { swarm: false, cluster, flags: NO_REGISTRIES });
   await using stack = new AsyncDisposableStack();
   stack.defer(() => daemon.stop());

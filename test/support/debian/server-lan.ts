@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { uniqueName } from '../unique-name.ts';
 
 const PREFIX = '10.0.0';
 /** Address of the test's own programs. */
@@ -11,7 +12,7 @@ const OWN = 254;
 export class ServerLan {
   readonly folder = mkdtempSync(join(tmpdir(), 'shoal-servers-'));
   readonly address = `${PREFIX}.${OWN}`;
-  readonly #name = `shoal-lan-${process.pid.toString(36)}`;
+  readonly #name = uniqueName('shoal-lan-');
   readonly #servers: string[] = [];
 
   static async open(): Promise<ServerLan> {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,9 @@ import type { ExecutionContext } from 'ava';
 import { clientOf, type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { daemonPid, type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
 import { type Lan, namespaceOf } from '#deploy/local/lan.ts';
+import { crashSignal, forgetCrash, noteExit } from '../crashes.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
+import { uniqueName } from '../unique-name.ts';
 import { waitFor } from '../wait-for.ts';
 import { Footprint } from './footprint.ts';
 import { troublesOf } from './troubles.ts';
@@ -27,30 +29,55 @@ export async function withCluster(
   opts: E2eOpts,
   scenario: (cluster: E2eCluster) => Promise<void>,
 ): Promise<void> {
-  // Six letters: unique among the processes of this machine, and short enough for names of devices.
-  const name = `e${process.pid.toString(36)}`;
-  using docker = new DockerCli(name);
-  const local = await startLocalCluster({ name, ...opts });
-  using footprint = new Footprint(local);
-  const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
+  const open = await OpenCluster.start(opts);
   try {
-    const cluster = new E2eCluster(local, { docker, folder });
-    await waitFor('all nodes are ready', () => cluster.allReady('m1'));
-    await scenario(cluster);
+    await open.run(t, scenario);
   } catch (error) {
-    for (const trouble of await troublesOf(local.nodes)) t.log(trouble);
+    await open.remove();
     throw error;
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-    await removeLocalCluster(name);
   }
-  await checkNothingLeft(t, footprint);
+  t.deepEqual(await open.remove(), [], 'nothing of the cluster is left on the machine');
 }
 
-/** The kernel removes namespaces with a delay. */
-async function checkNothingLeft(t: ExecutionContext, footprint: Footprint): Promise<void> {
-  await waitFor('nothing is left', () => footprint.traces().length === 0).catch(() => undefined);
-  t.deepEqual(footprint.traces(), [], 'nothing of the cluster is left on the machine');
+/** A local cluster between its start and its removal. */
+export class OpenCluster {
+  readonly local: LocalCluster;
+  readonly #footprint: Footprint;
+
+  private constructor(local: LocalCluster) {
+    this.local = local;
+    this.#footprint = new Footprint(local);
+  }
+
+  static async start(opts: E2eOpts): Promise<OpenCluster> {
+    return new OpenCluster(await startLocalCluster({ name: uniqueName('e'), onExit: noteExit, ...opts }));
+  }
+
+  /** Runs a scenario with a folder and a client of its own. If it throws or a daemon crashes, logs what the nodes report. */
+  async run(t: ExecutionContext, scenario: (cluster: E2eCluster) => Promise<void>): Promise<void> {
+    const { name, nodes } = this.local;
+    using docker = new DockerCli(name);
+    using folder = mkdtempDisposableSync(join(tmpdir(), `shoal-${name}-`));
+    try {
+      const cluster = new E2eCluster(this.local, { docker, folder: folder.path });
+      await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+      await scenario(cluster);
+      crashSignal().throwIfAborted();
+    } catch (error) {
+      for (const trouble of await troublesOf(nodes)) t.log(trouble);
+      throw error;
+    }
+  }
+
+  /** Removes the cluster, and returns what is left of it on the machine. */
+  async remove(): Promise<string[]> {
+    using footprint = this.#footprint;
+    await removeLocalCluster(this.local.name);
+    forgetCrash();
+    // The kernel removes namespaces with a delay.
+    await waitFor('nothing is left', () => footprint.traces().length === 0).catch(() => undefined);
+    return footprint.traces();
+  }
 }
 
 /** The parts of a node in the Engine API that tests read. */
@@ -153,7 +180,7 @@ export class E2eCluster {
 
   /** Starts the daemon of a node that was stopped; resolves when it answers. `program`: see startDaemon(). */
   start(name: string, program?: string): Promise<void> {
-    return startDaemon(this.node(name), program);
+    return startDaemon(this.node(name), program, noteExit);
   }
 
   /** Returns the first line of the response from a published port of this node. Throws if the status is not 200. */

@@ -2,7 +2,9 @@ import type { EngineClient } from '#deploy/cli/engine-client.ts';
 import { clientOf, type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { type LocalNode, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
 import { namespaceOf } from '#deploy/local/lan.ts';
+import { forgetCrash, noteExit } from '../crashes.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
+import { uniqueName } from '../unique-name.ts';
 import { waitFor } from '../wait-for.ts';
 
 /* A whole local cluster for a test, with commands, kills and restarts. */
@@ -26,8 +28,9 @@ export class SwarmLab implements AsyncDisposable {
 
   /** `name` has three letters, unique to this test. Managers are m1, m2, …, workers w1, … */
   static async open(name: string, managers: number, workers: number): Promise<SwarmLab> {
-    const ofThisRun = `${name}${process.pid.toString(36)}`;
-    return new SwarmLab(await startLocalCluster({ name: ofThisRun, managers, workers }));
+    return new SwarmLab(
+      await startLocalCluster({ name: uniqueName(name), managers, workers, onExit: noteExit }),
+    );
   }
 
   node(name: string): LocalNode {
@@ -65,7 +68,7 @@ export class SwarmLab implements AsyncDisposable {
   }
 
   start(name: string): Promise<void> {
-    return startDaemon(this.node(name));
+    return startDaemon(this.node(name), undefined, noteExit);
   }
 
   /** Returns the cluster's nodes by host name, as reported by one of its managers. */
@@ -82,8 +85,9 @@ export class SwarmLab implements AsyncDisposable {
     });
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#cli[Symbol.dispose]();
-    return removeLocalCluster(this.cluster.name);
+    await removeLocalCluster(this.cluster.name);
+    forgetCrash();
   }
 }

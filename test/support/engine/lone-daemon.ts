@@ -24,6 +24,7 @@ import {
   removeControlGroup,
   unmountBelow,
 } from '../../bench/engines/leftovers.ts';
+import { forgetCrash, noteExit } from '../crashes.ts';
 import { waitFor } from '../wait-for.ts';
 
 const NODE = 'n1';
@@ -32,11 +33,6 @@ const STOP_MS_MAX = 60_000;
 const POLL_MS = 20;
 /** A line of a footprint with the id of a container, with its link, or with a process beside the daemon. */
 const CONTAINER_TRACE = /[0-9a-f]{64}|^link v|^(?!1 )\d+ processes$/;
-
-/** Returns a daemon name that is unique among concurrent test runs; `prefix` has up to three letters. */
-export function uniqueDaemonName(prefix: string): string {
-  return `${prefix}${process.pid.toString(36)}`;
-}
 
 /** One real daemon in no swarm, with a network namespace, folders, a socket and a control group of its own. */
 export class LoneDaemon {
@@ -111,7 +107,9 @@ export class LoneDaemon {
    */
   async start(signal: AbortSignal, flags = this.#flags, passed?: number): Promise<void> {
     this.#flags = flags;
-    await using log = await open(join(this.folder, 'log'), 'a');
+    forgetCrash();
+    const logFile = join(this.folder, 'log');
+    await using log = await open(logFile, 'a');
     const activation = passed === undefined ? '' : 'export LISTEN_FDS=1 LISTEN_PID=$$; ';
     const stdio = ['ignore', log.fd, log.fd, ...(passed === undefined ? [] : [passed])] as const;
     const script = `${activation}exec nsenter "$@"`;
@@ -123,7 +121,8 @@ export class LoneDaemon {
     const client = new EngineClient(`unix://${this.socket}`, this.#apiVersion);
     while (this.isRunning) {
       const reply = await client.call('GET', '/version', { signal }).catch(() => undefined);
-      if (reply !== undefined) return;
+      if (reply !== undefined)
+        return void daemon.on('exit', noteExit.bind(undefined, { name: this.#name, logFile }));
       await sleep(POLL_MS, undefined, { signal });
     }
     throw new Error(`shoald did not start:\n${await this.logEnd()}`);
@@ -158,6 +157,7 @@ export class LoneDaemon {
   /** Removes everything. Does nothing if nothing is left. */
   async down(): Promise<void> {
     await this.end('SIGTERM');
+    forgetCrash();
     await endProcesses(this.folder, this.controlGroup);
     if (this.#process !== undefined) await this.removeEverything();
     this.#process = undefined;

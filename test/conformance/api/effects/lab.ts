@@ -9,7 +9,8 @@ import { createWebSocketStream, WebSocket } from 'ws';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import type { OciConfig } from '#agent/core/oci/types.ts';
 import { runCommand } from '#deploy/local/run.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 import { tarOf } from '../../../integration/agent/core/image/support.ts';
 import { type ApiCall, DESCRIBED_VERSION, type Query } from '../description.ts';
@@ -30,7 +31,7 @@ export interface ContainerBody extends Readonly<Record<string, unknown>> {
 
 /** A daemon with the image `box` and a registry that refuses everyone. Records the requests of a test. */
 export class EffectLab implements AsyncDisposable {
-  readonly daemon = new LoneDaemon(uniqueDaemonName('in'), DESCRIBED_VERSION);
+  readonly daemon = new LoneDaemon(uniqueName('in'), DESCRIBED_VERSION);
   calls: ApiCall[] = [];
   /** The credentials that the registry has received, as `user:password`. */
   readonly logins = new Set<string>();

@@ -13,6 +13,7 @@ import { cgroupOf, usageOf } from '#agent/core/execs/usage.ts';
 import type { Cgroup } from '#agent/core/linux/cgroups/cgroup.ts';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 import { removeControlGroup } from '../../../bench/engines/leftovers.ts';
 
@@ -62,7 +63,7 @@ function limits(id: string): Record<string, string | undefined> {
 /** Returns what the kernel shows after this reservation was written. On version 1, Linux 7.3 accepts and ignores it. */
 function shownReservation(bytes: number): string {
   if (isV2) return String(bytes);
-  const group = join(layout.rootOf.get('memory') as string, `shoal-test-reservation-${process.pid}`);
+  const group = join(layout.rootOf.get('memory') as string, uniqueName('shoal-test-reservation-'));
   const file = join(group, 'memory.soft_limit_in_bytes');
   mkdirSync(group);
   try {

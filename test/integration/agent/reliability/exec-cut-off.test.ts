@@ -1,7 +1,8 @@
 import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { IMAGE, imageRoot, importImage, STOPPABLE_COMMAND } from '../../../bench/engines/image.ts';
 import { processesNaming } from '../../../bench/engines/leftovers.ts';
@@ -12,7 +13,7 @@ test('exec interrupted by a killed daemon: the container can still be removed, a
   t.timeout(MS_MAX);
   const signal = AbortSignal.timeout(MS_MAX);
   await using stack = new AsyncDisposableStack();
-  const daemon = new LoneDaemon(uniqueDaemonName('kx'));
+  const daemon = new LoneDaemon(uniqueName('kx'));
   stack.defer(() => daemon.down());
   await daemon.up(signal);
   await importImage(daemon.client, await imageRoot());

@@ -6,8 +6,9 @@ import test, { type ExecutionContext } from 'ava';
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { SmallRegistry } from '#test/support/servers/small-registry.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { IMAGE, imageRoot, importImage } from '../../../bench/engines/image.ts';
 import { runBuilds, runContainers, runPulls, type WorkloadInputs } from './workloads.ts';
 
@@ -22,7 +23,7 @@ test("daemon killed at a random moment: the next one knows each container's stat
   t.timeout(MS_MAX);
   const signal = AbortSignal.timeout(MS_MAX);
   await using stack = new AsyncDisposableStack();
-  const daemon = new LoneDaemon(uniqueDaemonName('kc'));
+  const daemon = new LoneDaemon(uniqueName('kc'));
   stack.defer(() => daemon.down());
   await daemon.up(signal, (host) => ['--insecure-registry', `${host}/32`]);
   const root = await imageRoot();

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { Containers } from '../../../bench/engines/containers.ts';
 import { imageRoot, importImage } from '../../../bench/engines/image.ts';
 
@@ -13,7 +14,7 @@ const MS_MAX = 100_000 * TIMES + 300_000;
 test('many containers at once: repeated starts and removals leave nothing behind', async (t) => {
   t.timeout(MS_MAX);
   const signal = AbortSignal.timeout(MS_MAX);
-  const daemon = new LoneDaemon(uniqueDaemonName('mc'));
+  const daemon = new LoneDaemon(uniqueName('mc'));
   try {
     await daemon.up(signal);
     await importImage(daemon.client, await imageRoot());

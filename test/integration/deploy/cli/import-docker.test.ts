@@ -3,14 +3,15 @@ import { chmodSync, chownSync, copyFileSync, linkSync, mkdirSync, statSync, writ
 import { join } from 'node:path';
 import test from 'ava';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /* The source is a Shoal daemon, too: both speak the API of Docker. */
 
-const source = new LoneDaemon(uniqueDaemonName('ia'));
-const target = new LoneDaemon(uniqueDaemonName('ib'));
-const cli = new DockerCli(uniqueDaemonName('ic'));
+const source = new LoneDaemon(uniqueName('ia'));
+const target = new LoneDaemon(uniqueName('ib'));
+const cli = new DockerCli(uniqueName('ic'));
 const OWNER = 33;
 const GROUP = 44;
 const MODE = 0o4640;

@@ -2,7 +2,8 @@ import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { PATIENCE_MS, timeLimit } from '#test/support/wait-for.ts';
 
 /* Every command of `shoal` with wrong input: it ends with a status other than 0 and names the error. */
@@ -10,7 +11,7 @@ import { PATIENCE_MS, timeLimit } from '#test/support/wait-for.ts';
 const SHOAL = join(import.meta.dirname, '../../../../deploy/bin/shoal');
 const RUN_AT_ONCE = 4;
 
-const daemon = new LoneDaemon(uniqueDaemonName('wi'));
+const daemon = new LoneDaemon(uniqueName('wi'));
 const existingFile = join(daemon.folder, 'there');
 
 test.before(async () => {
@@ -39,7 +40,7 @@ function shoal(...args: readonly string[]): Promise<Answer> {
 }
 
 /** No local cluster of this machine has this name. */
-const ABSENT_CLUSTER = uniqueDaemonName('wx');
+const ABSENT_CLUSTER = uniqueName('wx');
 
 const WRONG: readonly (readonly [command: string, message: RegExp])[] = [
   ['nothing', /unknown command 'nothing'/],

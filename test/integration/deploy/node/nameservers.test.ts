@@ -5,13 +5,14 @@ import { bridgeName } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { nameserver, OUTSIDE } from '#test/support/servers/nameserver.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
 /* The nameservers that containers get from their machine. The daemon sees the test's own resolv.conf. */
 
-const name = uniqueDaemonName('ns');
+const name = uniqueName('ns');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 const SERVER6 = 'fd5e:0:0:53::254';

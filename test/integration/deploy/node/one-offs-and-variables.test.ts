@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* One service with a secret in a variable: what its tasks see, and what `shoal run` does with it. */
@@ -12,7 +13,7 @@ import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 const SHOAL = join(import.meta.dirname, '../../../../deploy/bin/shoal');
 const VALUE = 'first-Zq81value';
 
-const name = uniqueDaemonName('oo');
+const name = uniqueName('oo');
 const daemon = new LoneDaemon(name, '1.47');
 const cli = new DockerCli(name);
 

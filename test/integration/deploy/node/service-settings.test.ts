@@ -4,7 +4,8 @@ import test from 'ava';
 import { mknod } from '#agent/core/linux/sys.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Settings of services, seen from inside their containers. The node has two devices as generic resources. */
@@ -15,7 +16,7 @@ CMD ["sleep", "1000"]
 `;
 const S_IFCHR = 0o020000;
 
-const name = uniqueDaemonName('sv');
+const name = uniqueName('sv');
 const daemon = new LoneDaemon(name, '1.47');
 const cli = new DockerCli(name);
 const devices = ['gpu0', 'gpu1'].map((device) => join(daemon.folder, device));

@@ -6,12 +6,13 @@ import test from 'ava';
 import { runCommand } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* A daemon that sees no memory controller, as on Raspberry Pi OS, from its start to the shutdown of its machine. */
 
-const name = uniqueDaemonName('sm');
+const name = uniqueName('sm');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 const SHARED = join(daemon.folder, 'shared');

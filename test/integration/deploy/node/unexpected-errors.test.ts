@@ -3,13 +3,14 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { unreachableAddresses } from '#test/support/net/unreachable.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* Errors outside of any request's code: the request fails, the daemon continues. */
 
-const name = uniqueDaemonName('ue');
+const name = uniqueName('ue');
 const daemon = new LoneDaemon(name);
 const cli = new DockerCli(name);
 

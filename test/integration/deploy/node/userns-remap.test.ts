@@ -4,7 +4,8 @@ import test from 'ava';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { LoneDaemon, uniqueDaemonName } from '#test/support/engine/lone-daemon.ts';
+import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* A daemon with --userns-remap, driven by the docker client. */
@@ -20,7 +21,7 @@ CMD ["sleep", "1000"]
 `;
 const OWNERS = 'cd /data; stat -c "%n %u:%g" *';
 
-const name = uniqueDaemonName('un');
+const name = uniqueName('un');
 const USER = `shoal${name}`;
 const FLAGS = ['--userns-remap', USER];
 const daemon = new LoneDaemon(name);

@@ -1,0 +1,84 @@
+/* Returns a cluster to the state in which it was started, through its API. */
+import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
+import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
+import { waitFor } from '../wait-for.ts';
+import type { E2eCluster } from './e2e-cluster.ts';
+
+interface Row {
+  readonly ID?: string;
+  readonly Id?: string;
+  readonly Name?: string;
+  readonly Driver?: string;
+  readonly Ingress?: boolean;
+  readonly RepoTags?: readonly string[];
+}
+
+interface Versioned {
+  readonly ID: string;
+  readonly Spec: object;
+  readonly Version: { readonly Index: number };
+}
+
+/** The specs of the swarm and of its nodes, by their paths. */
+export type Settings = ReadonlyMap<string, object>;
+
+/** Most tests build it, from the same files. */
+const KEPT_IMAGE = 'web:1';
+const BUILT_IN_NETWORKS: readonly unknown[] = ['bridge', 'host', 'none'];
+
+export async function readSettings({ nodes }: LocalCluster): Promise<Settings> {
+  const client = clientOf(nodes[0] as LocalNode);
+  const { Spec } = await client.call<Versioned>('GET', '/swarm');
+  const members = await client.call<Versioned[]>('GET', '/nodes');
+  return new Map([['/swarm', Spec], ...members.map(({ ID, Spec }) => [`/nodes/${ID}`, Spec] as const)]);
+}
+
+export async function resetCluster(cluster: E2eCluster, settings: Settings): Promise<void> {
+  for (const node of cluster.nodes) if ((await daemonPid(node)) === undefined) await cluster.start(node.name);
+  await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+  const manager = cluster.node('m1');
+  await removeAll(manager, '/services');
+  await Promise.all(cluster.nodes.map((node) => removeAll(node, '/containers', { list: '/json' })));
+  for (const path of ['/secrets', '/configs', '/shoal/volumes']) await removeAll(manager, path);
+  for (const node of cluster.nodes) await resetNode(node);
+  for (const kind of ['trust', 'users', 'credentials']) await removeAll(manager, `/shoal/access/${kind}`);
+  await removeAll(manager, '/shoal/projects', { keeps: ({ Name }) => Name === 'default' });
+  await clientOf(manager).call('POST', '/shoal/access/port/disable');
+  for (const [path, spec] of settings) await restore(manager, path, spec);
+}
+
+async function resetNode(node: LocalNode): Promise<void> {
+  const client = clientOf(node);
+  const keeps = ({ Name, Ingress }: Row): boolean => Ingress === true || BUILT_IN_NETWORKS.includes(Name);
+  await removeAll(node, '/networks', { keeps });
+  await client.call('POST', '/volumes/prune', { query: { filters: '{"all":["true"]}' } });
+  const tags = (await client.call<Row[]>('GET', '/images/json')).flatMap(({ RepoTags }) => RepoTags ?? []);
+  for (const tag of tags.filter((name) => name !== KEPT_IMAGE && !name.startsWith('<none>')))
+    await client.call('DELETE', `/images/${tag}`, { query: { force: '1', noprune: '1' } });
+}
+
+/** Removes a kind of objects, and waits until they are gone. An object may still be in use at first. */
+async function removeAll(
+  node: LocalNode,
+  path: string,
+  { list = '', keeps = () => false }: { readonly list?: string; readonly keeps?: (row: Row) => boolean } = {},
+): Promise<void> {
+  const client = clientOf(node);
+  await waitFor(`${node.name} has no ${path}`, async () => {
+    const all = await client.call<Row[]>('GET', path + list, { query: { all: '1' } });
+    const rows = all.filter((row) => !keeps(row));
+    for (const { ID, Id, Name } of rows)
+      await client.call('DELETE', `${path}/${ID ?? Id ?? Name}`, { query: { force: '1', v: '1' } });
+    return rows.length === 0;
+  });
+}
+
+async function restore(manager: LocalNode, path: string, body: object): Promise<void> {
+  const client = clientOf(manager);
+  // A report of the node may change the version in between.
+  await waitFor(`${path} has its first spec`, async () => {
+    const { Version } = await client.call<Versioned>('GET', path);
+    await client.call('POST', `${path}/update`, { query: { version: String(Version.Index) }, body });
+    return true;
+  });
+}
