@@ -7,6 +7,7 @@ import type { ApiServer } from '#proto/http/server.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { serveEngine } from '#test/support/engine/engine-server.ts';
+import { eventually } from '#test/support/wait-for.ts';
 
 /*
  * Details that the test suites of Docker's clients check, through the unmodified docker command.
@@ -34,12 +35,18 @@ function docker(...args: readonly string[]): Promise<string> {
 }
 
 test('logs: directly after a start, includes the first output', async (t) => {
-  await docker('create', '--name', 'talker', '--network', 'none', 'busybox', 'echo', 'hi');
-  for (const output of ['hi', 'hi\nhi']) {
-    await docker('start', 'talker');
-    t.is(await docker('logs', 'talker'), output);
-    await docker('wait', 'talker');
-  }
+  // The engine waits only 400 ms for the output. A busy machine can exceed that, and then tries another container.
+  const logsAfterStarts = async (): Promise<string[]> => {
+    const id = await docker('create', '--network', 'none', 'busybox', 'echo', 'hi');
+    const logs: string[] = [];
+    while (logs.length < 2) {
+      await docker('start', id);
+      logs.push(await docker('logs', id));
+      await docker('wait', id);
+    }
+    return logs;
+  };
+  await eventually(t, logsAfterStarts, ['hi', 'hi\nhi']);
 });
 
 test('run --init: uses docker-init as the first process', async (t) => {

@@ -105,7 +105,7 @@ test('run -it, attach: work in a terminal; the detach keys leave the container r
 
 test('ps, inspect, rename, restart, kill, wait, stop, rm: work on one container in turn', async (t) => {
   const { out } = await sh(
-    `docker run -d --name first -l app=x ${NONE} busybox sh -c 'trap "exit 8" INT; while :; do sleep 0.05; done'`,
+    `docker run -d --name first -l app=x ${NONE} busybox sh -c 'trap "exit 8" INT; touch /dev/shm/trapped; while :; do sleep 0.05; done'`,
   );
   const id = out.trim();
   t.regex(
@@ -125,6 +125,8 @@ test('ps, inspect, rename, restart, kill, wait, stop, rm: work on one container 
     `second\n${id.slice(0, 12)}\n`,
   );
   t.regex((await sh('docker rm second')).err, /cannot remove container "second": container is running/);
+  // Process 1 ignores the signal until it has set its trap. Each start gets an empty /dev/shm.
+  await sh(`docker exec second sh -c 'until test -e /dev/shm/trapped; do sleep 0.05; done'`);
   t.is((await sh('docker kill -s INT second; docker wait second')).out, 'second\n8\n');
   t.is(
     (await sh('docker start second; docker stop -t 0 second; docker rm second')).out,

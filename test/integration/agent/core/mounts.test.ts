@@ -24,11 +24,15 @@ test.serial(
     const Mounts = [image(), image({ Target: '/part', ImageOptions: { Subpath: 'data' } })];
     const id = await lab.run(
       {
-        Cmd: ['sh', '-c', 'cat /image/data/from-image /part/from-image; touch /image/x /part/x; sleep 1000'],
+        Cmd: [
+          'sh',
+          '-c',
+          'cat /image/data/from-image /part/from-image; touch /image/x /part/x; echo tried >&2; sleep 1000',
+        ],
       },
       { Mounts },
     );
-    await lab.untilSaid(id, 'content');
+    await lab.untilSaid(id, 'tried');
     t.deepEqual(
       readMounts().filter(({ target }) => target.startsWith(join(lab.folder, 'run/c'))),
       [],

@@ -3,7 +3,7 @@ import { lanAddress } from '#test/support/net/cluster.ts';
 import { OTHER_FIREWALLS, runIn } from '#test/support/net/other-firewalls.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, OUTSIDE_CLIENT, Topology } from '#test/support/net/topology.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { eventually, waitFor } from '#test/support/wait-for.ts';
 
 /* Containers on nodes with other firewalls, one node per firewall. */
 
@@ -54,6 +54,7 @@ const ALL = [`web ${OUTSIDE_CLIENT}`, `ext ${lanAddress(1)}`, 'ext fd00:90::1', 
 for (const firewall of OTHER_FIREWALLS) {
   test.serial(`${firewall.name}: containers keep their network, also after a reload`, async (t) => {
     const { netns, driver } = topology.node(1);
+    t.teardown(() => firewall.end(netns));
     for (const _ of ['load', 'reload']) {
       firewall.load(netns);
       await waitFor('Shoal is let through', () => firewall.show(netns).includes('shoal'));
@@ -63,8 +64,7 @@ for (const firewall of OTHER_FIREWALLS) {
       // If the check ran during the reload, the next check adds the missing rules.
       await waitFor('containers have their network', async () => `${await reached()}` === `${ALL}`);
     }
-    t.deepEqual(await driver.call('problems'), []);
-    firewall.end(netns);
+    await eventually(t, () => driver.call<string[]>('problems'), []);
   });
 }
 

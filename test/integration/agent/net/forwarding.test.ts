@@ -3,7 +3,7 @@ import { lanAddress } from '#test/support/net/cluster.ts';
 import { runIn } from '#test/support/net/other-firewalls.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, OUTSIDE_CLIENT, Topology } from '#test/support/net/topology.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { eventually, waitFor } from '#test/support/wait-for.ts';
 
 /* A node between two networks. `ext` is connected to the first one, `far` only to the second one. */
 
@@ -111,8 +111,8 @@ test.serial('teardown: switches forwarding off only if Shoal switched it on', as
   );
   setting('ipv4/ip_forward', 1);
   await node.restart('kill', []);
-  t.deepEqual(await fromExt(), [`far ${OUTSIDE_CLIENT}`, 'far fd00:90::2']);
+  await eventually(t, fromExt, [`far ${OUTSIDE_CLIENT}`, 'far fd00:90::2']);
   await node.driver.call('dispose');
   await node.driver.call('teardown', node.opts);
-  t.deepEqual(await fromExt(), [`far ${OUTSIDE_CLIENT}`, 'far fd00:90::2']);
+  await eventually(t, fromExt, [`far ${OUTSIDE_CLIENT}`, 'far fd00:90::2']);
 });

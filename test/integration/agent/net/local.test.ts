@@ -37,6 +37,11 @@ interface Container {
   readonly web: Remote;
 }
 
+const running = new Set<Container>();
+
+// Later tests expect the addresses and ports of a failed test to be free.
+test.afterEach.always(() => stop(...running));
+
 /** Starts a container on one local network that serves its name at port 80. */
 async function start(
   name: string,
@@ -46,7 +51,9 @@ async function start(
   const sandbox = await topology.node(1).net('openSandbox', request(name, networkId, more));
   const web = topology.probe(sandbox.netnsPath);
   await web.call('serve', name, 80);
-  return { sandbox, web };
+  const container = { sandbox, web };
+  running.add(container);
+  return container;
 }
 
 function request(name: string, networkId: string, more: Partial<SandboxRequest> = {}): SandboxRequest {
@@ -66,7 +73,9 @@ function port(hostPort: number, more: object = {}) {
 }
 
 async function stop(...containers: readonly Container[]): Promise<void> {
-  for (const { sandbox, web } of containers) {
+  for (const container of containers) {
+    const { sandbox, web } = container;
+    running.delete(container);
     await web.end('SIGKILL');
     await topology.node(1).net('closeSandbox', sandbox.containerId);
   }
@@ -353,9 +362,11 @@ test.serial('restart: keeps the network of known containers and removes leftover
 test.serial('deleted link: created again with all addresses and routes of the container', async (t) => {
   const node = topology.node(1);
   const a = await start('a', OTHER.id);
+  // A running daemon would repair the link at once.
+  await node.driver.call('dispose');
   topology.run(node.netns, `ip link del v${a.sandbox.containerId.slice(0, 10)}-0`);
   t.notRegex(await get(host, '172.18.0.2', 80, SHORT), /^a /);
-  await node.restart('dispose', [a.sandbox]);
+  await node.restart('kill', [a.sandbox]);
   t.is(await get(host, '172.18.0.2', 80), 'a 172.18.0.1');
   t.is(await a.web.call('askDns', 'a', 'A', 'udp'), '172.18.0.2');
   await stop(a);

@@ -158,13 +158,15 @@ test('deleteFlows: a connection that has taken the ports of a listed one meanwhi
   t.notRegex(conntrack('-L'), /src=10\.0\.0\.2 /);
 });
 
-/** Port 80 answers, port 81 closes before it has read the request. */
+/** Port 80 answers, port 81 closes when the request has arrived, without reading it. */
 const SERVER = `
+  const { readFileSync } = require('node:fs');
   const { createServer } = require('node:net');
   createServer((socket) => socket.once('data', () => socket.end('answer')).resume()).listen(80);
-  createServer({ pauseOnConnect: true }, (socket) => setTimeout(() => socket.destroy(), 100)).listen(81, () =>
-    console.log('listening'),
-  );`;
+  // Port 0x51, state ESTABLISHED, and bytes in the receive queue.
+  const hasRequest = () => /:0051 \\S+ 01 0+:0*[1-9A-F]/.test(readFileSync('/proc/net/tcp', 'latin1'));
+  const closeUnread = (socket) => (hasRequest() ? socket.destroy() : setTimeout(closeUnread, 5, socket));
+  createServer({ pauseOnConnect: true }, closeUnread).listen(81, '0.0.0.0', () => console.log('listening'));`;
 /** Sends one request after the other to an address, five to each port. */
 const CLIENT = `
   const { connect } = require('node:net');

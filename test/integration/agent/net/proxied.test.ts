@@ -159,9 +159,9 @@ test.serial('firewall that denies input: clients reach the tasks through it', as
   const { netns } = topology.node(1);
   const [ufw] = OTHER_FIREWALLS;
   ufw?.load(netns);
+  t.teardown(() => ufw?.end(netns));
   await waitFor('rules for Shoal', () => ufw?.show(netns).includes('connmark'));
   for (const host of [lanAddress(1), address6(1)]) t.regex(await answerOf(host), /hello (one|two)$/);
-  ufw?.end(netns);
 });
 
 test.serial('header no longer wanted: open connections continue, then the process ends', async (t) => {

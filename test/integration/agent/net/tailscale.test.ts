@@ -77,13 +77,13 @@ for (const [name, load, rules, removal] of [
     async (t) => {
       const { netns, driver } = topology.node(1);
       runIn(netns, load, rules);
+      t.teardown(() => void runIn(netns, load, removal));
       // Any change of nftables makes the daemon read all firewalls at once, also those of iptables-legacy.
       runIn(netns, ['nft', 'add table ip changed; delete table ip changed']);
       await waitFor('the task has its network', async () => (await reached()) === 'host,ext,web,web');
       t.is(await task.web.call('askDns', 'web', 'A', 'udp'), '10.0.1.200');
       t.is(await task.web.call('ask', lanAddress(1), CLOSED), 'ECONNREFUSED');
       t.deepEqual(await driver.call('problems'), []);
-      runIn(netns, load, removal);
     },
   );
 
