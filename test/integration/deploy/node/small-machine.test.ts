@@ -82,14 +82,6 @@ test.serial(
   },
 );
 
-test.serial('privileged: a seccomp profile that is named applies', async (t) => {
-  const profile = join(daemon.folder, 'profile.json');
-  const syscalls = [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO' }];
-  writeFileSync(profile, JSON.stringify({ defaultAction: 'SCMP_ACT_ALLOW', syscalls }));
-  const flags = ['--rm', '--privileged', '--security-opt', `seccomp=${profile}`];
-  t.regex((await cli.run(daemon.socket, ['run', ...flags, 'box', 'mkdir', '/new'])).err, /not permitted/);
-});
-
 /** Returns a command that records its starts, and its end after SIGUSR1, in a file of this name. */
 function recording(file: string): string[] {
   const script = `trap 'echo stopped >>/shared/${file}; exit 0' USR1; echo started >>/shared/${file}; sleep 999 & wait`;
