@@ -332,14 +332,19 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     }
   }
 
-  /** Ends the sessions of agents whose heartbeats stopped. */
+  /** Ends the sessions of agents whose heartbeats stopped, or that must send them more often now. */
   #sweep(): void {
     const nowMs = this.#modules.livenessClock.nowMs();
-    const graceMs = this.#modules.periodMs() * LIMITS.heartbeatMissesMax;
+    const periodMs = this.#modules.periodMs();
     for (const session of [...this.#modules.sessions.all()]) {
-      if (nowMs - session.heardMs < graceMs) continue;
+      // An agent learns the period when its session begins, so its silence says nothing by a shorter one.
+      const isOutdated = session.opts.periodMs > periodMs;
+      if (isOutdated) session.heardMs = nowMs;
+      else if (nowMs - session.heardMs < periodMs * LIMITS.heartbeatMissesMax) continue;
       this.#close(session);
-      session.end(new ShoalError('UNAVAILABLE', 'heartbeat failure'));
+      session.end(
+        new ShoalError('UNAVAILABLE', isOutdated ? 'the heartbeat period has changed' : 'heartbeat failure'),
+      );
     }
   }
 }

@@ -6,7 +6,7 @@ import { nodeDescription } from '#proto/convert/node.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
-import type { Node } from '#proto/types/objects.ts';
+import type { Cluster, Node } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import {
   joinInto,
@@ -137,6 +137,29 @@ test('heartbeats: an agent that sends none for three periods is down, even if it
   never.resolve();
 });
 
+test('heartbeats: a shorter period makes the agent begin a new session, and its silence so far is no failure', async (t) => {
+  await using cluster = await openTestCluster({ managers: 1, periodMs: 3_600_000 });
+  const agent = await cluster.join();
+  await agent.session[Symbol.asyncDispose]();
+  const never = Promise.withResolvers<void>();
+  t.teardown(() => never.resolve());
+  const hello = async function* (): AsyncGenerator<object> {
+    yield { hello: { description: nodeDescription.toWire(descriptionOf('patient')) } };
+    await never.promise;
+  };
+  const client = agent.dialer.client('Dispatcher', cluster.managers[0]?.addr ?? '', 'manager');
+  const session = client.session(hello())[Symbol.asyncIterator]();
+  await session.next();
+  const row = cluster.at.store.view().cluster as Cluster;
+  const spec = { ...row.spec, heartbeatPeriodNs: 1e9 };
+  await cluster.at.store.update({ changes: [{ kind: 'putCluster', cluster: { ...row, spec } }] });
+  await t.throwsAsync(Array.fromAsync({ [Symbol.asyncIterator]: () => session }), {
+    message: 'the heartbeat period has changed',
+  });
+  const next = await client.session(hello())[Symbol.asyncIterator]().next();
+  t.is(next.value.welcome?.heartbeatPeriodMs, 1_000);
+});
+
 test('heartbeats: an agent that sends them stays ready', async (t) => {
   await using cluster = await openTestCluster({ managers: 2, periodMs: 500 });
   const agents = [await cluster.join({ by: 0 }), await cluster.join({ by: 1 })];
@@ -166,10 +189,12 @@ test('second session: ends the first one of the same node', async (t) => {
   const client = agent.dialer.client('Dispatcher', cluster.managers[0]?.addr ?? '', 'manager');
   const second = client.session(hello())[Symbol.asyncIterator]();
   t.truthy((await second.next()).value.welcome);
-  await until('the first session is over', () => agent.session.status().manager === undefined);
+  // The agent is without a session only for a moment: it opens a third one, which ends the second.
+  await t.throwsAsync(Array.fromAsync({ [Symbol.asyncIterator]: () => second }), {
+    message: 'the node has started another session',
+  });
   t.is(nodeOf(cluster, agent)?.status.state, 'ready');
   never.resolve();
-  await second.return?.();
 });
 
 test('removed node: its session ends, and new ones are refused', async (t) => {
