@@ -4,30 +4,26 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
 import { runChecks } from './checks.ts';
+import { readArguments, refuse } from './command.ts';
 import { git, REPO, readFiles } from './files.ts';
 import { isRepositoryTest, isUnitTest, jobsOf } from './jobs.ts';
 import { reachedFiles } from './reach.ts';
 import { closingLines } from './report.ts';
 import { runJobs } from './run-job.ts';
 
-const { values: opts, positionals } = parseArgs({
-  options: { changed: { type: 'boolean', default: false } },
-  allowPositionals: true,
-});
+const { flags: opts, words } = readArguments('changed');
 
 function changedSince(commit: string): string[] {
   try {
     const changed = git('diff', '--name-only', '--no-renames', '--end-of-options', commit, '--');
     return [...changed, ...git('ls-files', '--others', '--exclude-standard')];
   } catch {
-    console.error(`cannot compare with ${commit}: expected a commit, such as HEAD~1 or main`);
-    return process.exit(2);
+    return refuse(`cannot compare with ${commit}: expected a commit, such as HEAD~1 or main`);
   }
 }
 
-const changed = opts.changed ? changedSince(positionals[0] ?? 'HEAD') : [];
+const changed = opts.changed ? changedSince(words[0] ?? 'HEAD') : [];
 const files = readFiles('*.ts', '*.mjs');
 const units = reachedFiles(files, changed).filter(isUnitTest);
 if (opts.changed)

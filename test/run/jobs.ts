@@ -1,4 +1,5 @@
 /* Decides which test files share a process, in which order they run, and how much processor time they should need. */
+import { posix } from 'node:path';
 import type { SourceFile } from './files.ts';
 
 /** Test files that run in one process of ava, one test at a time. */
@@ -9,6 +10,8 @@ export interface Job {
   readonly budgetMs: number;
   /** The job fetches packages, so it keeps the machine's network. */
   readonly isOnline?: boolean;
+  /** Patterns of the titles to run, as for ava's `--match`; by default all. */
+  readonly titles?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -19,11 +22,11 @@ interface Tier {
   readonly needsMachine: boolean;
 }
 
-/** The first tier that matches has a file. They run in this order, so that short jobs fill the processors at the end. */
+/** The first tier that matches has a file. They run in this order. */
 const TIERS: readonly Tier[] = [
   { paths: /^test\/release\//, budgetMs: Number.POSITIVE_INFINITY, needsMachine: true },
   { paths: /^test\/e2e\//, budgetMs: 30_000, needsMachine: true },
-  { paths: /^test\/sim\//, budgetMs: 40_000, needsMachine: false },
+  { paths: /^test\/sim\//, budgetMs: 15_000, needsMachine: false },
   { paths: /^test\/integration\/manager\//, budgetMs: 15_000, needsMachine: false },
   { paths: /^test\/integration\//, budgetMs: 15_000, needsMachine: true },
   { paths: /^test\/[^/]+$/, budgetMs: 15_000, needsMachine: false },
@@ -32,13 +35,28 @@ const TIERS: readonly Tier[] = [
 /** For ava and for loading the modules. */
 const START_BUDGET_MS = 5_000;
 
-/** Folders whose files share a process: loading the modules takes longer than most of their tests. */
-const BUNDLE =
-  /^(test\/unit\/(agent|deploy|manager)\/[^/]+|test\/unit\/[^/]+|test\/conformance|manager\/raft\/test)\//;
+/**
+ * Folders whose files share a process, because loading and compiling the modules takes longer than most of their tests. The
+ * first that contains a file has it. Tests that change their network namespace are in none.
+ */
+const BUNDLES = [
+  ...['core/build', 'core/image', 'core', 'api', 'buildkit', 'volumes'].map(
+    (name) => `test/integration/agent/${name}`,
+  ),
+  'test/integration/deploy/cli',
+  ...['agent/core', 'agent', 'deploy', 'proto'].map((name) => `test/unit/${name}`),
+  ...['manager/orchestrator', 'manager/consensus', 'manager/store', 'manager'].map(
+    (name) => `test/unit/${name}`,
+  ),
+  ...['test/unit', 'test/sim', 'test/conformance', 'manager/raft/test'],
+];
 /** The fixture of files that share a process and a cluster. */
-const SHARED_CLUSTER = /\/shared-cluster\.ts';/;
-/** What would affect the other files of a process: hooks around each test, waiting while it loads, changed variables. */
-const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|after)Each\b|(const .* = )?await |process\.env\b)/m;
+const SHARED_CLUSTER = /^import .*\/shared-cluster\.ts';$/m;
+/**
+ * What would affect the other files of a process: a hook whose failure prevents all tests or that runs around each, waiting
+ * while the file loads, and changed variables.
+ */
+const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|afterEach)|(const .* = )?await |process\.env\b)/m;
 
 export function jobsOf(files: readonly SourceFile[]): Job[] {
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
@@ -47,15 +65,16 @@ export function jobsOf(files: readonly SourceFile[]): Job[] {
     files: members,
     budgetMs: members.reduce((sum, file) => sum + tierOf(file).budgetMs, START_BUDGET_MS),
   }));
-  const sharesCluster = ({ files }: Job): number =>
-    Number(files.some(({ text }) => SHARED_CLUSTER.test(text)));
-  return jobs.sort((a, b) => sharesCluster(b) - sharesCluster(a));
+  // Jobs with several files are the longest, and short ones fill the processors at the end.
+  return jobs.sort((a, b) => Number(b.files.length > 1) - Number(a.files.length > 1));
 }
 
 function jobNameOf({ path, text }: SourceFile): string {
   if (NEEDS_OWN_PROCESS.test(text)) return path;
-  if (SHARED_CLUSTER.test(text)) return `${path.slice(0, path.lastIndexOf('/'))} (shared cluster)`;
-  return BUNDLE.exec(path)?.[1] ?? path;
+  if (!SHARED_CLUSTER.test(text)) return BUNDLES.find((folder) => path.startsWith(`${folder}/`)) ?? path;
+  return text.includes('withSharedManagers(')
+    ? 'test/e2e (shared managers)'
+    : `${posix.dirname(path)} (shared pair)`;
 }
 
 /** Returns true if the file needs root, containers or programs that `deploy/setup` installs. */

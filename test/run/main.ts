@@ -3,19 +3,14 @@
  * folders. A machine that cannot run containers runs the others, and says what it has left out.
  */
 import { relative, resolve } from 'node:path';
-import { parseArgs } from 'node:util';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
+import { readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
 import { countTests, isReleaseFile, jobsOf, needsMachine } from './jobs.ts';
 import { closingLines, type NotRun } from './report.ts';
 import { runJobs } from './run-job.ts';
-import { setUp } from './setup.ts';
 
-const flag = { type: 'boolean', default: false } as const;
-const { values: opts, positionals: paths } = parseArgs({
-  options: { verbose: flag, units: flag, machine: flag },
-  allowPositionals: true,
-});
+const { flags: opts, words: paths } = readArguments('verbose', 'units', 'machine');
 
 function chosenFiles(): SourceFile[] {
   const all = readFiles('*.test.ts');
@@ -27,9 +22,9 @@ function filesAt(all: readonly SourceFile[]): (path: string) => SourceFile[] {
   return (given) => {
     const wanted = relative(REPO, resolve(given));
     const found = all.filter(({ path }) => path === wanted || path.startsWith(`${wanted}/`));
-    if (found.length > 0) return found;
-    console.error(`no tests in ${given}: expected a file named *.test.ts, or a folder with such files`);
-    return process.exit(2);
+    return found.length > 0
+      ? found
+      : refuse(`no tests in ${given}: expected a file named *.test.ts, or a folder with such files`);
   };
 }
 

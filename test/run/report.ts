@@ -40,6 +40,11 @@ export function countsOf(figures: AvaFigures, succeeded: boolean): Counts {
   return { passed, skipped, failed: Math.max(selectedTests - passed - skipped, succeeded ? 0 : 1) };
 }
 
+/** Returns true for ava's line for a failed test. */
+export function isFailureLine(line: string): boolean {
+  return line.trimStart().startsWith('✘');
+}
+
 /** Returns the line for a job that has ended, followed by ava's output if it has failed. */
 export function progressLines(
   result: JobResult,

@@ -4,11 +4,12 @@ import { addAbortListener, once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { holdHybridCgroups } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { removeIfEmpty } from '#deploy/node/config/own-files.ts';
 import { REPO } from './files.ts';
 import type { Job } from './jobs.ts';
-import { type AvaFigures, countsOf, type JobResult, progressLines } from './report.ts';
+import { type AvaFigures, countsOf, isFailureLine, type JobResult, progressLines } from './report.ts';
 
 const AVA = [join(REPO, 'node_modules/ava/entrypoints/cli.js'), '--config', 'test/run/ava.config.mjs'];
 const DATA_ROOT = '/var/lib/shoal';
@@ -70,6 +71,7 @@ async function runJob(job: Job, { isolates }: RunOpts, signal: AbortSignal): Pro
   if (data !== undefined) chmodSync(data.path, 0o755);
   const isolate = data ? ['test/run/isolate', ...(job.isOnline ? ['--online'] : []), data.path] : [];
   const paths = job.files.map(({ path }) => path);
+  const matches = (job.titles ?? []).map((title) => `--match=${title}`);
   const figuresFile = join(temporary.path, 'figures.json');
   const env = {
     NODE_COMPILE_CACHE: join(REPO, 'node_modules/.cache/compile'),
@@ -80,7 +82,7 @@ async function runJob(job: Job, { isolates }: RunOpts, signal: AbortSignal): Pro
   };
   const startedMs = performance.now();
   const { succeeded, output } = await run(
-    [...isolate, process.execPath, ...AVA, '--', ...paths],
+    [...isolate, process.execPath, ...AVA, ...matches, '--', ...paths],
     env,
     signal,
   );
@@ -100,8 +102,12 @@ async function run(
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';
-  for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+  for (const input of [child.stdout, child.stderr])
+    createInterface({ input }).on('line', (line) => {
+      output += `${line}\n`;
+      // A job may go on for minutes after a failure.
+      if (isFailureLine(line)) console.log(line);
+    });
   using _ending = addAbortListener(signal, () => child.kill('SIGKILL'));
   const [code, killedBy] = await once(child, 'close');
   return { succeeded: code === 0, output: killedBy ? `${output}ended by ${killedBy}` : output };

@@ -22,6 +22,8 @@ interface RunOpts {
 }
 
 const SHOAL = join(import.meta.dirname, '..', '..', 'deploy', 'bin', 'shoal');
+/** The release tests also run with the newest plugins. */
+const PLUGINS = process.env['SHOAL_TEST_PLUGINS'] ?? DOCKER_PLUGINS;
 const COMMAND_MAX_MS = 300_000;
 
 /**
@@ -34,7 +36,7 @@ export class DockerCli implements Disposable {
 
   constructor(name: string) {
     this.#folder = mkdtempSync(join(tmpdir(), `shoal-${name}-docker-`));
-    symlinkSync(DOCKER_PLUGINS, join(this.#folder, 'cli-plugins'));
+    symlinkSync(PLUGINS, join(this.#folder, 'cli-plugins'));
   }
 
   /** Starts `docker ARGS…`, for tests that end it early. */
@@ -59,7 +61,7 @@ export class DockerCli implements Disposable {
 
   /** Runs `docker buildx ARGS…` by starting the plugin itself, which takes half the processor time. */
   runBuildx(socket: string, args: readonly string[], opts: RunOpts = {}): Promise<DockerAnswer> {
-    return this.#runProgram(join(DOCKER_PLUGINS, 'docker-buildx'), socket, args, opts);
+    return this.#runProgram(join(PLUGINS, 'docker-buildx'), socket, args, opts);
   }
 
   /** Runs `shoal ARGS…` in the same way. */

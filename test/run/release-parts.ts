@@ -1,0 +1,93 @@
+/* The parts of `npm run test:release`. Each should end within PART_MS_MAX on 2 cores. */
+import { matchesGlob } from 'node:path/posix';
+import type { SourceFile } from './files.ts';
+import { isReleaseFile, type Job, jobsOf } from './jobs.ts';
+
+export const PART_MS_MAX = 25 * 60_000;
+
+export interface Part extends Pick<Job, 'isOnline' | 'env' | 'titles'> {
+  readonly name: string;
+  /** Patterns below test/, without `.test.ts`. */
+  readonly files: readonly string[];
+  /** Takes only the files that have a full form (test/support/suite.ts). */
+  readonly onlyFullForms?: true;
+  /** Jobs at once; by default as in `npm test`. */
+  readonly atOnce?: number;
+  /** Uses conda-forge's docker, Compose and buildx. */
+  readonly usesNewestClients?: true;
+}
+
+const KILLS = { SHOAL_TEST_KILLS: '50' };
+const BUILDS = { files: ['release/builds/generated-builds'], isOnline: true } as const;
+
+export const PARTS: readonly Part[] = [
+  { name: 'e2e', files: ['e2e/**/*'], onlyFullForms: true, atOnce: 3 },
+  { name: 'integration', files: ['{integration,unit}/**/*'], onlyFullForms: true },
+  {
+    name: 'kills',
+    files: ['e2e/buildkit', 'integration/agent/reliability/kills', 'integration/manager/consensus/kill'],
+    env: KILLS,
+  },
+  { name: 'simulations', files: ['sim/*'], onlyFullForms: true, titles: ['!clusters: *'] },
+  { name: 'clusters', files: ['sim/cluster-histories'], titles: ['clusters: *'] },
+  { name: 'planted-bugs', files: ['release/sim/*'] },
+  {
+    name: 'newest-clients',
+    files: [
+      'e2e/{buildkit,dockerfile-language,first-steps}',
+      'e2e/services/{deploy,stacks,waiting-client}',
+      'integration/agent/{api/docker-cli,buildkit/*}',
+      'integration/deploy/cli/compose{,-effects,-projects,-routes}',
+      'release/image-tags',
+    ],
+    usesNewestClients: true,
+  },
+  { name: 'clients', files: ['release/{clients/*,compose-projects,image-tags,kept-images}'], atOnce: 2 },
+  { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
+  { name: 'databases', files: ['release/databases'] },
+  { name: 'volumes', files: ['release/{backup-storage,volumes-on-node}'] },
+  { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
+  { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
+  { name: 'nodes', files: ['release/nodes/*'], atOnce: 2 },
+  { name: 'upgrade', files: ['release/{upgrade,whole-path}'], atOnce: 1 },
+  {
+    name: 'servers',
+    files: ['release/{three-servers,shutdown,npm-package,archive}'],
+    atOnce: 1,
+    isOnline: true,
+  },
+  { name: 'builds-1', ...BUILDS, titles: ['* to 500: *', '* to 1000: *', 'classic *'] },
+  { name: 'builds-2', ...BUILDS, titles: ['* to 1500: *', '* to 2000: *'] },
+  { name: 'builds-3', ...BUILDS, titles: ['* to 2500: *', '* to 3000: *'] },
+  { name: 'build-cache', files: ['release/builds/{build-changes,build-memory}'], atOnce: 1 },
+  { name: 'chaos', files: ['release/chaos'] },
+];
+
+/** Returns the jobs of a part, in their full form. `env` has more variables for them. */
+export function jobsOfPart(part: Part, files: readonly SourceFile[], env: Job['env'] = {}): Job[] {
+  const own = files.filter((file) => isInPart(file, part));
+  return jobsOf(own).map((job) => ({
+    ...job,
+    ...(part.titles && { titles: part.titles }),
+    isOnline: part.isOnline ?? false,
+    budgetMs: Number.POSITIVE_INFINITY,
+    env: { SHOAL_TEST_FULL: '1', ...part.env, ...env },
+  }));
+}
+
+/** Returns the files that need a part and have none. */
+export function filesWithoutPart(files: readonly SourceFile[]): string[] {
+  return files
+    .filter((file) => isReleaseFile(file) || hasFullForm(file))
+    .filter((file) => !PARTS.some((part) => !part.usesNewestClients && isInPart(file, part)))
+    .map(({ path }) => path);
+}
+
+function isInPart(file: SourceFile, { files, onlyFullForms }: Part): boolean {
+  if (onlyFullForms && !hasFullForm(file)) return false;
+  return files.some((pattern) => matchesGlob(file.path, `test/${pattern}.test.ts`));
+}
+
+function hasFullForm({ text }: SourceFile): boolean {
+  return /^import .*\/support\/suite\.ts';$/m.test(text);
+}

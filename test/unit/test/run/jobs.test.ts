@@ -1,0 +1,44 @@
+import test from 'ava';
+import { countTests, jobsOf } from '../../../run/jobs.ts';
+
+function groupsOf(texts: Readonly<Record<string, string>>): string[][] {
+  const files = Object.entries(texts).map(([path, text]) => ({ path, text }));
+  return jobsOf(files).map((job) => job.files.map(({ path }) => path));
+}
+
+test('jobs: unit files of a folder share a process, unless one would affect the others', (t) => {
+  const groups = groupsOf({
+    'test/unit/agent/net/a.test.ts': '',
+    'test/unit/agent/net/plan/b.test.ts':
+      "test.after.always(() => {});\ntest('b', async () => {\n  await x;\n});",
+    'test/unit/agent/net/hook.test.ts': 'test.beforeEach(() => {});',
+    'test/unit/agent/net/waits.test.ts': 'const root = await make();',
+    'test/unit/agent/net/variable.test.ts': "process.env.TZ = 'UTC';",
+    'test/unit/agent/core/c.test.ts': '',
+  });
+  t.deepEqual(groups[0], ['test/unit/agent/net/a.test.ts', 'test/unit/agent/net/plan/b.test.ts']);
+  t.is(groups.length, 5);
+});
+
+test('jobs: files that share a cluster share a process, by cluster and folder, and run first', (t) => {
+  const uses = (name: string): string => `import { ${name} } from './shared-cluster.ts';\n${name}(t);`;
+  const groups = groupsOf({
+    'test/integration/a.test.ts': '',
+    'test/e2e/own.test.ts': '',
+    'test/e2e/network/a.test.ts': uses('withSharedPair'),
+    'test/e2e/network/b.test.ts': uses('withSharedNode'),
+    'test/e2e/network/c.test.ts': uses('withSharedManagers'),
+    'test/e2e/d.test.ts': uses('withSharedManagers'),
+  });
+  t.deepEqual(groups, [
+    ['test/e2e/network/a.test.ts', 'test/e2e/network/b.test.ts'],
+    ['test/e2e/network/c.test.ts', 'test/e2e/d.test.ts'],
+    ['test/e2e/own.test.ts'],
+    ['test/integration/a.test.ts'],
+  ]);
+});
+
+test('count of tests: has serial tests and those in loops, but no hooks', (t) => {
+  const text = "test.before(f);\ntest('a', f);\ntest.serial(\n  'b', f);\nfor (const x of xs)\n  test(x, f);";
+  t.is(countTests({ path: '', text }), 3);
+});
