@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 
 /* The only manager is lost with its disk; a new node at its address restores the cluster from a backup. */
 
@@ -58,6 +59,7 @@ test('backup: a new node restores the cluster with its services, join tokens and
     const changed = await lab.docker('m1', 'service', 'update', '--detach', '--replicas', '2', 'web');
     t.is(changed.code, 0, changed.err);
 
+    if (!IS_RELEASE) return;
     await lab.stop('m1');
     await lab.start('m1');
     t.regex((await lab.docker('m1', 'service', 'ls')).out, /web .* 0\/2/, 'a restart goes on from there');

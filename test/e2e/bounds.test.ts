@@ -1,7 +1,9 @@
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8090;
@@ -26,21 +28,24 @@ const REFUSALS: readonly Refusal[] = [
   },
 ];
 
-test('limits: numbers above the limits are refused, pending tasks name the missing resource, the API keeps answering', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createWeb(cluster, 1, ['--publish', `${PORT}:80`]);
-    for (const { args, says } of REFUSALS) {
-      const { code, out, err } = await cluster.try('m1', ...args);
-      t.is(code, 1, `${args.join(' ')}: ${out}`);
-      t.regex(err, says);
-    }
-    await warned(t, cluster);
-    await lacking(t, cluster);
-    await manyReplicas(t, cluster);
-    t.is(await cluster.ask('w1', PORT), 'version 1');
-  });
-});
+test.serial(
+  'limits: numbers above the limits are refused, pending tasks name the missing resource, the API keeps answering',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createWeb(cluster, 1, ['--publish', `${PORT}:80`]);
+      for (const { args, says } of REFUSALS) {
+        const { code, out, err } = await cluster.try('m1', ...args);
+        t.is(code, 1, `${args.join(' ')}: ${out}`);
+        t.regex(err, says);
+      }
+      await warned(t, cluster);
+      await lacking(t, cluster);
+      if (IS_RELEASE) await manyReplicas(t, cluster);
+      t.is(await cluster.ask('w1', PORT), 'version 1');
+    });
+  },
+);
 
 /** Values that Docker accepts are stored, and `docker info` says what applies instead. */
 async function warned(t: ExecutionContext, cluster: E2eCluster): Promise<void> {

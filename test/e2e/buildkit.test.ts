@@ -8,6 +8,7 @@ import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
@@ -114,7 +115,7 @@ async function printed(client: ChildProcess, wanted: string): Promise<void> {
   }
 }
 
-test.serial('client killed at any moment: nothing is left, and the next build works', async (t) => {
+releaseTest('client killed at any moment: nothing is left, and the next build works', async (t) => {
   const folder = folderWith('killed', { Dockerfile: 'FROM busybox\nARG N\nRUN echo $N\nRUN sleep 1000\n' });
   const before = await daemon.idleFootprint();
   const moments = ['instance using', 'load build definition', 'load .dockerignore', 'RUN echo', 'RUN sleep'];
@@ -135,7 +136,7 @@ test.serial('client killed at any moment: nothing is left, and the next build wo
 });
 
 /** A full run uses SHOAL_TEST_KILLS=200. SHOAL_TEST_SEED=n repeats the clients from number n on. */
-const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 10);
+const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 5);
 const SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
 const CLIENTS_AT_ONCE = 10;
 /** Clients are killed within this time after their start. */

@@ -8,6 +8,7 @@ import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 
@@ -180,7 +181,7 @@ test.serial('SSH address: the key of the client opens the repository, as context
   t.is(contentOf(remote.folder, 'version'), 'one\n');
 });
 
-test.serial(
+releaseTest(
   'address with a query: selects version and folder for ADD and contexts, and checks the commit',
   async (t) => {
     const repository = join(daemon.folder, 'repositories/open.git');
@@ -207,7 +208,7 @@ COPY --from=named version /named
   },
 );
 
-test.serial('ADD: a changed address or submodules=false does not give the cached files', async (t) => {
+releaseTest('ADD: a changed address or submodules=false does not give the cached files', async (t) => {
   const work = write(join(daemon.folder, 'repositories/outer.git'), { file: '' });
   const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
   const git = (...args: string[]): string =>

@@ -1,11 +1,12 @@
 import { Agent } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
 import type { Site } from '#deploy/demo/site.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { clusterSite, haproxyPids, ingressFolder, untilServed } from '#test/support/e2e/https/routes.ts';
 import { ask } from '#test/support/e2e/https/site.ts';
 import { Load, loadedServer } from '#test/support/e2e/load/load.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { namesIn } from '#test/support/processes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -13,18 +14,30 @@ import { waitFor } from '#test/support/wait-for.ts';
 const HOST = 'web.localhost';
 const REQUESTS_PER_SECOND = 150;
 
-test('HTTPS: one label serves a service on all nodes, through an update and a killed daemon, until it is removed', async (t) => {
-  t.timeout(10 * 60_000);
-  await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await cluster.docker('m1', 'service', 'create', '-d', '--name', 'web', '--replicas=2', ...loadedServer());
-    await untilRunning(cluster);
-    t.deepEqual(cluster.nodes.flatMap(haproxyPids), [], 'no HAProxy runs without a route');
-    const site = await servesByLabel(t, cluster);
-    await losesNoRequest(t, cluster, site);
-    await leavesNothing(t, cluster);
-  });
-});
+test.serial(
+  'HTTPS: one label serves a service on all nodes, through an update and a killed daemon, until it is removed',
+  async (t) => {
+    t.timeout(10 * 60_000);
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await cluster.docker(
+        'm1',
+        'service',
+        'create',
+        '-d',
+        '--name',
+        'web',
+        '--replicas=2',
+        ...loadedServer(),
+      );
+      await untilRunning(cluster);
+      t.deepEqual(cluster.nodes.flatMap(haproxyPids), [], 'no HAProxy runs without a route');
+      const site = await servesByLabel(t, cluster);
+      await losesNoRequest(t, cluster, site);
+      await leavesNothing(t, cluster);
+    });
+  },
+);
 
 /** Returns the ids of both tasks, as soon as they run and none of `before` is among them. */
 function untilRunning(cluster: E2eCluster, before: readonly string[] = []): Promise<string[]> {

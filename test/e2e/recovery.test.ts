@@ -1,55 +1,61 @@
 import test from 'ava';
 import type { RaftView } from '#manager/api/convert/raft-view.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
-import { releaseTest } from '#test/support/suite.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { IS_RELEASE, releaseTest } from '#test/support/suite.ts';
+import { eventually, waitFor } from '#test/support/wait-for.ts';
 
 /* Two of three managers are lost for good: the third continues the cluster. */
 
-const isManager = ({ ManagerStatus }: { ManagerStatus?: { Reachability: string } }): boolean =>
-  ManagerStatus?.Reachability === 'reachable';
+/** Returns what m3 reports of a node. */
+function stateOf(cluster: E2eCluster, name: string): Promise<string> {
+  const format = '{{.Status.State}} {{.Spec.Role}} {{with .ManagerStatus}}{{.Reachability}}{{end}}';
+  return cluster.docker('m3', 'node', 'inspect', '-f', format, name);
+}
 
-test('force-new-cluster: the last manager continues alone, workers follow it, and the lost managers return as workers', async (t) => {
-  await using lab = await SwarmLab.open('erv', 3, 1);
-  const created = await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'kept');
-  t.is(created.code, 0, created.err);
-  for (const name of ['m1', 'm2', 'm3'])
-    await lab.untilNode('m3', name, 'is known by name', ({ Status }) => Status.State === 'ready');
-  await lab.kill('m1');
-  await lab.kill('m2');
+test.serial(
+  'force-new-cluster: the last manager continues alone, workers follow it, and the lost managers return as workers',
+  async (t) => {
+    await withSharedManagers(t, async (cluster) => {
+      const created = await cluster.try('m1', 'network', 'create', '-d', 'overlay', 'kept');
+      t.is(created.code, 0, created.err);
+      await cluster.kill('m1');
+      await cluster.kill('m2');
 
-  const refused = await lab.docker('m3', 'node', 'update', '--label-add', 'a=b', 'w1');
-  t.regex(refused.err, /The swarm does not have a leader[\s\S]*shoal swarm recover/);
-  const dry = await lab.shoal('m3', 'swarm', 'recover', '--dry-run');
-  t.regex(dry.out, /m3 .* continues alone[\s\S]*Removed from the managers: m1 .*, m2/);
+      const refused = await cluster.try('m3', 'node', 'update', '--label-add', 'a=b', 'w1');
+      t.regex(refused.err, /The swarm does not have a leader[\s\S]*shoal swarm recover/);
+      const dry = await cluster.tryShoal('m3', ['swarm', 'recover', '--dry-run']);
+      t.regex(dry.out, /m3 .* continues alone[\s\S]*Removed from the managers: m1 .*, m2/);
 
-  const recovered = await lab.shoal('m3', 'swarm', 'recover', '--yes');
-  t.is(recovered.code, 0, recovered.err);
-  t.regex((await lab.docker('m3', 'network', 'ls')).out, /kept/, 'what was there is there');
-  await lab.untilNode('m3', 'w1', 'follows', ({ Status }) => Status.State === 'ready');
-  t.is((await lab.docker('m3', 'node', 'update', '--label-add', 'a=b', 'w1')).code, 0);
+      const recovered = await cluster.tryShoal('m3', ['swarm', 'recover', '--yes']);
+      t.is(recovered.code, 0, recovered.err);
+      t.regex((await cluster.try('m3', 'network', 'ls')).out, /kept/, 'what was there is there');
+      await eventually(t, () => stateOf(cluster, 'w1'), 'ready worker');
+      t.is((await cluster.try('m3', 'node', 'update', '--label-add', 'a=b', 'w1')).code, 0);
 
-  await lab.start('m1');
-  await lab.untilNode('m3', 'm1', 'returns as a worker', ({ Status, Spec, ManagerStatus }) => {
-    return Status.State === 'ready' && Spec.Role === 'worker' && ManagerStatus === undefined;
-  });
-  await waitFor('m1 knows that it is a worker', async () => {
-    return /Is Manager: false/.test((await lab.docker('m1', 'info')).out);
-  });
-  t.is((await lab.docker('m3', 'node', 'promote', 'm1')).code, 0);
-  await waitFor('m1 votes again', async () => {
-    const { Quorum } = await lab.client('m3').call<RaftView>('GET', '/shoal/raft');
-    return Quorum.Voters === 2 && Quorum.Reachable === 2;
-  });
+      await cluster.start('m1');
+      await eventually(t, () => stateOf(cluster, 'm1'), 'ready worker');
+      await waitFor('m1 knows that it is a worker', async () => {
+        return /Is Manager: false/.test((await cluster.try('m1', 'info')).out);
+      });
+      if (!IS_RELEASE) return;
+      t.is((await cluster.try('m3', 'node', 'promote', 'm1')).code, 0);
+      await waitFor('m1 votes again', async () => {
+        const { Quorum } = await cluster.get<RaftView>('m3', '/shoal/raft');
+        return Quorum.Voters === 2 && Quorum.Reachable === 2;
+      });
 
-  // Repeats the recovery with Docker's own command.
-  await lab.kill('m1');
-  await waitFor('m3 has no quorum', async () => (await lab.docker('m3', 'node', 'ls')).code !== 0);
-  const forced = await lab.docker('m3', 'swarm', 'init', '--force-new-cluster');
-  t.is(forced.code, 0, forced.err);
-  t.regex((await lab.docker('m3', 'network', 'ls')).out, /kept/);
-  t.false(isManager((await lab.nodes('m3')).get('m1') ?? {}));
-});
+      // Repeats the recovery with Docker's own command.
+      await cluster.kill('m1');
+      await waitFor('m3 has no quorum', async () => (await cluster.try('m3', 'node', 'ls')).code !== 0);
+      const forced = await cluster.try('m3', 'swarm', 'init', '--force-new-cluster');
+      t.is(forced.code, 0, forced.err);
+      t.regex((await cluster.try('m3', 'network', 'ls')).out, /kept/);
+      t.notRegex(await stateOf(cluster, 'm1'), / reachable/);
+    });
+  },
+);
 
 releaseTest('force-new-cluster: refused while there is a quorum, and on workers', async (t) => {
   await using lab = await SwarmLab.open('erf', 1, 1);

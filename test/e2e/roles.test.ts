@@ -1,34 +1,40 @@
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Role changes in quick succession: all parts of the cluster agree on each node in the end. */
 
-test('role changes: after any sequence without pauses, spec, certificate, Raft group and node agree', async (t) => {
-  await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
-    const change = async (by: string, ...roles: ('demote' | 'promote')[]): Promise<void> => {
-      for (const role of roles) await cluster.docker(by, 'node', role, 'm3');
-    };
-    await change('m1', 'demote', 'promote');
-    await agree(t, cluster, ['m1', 'm2', 'm3']);
-    await change('m1', 'demote', 'promote', 'demote', 'promote', 'demote');
-    await agree(t, cluster, ['m1', 'm2']);
+test.serial(
+  'role changes: after any sequence without pauses, spec, certificate, Raft group and node agree',
+  async (t) => {
+    await withSharedManagers(t, async (cluster) => {
+      const change = async (by: string, ...roles: ('demote' | 'promote')[]): Promise<void> => {
+        for (const role of roles) await cluster.docker(by, 'node', role, 'm3');
+      };
+      await change('m1', 'demote', 'promote');
+      await agree(t, cluster, ['m1', 'm2', 'm3']);
+      await change('m1', 'demote', 'promote', 'demote', 'promote', 'demote');
+      await agree(t, cluster, ['m1', 'm2']);
 
-    await cluster.kill('m3');
-    await change('m1', 'promote', 'demote', 'promote');
-    await cluster.start('m3');
-    await agree(t, cluster, ['m1', 'm2', 'm3']);
+      if (!IS_RELEASE) return;
+      await cluster.kill('m3');
+      await change('m1', 'promote', 'demote', 'promote');
+      await cluster.start('m3');
+      await agree(t, cluster, ['m1', 'm2', 'm3']);
 
-    const leader = await cluster.leader('m1');
-    const other = leader === 'm1' ? 'm2' : 'm1';
-    await cluster.docker(other, 'node', 'demote', leader);
-    await cluster.docker(other, 'node', 'promote', leader);
-    await agree(t, cluster, ['m1', 'm2', 'm3']);
+      const leader = await cluster.leader('m1');
+      const other = leader === 'm1' ? 'm2' : 'm1';
+      await cluster.docker(other, 'node', 'demote', leader);
+      await cluster.docker(other, 'node', 'promote', leader);
+      await agree(t, cluster, ['m1', 'm2', 'm3']);
 
-    await cluster.docker('m1', 'node', 'demote', 'm2', 'm3');
-    await agree(t, cluster, ['m1']);
-  });
-});
+      await cluster.docker('m1', 'node', 'demote', 'm2', 'm3');
+      await agree(t, cluster, ['m1']);
+    });
+  },
+);
 
 /** Waits until exactly these nodes are managers, according to their specs, the Raft group and each node itself. */
 async function agree(t: ExecutionContext, cluster: E2eCluster, managers: readonly string[]): Promise<void> {

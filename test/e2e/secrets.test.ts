@@ -1,30 +1,35 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningContainers } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 
 /** Planted values: none may be found outside of the container that uses it. */
 const PASSWORD = 'planted-password-5d1f';
 const KEY = 'planted-key-93ab';
 
-test('secrets and configs: tasks get them as files, and secrets are found nowhere on the nodes', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createFiles(cluster);
-    await createWeb(cluster, 1, [
-      ...['--constraint', 'node.hostname==m1', '--env', 'MODE=fast'],
-      ...['--secret', 'password', '--secret', 'source=key,target=/etc/key,uid=1000,gid=50,mode=0400'],
-      ...['--config', 'source=site,target=/etc/site.conf'],
-    ]);
-    await seesFiles(t, cluster);
-    await survivesRestart(t, cluster);
-    await isNowhereElse(t, cluster);
-    await isKeptWhileInUse(t, cluster);
-    await isRotated(t, cluster);
-  });
-});
+test.serial(
+  'secrets and configs: tasks get them as files, and secrets are found nowhere on the nodes',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createFiles(cluster);
+      await createWeb(cluster, 1, [
+        ...['--constraint', 'node.hostname==m1', '--env', 'MODE=fast'],
+        ...['--secret', 'password', '--secret', 'source=key,target=/etc/key,uid=1000,gid=50,mode=0400'],
+        ...['--config', 'source=site,target=/etc/site.conf'],
+      ]);
+      await seesFiles(t, cluster);
+      if (IS_RELEASE) await survivesRestart(t, cluster);
+      await isNowhereElse(t, cluster);
+      await isKeptWhileInUse(t, cluster);
+      await isRotated(t, cluster);
+    });
+  },
+);
 
 /** Writes a file for `docker secret create` and returns its path. */
 function fileWith(cluster: E2eCluster, name: string, text: string): string {

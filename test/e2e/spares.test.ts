@@ -1,35 +1,35 @@
 import test from 'ava';
 import type { RaftView } from '#manager/api/convert/raft-view.ts';
-import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
+import { eventually } from '#test/support/wait-for.ts';
 
 /* A lost manager is replaced by a worker that is labelled as a spare. */
 
-/** Covers the time until the node is found down, and the delay from the label. */
-const PATIENCE_MS = 300_000;
-
-test('spare manager: replaces a lost manager, which returns as a worker', async (t) => {
-  await using lab = await SwarmLab.open('esp', 3, 2);
-  await lab.docker('m1', 'node', 'update', '--label-add', 'shoal.spare_manager=30', 'w1');
-  t.regex(
-    (await lab.docker('m1', 'info')).err,
-    /node w1: unknown node label shoal.spare_manager: .* shoal.spare-manager/,
-  );
-  const labelled = await lab.docker('m1', 'node', 'update', '--label-add', 'shoal.spare-manager=30', 'w2');
-  t.is(labelled.code, 0, labelled.err);
-  await lab.kill('m3');
-  await waitFor(
-    'w2 votes in place of m3',
-    async () => {
-      const { Quorum, Members } = await lab.client('m1').call<RaftView>('GET', '/shoal/raft');
-      const names = Members.map(({ Hostname }) => Hostname).sort();
-      return Quorum.Reachable === 3 && Quorum.Voters === 3 && names.join() === 'm1,m2,w2';
-    },
-    PATIENCE_MS,
-  );
-  t.is((await lab.nodes('w2')).get('m3')?.Spec.Role, 'worker', 'and answers for the cluster');
-  await lab.start('m3');
-  await lab.untilNode('m1', 'm3', 'is back as a worker', ({ Status, ManagerStatus }) => {
-    return Status.State === 'ready' && ManagerStatus === undefined;
+test.serial('spare manager: replaces a lost manager, which returns as a worker', async (t) => {
+  await withSharedManagers(t, async (cluster) => {
+    await cluster.docker('m1', 'node', 'update', '--label-add', 'shoal.spare_manager=30', 'w1');
+    t.regex(
+      (await cluster.try('m1', 'info')).err,
+      /node w1: unknown node label shoal.spare_manager: .* shoal.spare-manager/,
+    );
+    await cluster.docker('m1', 'node', 'update', '--label-add', 'shoal.spare-manager=30', 'w1');
+    await cluster.kill('m3');
+    const voters = async () => {
+      const { Quorum, Members } = await cluster.get<RaftView>('m1', '/shoal/raft');
+      return [Quorum.Voters, Quorum.Reachable, ...Members.map(({ Hostname }) => Hostname).sort()];
+    };
+    await eventually(t, voters, [3, 3, 'm1', 'm2', 'w1']);
+    const format = '{{.Spec.Role}} {{.Status.State}} {{json .ManagerStatus}}';
+    t.regex(
+      await cluster.docker('w1', 'node', 'inspect', '-f', format, 'm3'),
+      /^worker /,
+      'w1 answers for the cluster',
+    );
+    await cluster.start('m3');
+    await eventually(
+      t,
+      () => cluster.docker('m1', 'node', 'inspect', '-f', format, 'm3'),
+      'worker ready null',
+    );
   });
 });

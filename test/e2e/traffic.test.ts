@@ -8,9 +8,10 @@ import { haproxyPids, untilServed } from '#test/support/e2e/https/routes.ts';
 import { trusting, visit } from '#test/support/e2e/https/site.ts';
 import type { LoadOrder } from '#test/support/e2e/load/client.ts';
 import { Load, loadedServer, PUBLISHED } from '#test/support/e2e/load/load.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { releaseTest } from '#test/support/suite.ts';
+import { releaseTest, sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const MANAGERS = ['m1', 'm2', 'm3'] as const;
@@ -142,18 +143,22 @@ function roundOf(i: number): Step[] {
 /** 20 updates and 20 scalings; each node is drained, killed and restarted at least three times. */
 const SOAK_STEPS = Array.from({ length: 10 }, (_, i) => roundOf(i)).flat();
 
-test('traffic: no request fails while a service is updated and each manager is killed in turn', async (t) => {
-  t.timeout(10 * 60_000);
-  await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createWeb(cluster, REPLICAS, ['-p', '8080:80']);
-    await using traffic = new Traffic(addressesOf(cluster), 8080, 1);
-    for (const node of MANAGERS) await interrupt(node, 'kill').run(cluster);
-    await traffic.stop();
-    t.log(`${traffic.answered} requests answered`);
-    t.deepEqual(traffic.failures, []);
-  });
-});
+test.serial(
+  'traffic: no request fails while a service is updated and managers are killed in turn',
+  async (t) => {
+    t.timeout(10 * 60_000);
+    await withSharedManagers(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createWeb(cluster, REPLICAS, ['-p', '8080:80']);
+      await using traffic = new Traffic(addressesOf(cluster), 8080, 1);
+      const killed = sized({ short: [await cluster.leader('m1')], full: [...MANAGERS] });
+      for (const node of killed) await interrupt(node, 'kill').run(cluster);
+      await traffic.stop();
+      t.log(`${traffic.answered} requests answered`);
+      t.deepEqual(traffic.failures, []);
+    });
+  },
+);
 
 const soak = SOAK_REQUESTS > 0 ? test.serial : test.serial.skip;
 /** Before a release, one round runs. */

@@ -1,9 +1,10 @@
 import test from 'ava';
+import { releaseTest, sized } from '#test/support/suite.ts';
 import { findViolation } from '../support/sim/find-violation.ts';
 import { replayCommand } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 
-const HISTORIES = 12;
+const HISTORIES = sized({ short: 6, full: 12 });
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {
   const sums = { commands: 0, kills: 0, leaves: 0 };
@@ -16,11 +17,14 @@ test('roles: after any role changes and faults, spec, certificate, vote and mana
   t.true(sums.commands > 20 * HISTORIES && sums.kills > HISTORIES && sums.leaves > 0);
 });
 
-test('planted bug found: a node accepts a certificate for another role than the latest one', async (t) => {
-  const sign = /^progress/;
-  const { seed, violation } = await findViolation({ sign, from: 48 }, (seed) =>
-    simulateRoles({ seed, comparesRoles: false }),
-  );
-  t.log(`seed ${seed}: ${violation}`);
-  t.regex(violation, sign);
-});
+releaseTest(
+  'planted bug found: a node accepts a certificate for another role than the latest one',
+  async (t) => {
+    const sign = /^progress/;
+    const { seed, violation } = await findViolation({ sign, from: 48 }, (seed) =>
+      simulateRoles({ seed, comparesRoles: false }),
+    );
+    t.log(`seed ${seed}: ${violation}`);
+    t.regex(violation, sign);
+  },
+);

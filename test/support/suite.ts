@@ -2,7 +2,8 @@ import test from 'ava';
 
 /* `npm run test:release` also runs every test file that imports this module, in its full size. */
 
-const IS_RELEASE = process.env['SHOAL_TEST_FULL'] === '1';
+/** For steps that only `npm run test:release` takes. */
+export const IS_RELEASE = process.env['SHOAL_TEST_FULL'] === '1';
 
 /** Returns `short` in `npm test`, and `full` in `npm run test:release`. */
 export function sized<T>({ short, full }: { readonly short: T; readonly full: T }): T {

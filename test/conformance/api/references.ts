@@ -252,8 +252,7 @@ const SWARM: ByFile = {
       ofSwarm('CAConfig.NodeCertExpiry'),
   },
   'e2e/autolock': {
-    'autolock: restarted managers stay locked until they get the key; workers and demoted managers are never locked':
-      { 'POST /swarm/unlock': 'UnlockKey' },
+    'autolock: a restarted manager stays locked until it gets the key': { 'POST /swarm/unlock': 'UnlockKey' },
   },
   'e2e/recovery': {
     'force-new-cluster: the last manager continues alone, workers follow it, and the lost managers return as workers':

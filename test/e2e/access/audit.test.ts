@@ -12,7 +12,7 @@ import { clusterRoutes } from '#manager/api/routes.ts';
 import { type Access, answerOf, enableAccess, type Laptop } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { sized } from '#test/support/suite.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PLANTED = {
@@ -31,7 +31,6 @@ const PLANTED = {
 const ARGUMENT = 'planted-argument-3fb7';
 const IMAGE = 'shoal.internal/web:1';
 const OWNER = `unix:${userInfo().username}`;
-const WITH_BUILDS = sized({ short: false, full: true });
 const OF_BUILDS = [
   'm2 dan build shoal.internal/default/app default ok',
   'm2 dan build web:1 refused',
@@ -57,7 +56,7 @@ test('audit: records tell who did what, and planted secrets, tokens and password
     await logIn(t, scene);
     await useToken(t, scene);
     await useSecrets(t, scene);
-    if (WITH_BUILDS) await buildAndDeploy(t, scene);
+    if (IS_RELEASE) await buildAndDeploy(t, scene);
     await hasRecords(t, scene);
     await hasNoPlantedValue(t, scene);
     await namesStoppedManager(t, scene);
@@ -197,7 +196,7 @@ async function hasRecords(t: ExecutionContext, { cluster, laptop }: Scene): Prom
     'm2 ann secret.create db failed',
     'm2 ann service.create web default ok',
     'm2 ann secret.rotate db default ok',
-    ...(WITH_BUILDS ? OF_BUILDS : []),
+    ...(IS_RELEASE ? OF_BUILDS : []),
   ])
     t.true(texts.includes(expected), `${expected} is not in:\n${texts.join('\n')}`);
   t.false(texts.includes('m2 dan build ok'), 'the probes of buildx are no builds');

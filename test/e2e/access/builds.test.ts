@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
-import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* The row "images" of the ways from "may deploy" to root, with the real clients on the HTTPS port. */
@@ -27,54 +27,60 @@ services:
 
 const BUILT = /^shoal\.internal\/shop\/shop-web:latest@(sha256:\w+)$/;
 
-test("a deployer builds and deploys the project's images, which no other project can use or replace", async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    using access = await enableAccess(cluster);
-    for (const name of ['shop', 'blog'])
-      await cluster.shoal('m1', ['project', 'create', name, '--stack', name]);
-    const ann = await access.user('ann', { shop: 'deployer' });
-    const bob = await access.user('bob', { blog: 'deployer' });
-    const cwd = busyboxContext(join(cluster.folder, 'shop'));
-    writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
+test.serial(
+  "a deployer builds and deploys the project's images, which no other project can use or replace",
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      using access = await enableAccess(cluster);
+      for (const name of ['shop', 'blog'])
+        await cluster.shoal('m1', ['project', 'create', name, '--stack', name]);
+      const ann = await access.user('ann', { shop: 'deployer' });
+      const bob = await access.user('bob', { blog: 'deployer' });
+      const cwd = busyboxContext(join(cluster.folder, 'shop'));
+      writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
 
-    t.regex(await ann.shoal(['deploy', '--observe=1s'], { cwd }), /Deployment 1 of shop succeeded/);
-    const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
-    const image = await ann.docker(['service', 'inspect', format, 'shop_web']);
-    t.regex(image, BUILT);
-    const [container = ''] = await cluster.lines('w1', 'ps', '-q');
-    t.is(await cluster.docker('w1', 'exec', container, 'cat', '/text'), 'built');
-    t.regex(await ann.shoal(['deploy'], { cwd }), /shop is up to date/);
-    const named = 'services: { tool: { build: ., image: shoal.internal/shop/tool } }';
-    await ann.docker(['compose', '--file=-', 'build'], { cwd, input: named });
+      t.regex(await ann.shoal(['deploy', '--observe=1s'], { cwd }), /Deployment 1 of shop succeeded/);
+      const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
+      const image = await ann.docker(['service', 'inspect', format, 'shop_web']);
+      t.regex(image, BUILT);
+      const [container = ''] = await cluster.lines('w1', 'ps', '-q');
+      t.is(await cluster.docker('w1', 'exec', container, 'cat', '/text'), 'built');
+      t.regex(await ann.shoal(['deploy'], { cwd }), /shop is up to date/);
+      const named = 'services: { tool: { build: ., image: shoal.internal/shop/tool } }';
+      await ann.docker(['compose', '--file=-', 'build'], { cwd, input: named });
 
-    const refused = async (message: RegExp, ...args: readonly string[]): Promise<void> => {
-      const { code, err } = await bob.tryDocker(args, { cwd });
-      t.not(code, 0);
-      t.regex(err, message);
-    };
-    const id = await cluster.docker('m1', 'image', 'inspect', '--format={{.Id}}', image);
-    const create = ['service', 'create', '--detach', '--name=copy'];
-    await refused(/belong to another project/, ...create, image);
-    await refused(/does not have this digest/, ...create, image.replace('/shop/', '/blog/'));
-    await refused(/not an id/, ...create, id);
-    await refused(/may not build the image/, 'build', '--tag=shoal.internal/shop/shop-web', '.');
-    await refused(/network\.host/, 'build', '--network=host', '--tag=shoal.internal/blog/web', '.');
-    await refused(/needs the right "engine"/, 'tag', image, 'shoal.internal/blog/web');
+      const refused = async (message: RegExp, ...args: readonly string[]): Promise<void> => {
+        const { code, err } = await bob.tryDocker(args, { cwd });
+        t.not(code, 0);
+        t.regex(err, message);
+      };
+      const id = await cluster.docker('m1', 'image', 'inspect', '--format={{.Id}}', image);
+      const create = ['service', 'create', '--detach', '--name=copy'];
+      await refused(/belong to another project/, ...create, image);
+      await refused(/does not have this digest/, ...create, image.replace('/shop/', '/blog/'));
+      await refused(/not an id/, ...create, id);
+      await refused(/may not build the image/, 'build', '--tag=shoal.internal/shop/shop-web', '.');
+      await refused(/network\.host/, 'build', '--network=host', '--tag=shoal.internal/blog/web', '.');
+      await refused(/needs the right "engine"/, 'tag', image, 'shoal.internal/blog/web');
 
-    const mount = { Type: 'image', Source: image, Target: '/files' };
-    const body = { TaskTemplate: { ContainerSpec: { Image: 'shoal.internal/blog/web', Mounts: [mount] } } };
-    for (const [method, path, opts] of [
-      ['POST', '/services/create', { body }],
-      ['GET', `/distribution/${image}/json`, {}],
-    ] as const)
-      t.regex((await answerOf(bob.client(), method, path, opts)).text, /belong to another project/);
-    for (const path of ['/images/load', '/commit', '/images/create', '/build/prune'])
-      t.is((await answerOf(bob.client(), 'POST', path)).status, 403);
-    t.deepEqual(await cluster.lines('m1', 'service', 'ls', '--format={{.Name}}'), ['shop_base', 'shop_web']);
+      const mount = { Type: 'image', Source: image, Target: '/files' };
+      const body = { TaskTemplate: { ContainerSpec: { Image: 'shoal.internal/blog/web', Mounts: [mount] } } };
+      for (const [method, path, opts] of [
+        ['POST', '/services/create', { body }],
+        ['GET', `/distribution/${image}/json`, {}],
+      ] as const)
+        t.regex((await answerOf(bob.client(), method, path, opts)).text, /belong to another project/);
+      for (const path of ['/images/load', '/commit', '/images/create', '/build/prune'])
+        t.is((await answerOf(bob.client(), 'POST', path)).status, 403);
+      t.deepEqual(await cluster.lines('m1', 'service', 'ls', '--format={{.Name}}'), [
+        'shop_base',
+        'shop_web',
+      ]);
 
-    await checkRevocation(t, access, ann, join(cluster.folder, 'endless'));
-  });
-});
+      await checkRevocation(t, access, ann, join(cluster.folder, 'endless'));
+    });
+  },
+);
 
 async function checkRevocation(
   t: ExecutionContext,

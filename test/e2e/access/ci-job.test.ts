@@ -9,10 +9,11 @@ import { hostAddress } from '#deploy/local/lan.ts';
 import type { PortView } from '#manager/access/login/views.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { Laptop } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { pageSteps } from '#test/support/page-steps.ts';
 import { type IdentityProvider, startIdentityProvider } from '#test/support/servers/identity-provider.ts';
-import { sized } from '#test/support/suite.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 
 /* Runs the commands and workflows of the manual. Only the cluster's name and the issuer are replaced. */
 
@@ -30,9 +31,9 @@ const [GITHUB, GITLAB] = [...PAGE.matchAll(/^```yaml\n(.*?)^```/gms)].map(([, te
 const COMPOSE =
   'services: {web: {build: ., command: sleep 1000, init: true, deploy: {update_config: {monitor: 1s}}}}';
 
-test('three commands of the manual let a job deploy one stack and no other', async (t) => {
+test.serial('three commands of the manual let a job deploy one stack and no other', async (t) => {
   t.true(COMMANDS.length <= 3);
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+  await withSharedPair(t, async (cluster) => {
     await using provider = await startIdentityProvider(hostAddress(cluster.lan), 'http://127.0.0.1:1/');
     const host = cluster.node('m1').address;
     for (const command of COMMANDS) await administer(cluster, provider, command);
@@ -62,8 +63,7 @@ test('three commands of the manual let a job deploy one stack and no other', asy
       'shop_web 1/1',
     ]);
 
-    if (sized({ short: false, full: true }))
-      await moveToGitlab(t, { cluster, provider, runner, fingerprint: Fingerprint });
+    if (IS_RELEASE) await moveToGitlab(t, { cluster, provider, runner, fingerprint: Fingerprint });
   });
 });
 

@@ -5,7 +5,8 @@ import { parse } from 'yaml';
 import { ApiError, type EngineClient } from '#deploy/cli/engine-client.ts';
 import { routesOfNode } from '#deploy/package/manual/api-page.ts';
 import { type Access, answerOf, enableAccess } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { createTwoProjects, PLANTED } from '#test/support/e2e/two-projects.ts';
 import { sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -21,9 +22,6 @@ const TABLE = parse(readFileSync(join(import.meta.dirname, '../../data/route-rol
 >;
 const ROWS = LEVELS.flatMap((level) => TABLE[level].map((line) => ({ line, level })));
 
-/** m1 is the leader, to which m2 forwards all changes. */
-const NODES = sized({ short: ['m2'], full: ['m1', 'm2'] });
-
 /** No object has this name, and no image can: so no registry is asked for it. */
 const MISSING = 'Missing';
 /** The handler of a permitted request refuses this body, so that the cluster stays as it is. */
@@ -33,7 +31,7 @@ const DISABLE = 'POST /shoal/access/port/disable';
 /** The role opens these routes, but their handlers refuse members: the classic builder, and a name that no registry can have. */
 const REFUSED_BY_HANDLER = ['POST /build', 'GET /distribution/{name*}/json'];
 
-test('every route has one row in test/data/route-roles.yaml', (t) => {
+test.serial('every route has one row in test/data/route-roles.yaml', (t) => {
   const lines = new Set<string>(routesOfNode().map(({ line }) => line));
   const rows = new Set(ROWS.map(({ line }) => line));
   t.deepEqual([...lines.difference(rows)], [], 'routes without a row');
@@ -41,20 +39,25 @@ test('every route has one row in test/data/route-roles.yaml', (t) => {
   t.is(rows.size, ROWS.length);
 });
 
-test('every route answers only its roles and their projects, on the leader and through a follower', async (t) => {
-  await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {
-    const container = await createTwoProjects(cluster);
-    using access = await enableAccess(cluster);
-    const callers = await callersOf(access);
-    for (const node of NODES)
-      for (const caller of callers)
-        t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
-    await hidesOtherProject(t, cluster, access, container);
-    const administrator = await access.user('last', 'administrator');
-    await statusOf(administrator.client(), DISABLE).catch(() => undefined);
-    t.like(await cluster.get('m1', '/shoal/access/port'), { Enabled: false });
-  });
-});
+test.serial(
+  'every route answers only its roles and their projects, on the leader and through a follower',
+  async (t) => {
+    await withSharedManagers(t, async (cluster) => {
+      const container = await createTwoProjects(cluster);
+      using access = await enableAccess(cluster);
+      const callers = await callersOf(access);
+      const leader = await cluster.leader('m1');
+      const follower = leader === 'm2' ? 'm1' : 'm2';
+      for (const node of sized({ short: [follower], full: [leader, follower] }))
+        for (const caller of callers)
+          t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
+      await hidesOtherProject(t, cluster, access, container);
+      const administrator = await access.user('last', 'administrator');
+      await statusOf(administrator.client(), DISABLE).catch(() => undefined);
+      t.like(await cluster.get('m1', '/shoal/access/port'), { Enabled: false });
+    });
+  },
+);
 
 interface TestCaller {
   readonly name: string;

@@ -5,7 +5,8 @@ import test, { type ExecutionContext } from 'ava';
 import type { DockerAnswer } from '#test/support/docker-cli.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf, socketOf, startService } from '#test/support/e2e/task-sockets.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -21,14 +22,17 @@ interface Scene {
   readonly cli: DockerCli;
 }
 
-test('roles on one node: users and the sockets of tasks reach only what their projects own', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    using cli = new DockerCli(cluster.name);
-    await createProjects(cluster);
-    await checkUsers({ t, cluster, cli });
-    await checkSocket({ t, cluster, cli });
-  });
-});
+test.serial(
+  'roles on one node: users and the sockets of tasks reach only what their projects own',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      using cli = new DockerCli(cluster.name);
+      await createProjects(cluster);
+      await checkUsers({ t, cluster, cli });
+      await checkSocket({ t, cluster, cli });
+    });
+  },
+);
 
 function create(cluster: E2eCluster, name: string, node: string, ...opts: string[]): Promise<string> {
   const stack = `com.docker.stack.namespace=${name.split('_')[0]}`;

@@ -2,7 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf, createTwoProjects, IMAGE, PLANTED } from '#test/support/e2e/two-projects.ts';
 import { sized } from '#test/support/suite.ts';
 
@@ -125,8 +126,8 @@ const WAYS: Readonly<Record<string, readonly Way[]>> = {
   ],
 };
 
-test('a member of a project gets neither root nor the data of another project', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+test.serial('a member of a project gets neither root nor the data of another project', async (t) => {
+  await withSharedPair(t, async (cluster) => {
     const DB = await createTwoProjects(cluster);
     const values = { DIR: cluster.folder, DB, ...(await deployShop(cluster)) };
     using access = await enableAccess(cluster);

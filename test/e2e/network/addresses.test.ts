@@ -5,7 +5,7 @@ import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { releaseTest } from '#test/support/suite.ts';
+import { IS_RELEASE, releaseTest, sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Machines that get another address while they run, as by a new DHCP lease, and copies of machines. */
@@ -13,16 +13,13 @@ import { waitFor } from '#test/support/wait-for.ts';
 const PORT = 8080;
 const REQUEST_MS_MAX = 1_000;
 
-test('addresses: a worker and a manager that get new ones are reached at these, and their tasks go on', async (t) => {
-  await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
+test('addresses: nodes that get new ones are reached at these, and their tasks go on', async (t) => {
+  await withCluster(t, { managers: sized({ short: 1, full: 3 }), workers: 1 }, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
     const create = ['service', 'create', '--name', 'web', '--mode', 'global', '-p', `${PORT}:80`, 'web:1'];
     await cluster.docker('m1', ...create);
     const tasks = await runningTasks(cluster, 'm1', 'web');
-    for (const [name, last] of [
-      ['w1', 71],
-      ['m3', 72],
-    ] as const) {
+    for (const [name, last] of Object.entries({ w1: 71, ...(IS_RELEASE && { m3: 72 }) })) {
       const address = changeAddress(cluster, name, last);
       await waitFor(`all nodes reach ${name} at its new address`, async () => {
         const addresses = cluster.nodes.map((node) => (node.name === name ? address : node.address));
@@ -31,6 +28,7 @@ test('addresses: a worker and a manager that get new ones are reached at these, 
       t.deepEqual(await runningTasks(cluster, 'm1', 'web'), tasks);
       if (name === 'w1') changeAddress(cluster, name, Number(cluster.node(name).address.split('.')[3]));
     }
+    if (!IS_RELEASE) return;
     const seen = await cluster.docker('m1', 'node', 'inspect', 'm3', '-f', '{{.ManagerStatus.Addr}}');
     t.regex(seen, /\.72:2377$/);
   });

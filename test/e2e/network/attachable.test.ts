@@ -1,25 +1,30 @@
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-test('attachable network: containers outside services reach services and each other from every node', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'back');
-    await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'closed');
-    await createWeb(cluster, 2, ['--network', 'back', '--replicas-max-per-node', '1']);
-    await serve(cluster, 'm1', 'one', '--network', 'back', '--network-alias', 'first');
-    await serve(cluster, 'w1', 'two', '--network', 'back', '--ip', '10.0.1.77', '--restart', 'always');
-    await reachEachOther(t, cluster);
-    await areShown(t, cluster);
-    await areRefused(t, cluster);
-    await joinsAndLeaves(t, cluster);
-    await outlivesDaemons(t, cluster);
-    await leaksNoAddress(t, cluster);
-  });
-});
+test.serial(
+  'attachable network: containers outside services reach services and each other from every node',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'back');
+      await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'closed');
+      await createWeb(cluster, 2, ['--network', 'back', '--replicas-max-per-node', '1']);
+      await serve(cluster, 'm1', 'one', '--network', 'back', '--network-alias', 'first');
+      await serve(cluster, 'w1', 'two', '--network', 'back', '--ip', '10.0.1.77', '--restart', 'always');
+      await reachEachOther(t, cluster);
+      await areShown(t, cluster);
+      await areRefused(t, cluster);
+      await joinsAndLeaves(t, cluster);
+      if (IS_RELEASE) await outlivesDaemons(t, cluster);
+      if (IS_RELEASE) await leaksNoAddress(t, cluster);
+    });
+  },
+);
 
 /** Starts a container that answers requests with its name. */
 async function serve(cluster: E2eCluster, node: string, name: string, ...opts: string[]): Promise<void> {

@@ -11,7 +11,7 @@ const REPLICAS = 3;
 
 test('cut-off node: the others stop sending requests to its tasks; after its return all nodes balance to the same tasks', async (t) => {
   await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
-    await cluster.docker('m1', 'swarm', 'update', '--dispatcher-heartbeat', '1s');
+    await cluster.docker('m1', 'swarm', 'update', '--dispatcher-heartbeat', '2s');
     await buildWebImage(cluster, 'm1', '1');
     await createWeb(cluster, REPLICAS, ['-p', `${PORT}:80`, '--stop-grace-period', '1s']);
     const before = await agreed(cluster, ['m1', 'w1', 'w2']);

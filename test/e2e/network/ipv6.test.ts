@@ -1,33 +1,40 @@
 import { execFileSync } from 'node:child_process';
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const NODES = { m1: 'fd00:90::1', w1: 'fd00:90::2' } as const;
 
-test('IPv6: services and containers reach each other, and nodes publish ports at their addresses', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    for (const [name, address] of Object.entries(NODES))
-      inNode(cluster, name, 'ip', 'addr', 'add', `${address}/64`, 'dev', 'eth0', 'nodad');
-    await buildWebImage(cluster, 'm1', '1');
-    const create = [
-      'network',
-      'create',
-      '-d',
-      'overlay',
-      '--attachable',
-      '--ipv6',
-      '--subnet',
-      'fd00:6::/64',
-    ];
-    await cluster.docker('m1', ...create, 'six');
-    await createWeb(cluster, 2, ['--network', 'six', '--replicas-max-per-node', '1']);
-    await reachesService(t, cluster);
-    await isPublished(t, cluster);
-  });
-});
+test.serial(
+  'IPv6: services and containers reach each other, and nodes publish ports at their addresses',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      using added = new DisposableStack();
+      for (const [name, address] of Object.entries(NODES)) {
+        inNode(cluster, name, 'ip', 'addr', 'add', `${address}/64`, 'dev', 'eth0', 'nodad');
+        added.defer(() => void inNode(cluster, name, 'ip', 'addr', 'del', `${address}/64`, 'dev', 'eth0'));
+      }
+      await buildWebImage(cluster, 'm1', '1');
+      const create = [
+        'network',
+        'create',
+        '-d',
+        'overlay',
+        '--attachable',
+        '--ipv6',
+        '--subnet',
+        'fd00:6::/64',
+      ];
+      await cluster.docker('m1', ...create, 'six');
+      await createWeb(cluster, 2, ['--network', 'six', '--replicas-max-per-node', '1']);
+      await reachesService(t, cluster);
+      await isPublished(t, cluster);
+    });
+  },
+);
 
 async function reachesService(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
   const run = [

@@ -2,8 +2,9 @@ import test, { type ExecutionContext } from 'ava';
 import { daemonPid } from '#deploy/local/daemon.ts';
 import { bridgeName } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { unreachableAddresses } from '#test/support/net/unreachable.ts';
 import { nameserver, OUTSIDE, silentNameserver } from '#test/support/servers/nameserver.ts';
@@ -12,23 +13,26 @@ import { waitFor } from '#test/support/wait-for.ts';
 /** Host number of a nameserver that does not answer. */
 const SILENT = 200;
 
-test('names: tasks resolve each other, the node and outside names; an unreachable nameserver fails only its own queries', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    const network = cluster.node('m1').address.replace(/\.\d+$/, '');
-    using _nameserver = await nameserver(`${network}.254`);
-    const silent = `${network}.${SILENT}`;
-    const bridge = bridgeName(cluster.node('m1').cluster);
-    await runCommand(['ip', 'addr', 'add', `${silent}/32`, 'dev', bridge]);
-    using _silent = await silentNameserver(silent);
-    await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'back');
-    await deploysStack(cluster, [silent, `${network}.254`]);
-    await findsTasks(t, cluster);
-    await reachesTheMachine(t, cluster);
-    await asksOutside(t, cluster);
-    await outlivesUnreachableNameservers(t, cluster);
-  });
-});
+test.serial(
+  'names: tasks resolve each other, the node and outside names; an unreachable nameserver fails only its own queries',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      const network = cluster.node('m1').address.replace(/\.\d+$/, '');
+      using _nameserver = await nameserver(`${network}.254`);
+      const silent = `${network}.${SILENT}`;
+      const bridge = bridgeName(cluster.node('m1').cluster);
+      await runCommand(['ip', 'addr', 'add', `${silent}/32`, 'dev', bridge]);
+      using _silent = await silentNameserver(silent);
+      await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'back');
+      await deploysStack(cluster, [silent, `${network}.254`]);
+      await findsTasks(t, cluster);
+      await reachesTheMachine(t, cluster);
+      await asksOutside(t, cluster);
+      await outlivesUnreachableNameservers(t, cluster);
+    });
+  },
+);
 
 /** Creates services like `docker stack deploy`: the name has the stack's prefix, the alias has not. */
 async function deploysStack(cluster: E2eCluster, dns: readonly string[]): Promise<void> {

@@ -4,7 +4,8 @@ import test, { type ExecutionContext } from 'ava';
 import { clientOf } from '#deploy/local/cluster.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
 import { enableAccess } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
@@ -13,19 +14,22 @@ const LINES = 72_000;
 const COUNT = `for i in 0 1 2; do seq $((i * 24000 + 1)) $((i * 24000 + 24000)); sleep 1; done
 echo '{"level":"error","msg":"disk full"}' >&2; exec sleep 1000`;
 
-test('logs: outlive rotation, a killed daemon and their service, and are searched on all nodes', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await followsNewTasks(t, cluster);
-    await outlivesContainer(t, cluster);
-    await outlivesService(t, cluster);
-    await staysInItsProject(t, cluster);
-    await cluster.kill('w1');
-    const { code, out, err } = await cluster.tryShoal('m1', ['logs', '-q', '--grep', 'hello']);
-    t.deepEqual([code, out], [1, 'hello\n']);
-    t.regex(err, /^WARNING: the logs of node w1 are missing/);
-  });
-});
+test.serial(
+  'logs: outlive rotation, a killed daemon and their service, and are searched on all nodes',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await followsNewTasks(t, cluster);
+      await outlivesContainer(t, cluster);
+      await outlivesService(t, cluster);
+      await staysInItsProject(t, cluster);
+      await cluster.kill('w1');
+      const { code, out, err } = await cluster.tryShoal('m1', ['logs', '-q', '--grep', 'hello']);
+      t.deepEqual([code, out], [1, 'hello\n']);
+      t.regex(err, /^WARNING: the logs of node w1 are missing/);
+    });
+  },
+);
 
 function create(
   cluster: E2eCluster,

@@ -12,7 +12,8 @@ import { signalDaemon } from '#deploy/local/daemon.ts';
 import type { ClusterDisks } from '#proto/types/disk-usage.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { containerOf, IMAGE } from '#test/support/e2e/two-projects.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { sized } from '#test/support/suite.ts';
@@ -28,21 +29,24 @@ interface Lab {
   start(command: string): Running;
 }
 
-test('relay: a manager reaches the task of a worker, under the same rules, and names a lost node', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    using stack = new DisposableStack();
-    const env = stack.use(new DockerCli(cluster.name)).env(cluster.node('m1').socket);
-    const start = (command: string): Running =>
-      stack.use(new Running(command, { ...env, PATH: `${BIN}:${env.PATH}` }));
-    const lab = { t, cluster, start };
-    await cluster.docker('m1', 'tag', await buildWebImage(cluster, 'm1', '1'), IMAGE);
-    await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
-    await create(cluster, 'shop_web', { Labels: { 'com.docker.stack.namespace': 'shop' } });
-    await create(cluster, 'host', {}, { Networks: [{ Target: 'host' }] });
-    const ofShoal = sized({ short: [], full: [signals, files, disks] });
-    for (const step of [names, streams, terminals, ports, roles, ...ofShoal, lostNode]) await step(lab);
-  });
-});
+test.serial(
+  'relay: a manager reaches the task of a worker, under the same rules, and names a lost node',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      using stack = new DisposableStack();
+      const env = stack.use(new DockerCli(cluster.name)).env(cluster.node('m1').socket);
+      const start = (command: string): Running =>
+        stack.use(new Running(command, { ...env, PATH: `${BIN}:${env.PATH}` }));
+      const lab = { t, cluster, start };
+      await cluster.docker('m1', 'tag', await buildWebImage(cluster, 'm1', '1'), IMAGE);
+      await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
+      await create(cluster, 'shop_web', { Labels: { 'com.docker.stack.namespace': 'shop' } });
+      await create(cluster, 'host', {}, { Networks: [{ Target: 'host' }] });
+      const ofShoal = sized({ short: [], full: [signals, files, disks] });
+      for (const step of [names, streams, terminals, ports, roles, ...ofShoal, lostNode]) await step(lab);
+    });
+  },
+);
 
 async function create(cluster: E2eCluster, Name: string, spec: object, task: object = {}): Promise<void> {
   const ContainerSpec = {

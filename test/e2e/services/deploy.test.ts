@@ -6,9 +6,10 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { sized } from '#test/support/suite.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 /* `shoal deploy` with the real Compose and buildx. */
@@ -70,24 +71,27 @@ function projectIn(cluster: E2eCluster): Project {
   };
 }
 
-test('shoal deploy: builds, updates, fails as a whole, goes back, and shares stacks with docker stack', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    const project = projectIn(cluster);
-    await checkFirstDeployment(t, project);
-    await checkUpdate(t, project);
-    await checkFailures(t, project);
-    await checkRollback(t, project);
-    if (sized({ short: false, full: true })) await checkDetaching(t, project);
-    await checkTakeover(t, project);
-    await cluster.docker('m1', 'stack', 'rm', 'shop', 'old');
-    await waitFor(
-      'the stacks are gone',
-      async () => (await cluster.docker('m1', 'service', 'ls', '-q')) === '',
-    );
-    t.is(await cluster.docker('m1', 'config', 'ls', '-q'), '');
-  });
-});
+test.serial(
+  'shoal deploy: builds, updates, fails as a whole, goes back, and shares stacks with docker stack',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      const project = projectIn(cluster);
+      await checkFirstDeployment(t, project);
+      await checkUpdate(t, project);
+      await checkFailures(t, project);
+      await checkRollback(t, project);
+      if (IS_RELEASE) await checkDetaching(t, project);
+      await checkTakeover(t, project);
+      await cluster.docker('m1', 'stack', 'rm', 'shop', 'old');
+      await waitFor(
+        'the stacks are gone',
+        async () => (await cluster.docker('m1', 'service', 'ls', '-q')) === '',
+      );
+      t.is(await cluster.docker('m1', 'config', 'ls', '-q'), '');
+    });
+  },
+);
 
 function succeeded(t: ExecutionContext, { code, out, err }: DockerAnswer): string {
   t.assert(code === 0, `exit ${code}: ${out}${err}`);

@@ -1,21 +1,26 @@
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-test('jobs: the client waits until all completions, and each update runs the job again; another service follows its load', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    await createLoaded(cluster);
-    await completesReplicatedJob(t, cluster);
-    await repeatsFailedTask(t, cluster);
-    await runsOnEveryNode(t, cluster);
-    await logsWholeLines(t, cluster);
-    await waitsForItsSchedule(t, cluster);
-    await waitsBehindAnotherRun(t, cluster);
-    await hasFollowedItsLoad(t, cluster);
-  });
-});
+test.serial(
+  'jobs: the client waits until all completions, and each update runs the job again; another service follows its load',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await createLoaded(cluster);
+      await completesReplicatedJob(t, cluster);
+      await repeatsFailedTask(t, cluster);
+      await runsOnEveryNode(t, cluster);
+      await logsWholeLines(t, cluster);
+      await waitsForItsSchedule(t, cluster);
+      if (IS_RELEASE) await waitsBehindAnotherRun(t, cluster);
+      await hasFollowedItsLoad(t, cluster);
+    });
+  },
+);
 
 /** Creates a service whose first task uses more than twice the memory that it should. */
 async function createLoaded(cluster: E2eCluster): Promise<void> {

@@ -1,9 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import test from 'ava';
-import { findLocalCluster } from '#deploy/local/cluster.ts';
 import { hostAddress } from '#deploy/local/lan.ts';
-import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { SmallRegistry } from '#test/support/servers/small-registry.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { imageRoot } from '../../bench/engines/image.ts';
@@ -19,10 +18,9 @@ require('node:net').createServer((from) => {
 }).listen(${REGISTRY_PORT}, '127.0.0.1', () => console.log('listening'));
 `;
 
-test('roll-out: a service on every node has its image fetched from the registry once', async (t) => {
-  await withCluster(t, { managers: 1, workers: 4 }, async (cluster) => {
-    const local = await findLocalCluster(cluster.nodes[0]?.cluster ?? '');
-    const host = local ? hostAddress(local.lan) : '';
+test.serial('roll-out: a service on every node has its image fetched from the registry once', async (t) => {
+  await withSharedManagers(t, async (cluster) => {
+    const host = hostAddress(cluster.lan);
     await using stack = new AsyncDisposableStack();
     const registry = stack.use(await SmallRegistry.open(host, await imageRoot()));
     for (const { name } of cluster.nodes) stack.defer(await relay(cluster.namespace(name), registry.address));

@@ -1,8 +1,9 @@
 import test, { type ExecutionContext } from 'ava';
 import { parse } from 'yaml';
 import { clientOf } from '#deploy/local/cluster.ts';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { copyPublishedStacks, type PublishedStack } from '#test/support/e2e/published-stacks.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildStandIns } from '#test/support/e2e/stand-ins.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { sized } from '#test/support/suite.ts';
@@ -14,8 +15,8 @@ import { waitFor } from '#test/support/wait-for.ts';
 
 /** Stacks that are deployed side by side. */
 const BATCH = 5;
-/** The stacks of `npm test`: with a job, global services, configs, secrets and an external network. */
-const SAMPLE = ['migration', 'monitoring', 'traefik', 'wordpress'];
+/** The stacks of `npm test`: with a job, global services, configs and secrets. */
+const SAMPLE = ['migration', 'monitoring'];
 
 interface Stack {
   readonly name: string;
@@ -29,20 +30,23 @@ interface StackService {
   readonly ports?: readonly (string | { readonly target: number; readonly protocol?: string })[];
 }
 
-test('stacks: published files deploy, deploy again without a change, update, and leave nothing', async (t) => {
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    const all = copyPublishedStacks(cluster.folder).map(withServices);
-    t.is(all.length, 20);
-    const stacks = sized({ short: all.filter(({ name }) => SAMPLE.includes(name)), full: all });
-    await buildWebImage(cluster, 'm1', '1');
-    await buildStandIns(cluster, 'm1', portsOfImages(stacks));
-    await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'proxy');
-    const before = await objects(cluster);
-    for (let from = 0; from < stacks.length; from += BATCH)
-      await Promise.all(stacks.slice(from, from + BATCH).map((stack) => passes(t, cluster, stack)));
-    await waitFor('nothing is left of the stacks', async () => (await objects(cluster)) === before);
-  });
-});
+test.serial(
+  'stacks: published files deploy, deploy again without a change, update, and leave nothing',
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      const all = copyPublishedStacks(cluster.folder).map(withServices);
+      t.is(all.length, 20);
+      const stacks = sized({ short: all.filter(({ name }) => SAMPLE.includes(name)), full: all });
+      await buildWebImage(cluster, 'm1', '1');
+      await buildStandIns(cluster, 'm1', portsOfImages(stacks));
+      await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'proxy');
+      const before = await objects(cluster);
+      for (let from = 0; from < stacks.length; from += BATCH)
+        await Promise.all(stacks.slice(from, from + BATCH).map((stack) => passes(t, cluster, stack)));
+      await waitFor('nothing is left of the stacks', async () => (await objects(cluster)) === before);
+    });
+  },
+);
 
 function withServices({ name, file, text }: PublishedStack): Stack {
   const { services } = parse(text, { merge: true }) as { services: Record<string, StackService> };

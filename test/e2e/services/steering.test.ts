@@ -6,6 +6,7 @@ import { EchoSocket } from '#test/support/e2e/https/echo-socket.ts';
 import { clusterSite, untilServed } from '#test/support/e2e/https/routes.ts';
 import { ask, trusting, visit } from '#test/support/e2e/https/site.ts';
 import { loadedServer } from '#test/support/e2e/load/load.ts';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -48,7 +49,7 @@ test.serial(
   'requests: a canary that fails every third goes back, and the first one wakes an idle service',
   async (t) => {
     t.timeout(TIMEOUT_MS);
-    await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    await withSharedNode(t, async (cluster) => {
       const { address } = cluster.node('m1');
       await buildWebImage(cluster, 'm1', '1');
       await createWeb(cluster, 1, labels('http.host=web.localhost'));
@@ -131,7 +132,7 @@ releaseTest(
   'one replica: a WebSocket works until the end of the drain time, and held requests outlast it',
   async (t) => {
     t.timeout(TIMEOUT_MS);
-    await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    await withSharedNode(t, async (cluster) => {
       const { address } = cluster.node('m1');
       await buildWebImage(cluster, 'm1', '1');
       const api = await createApi(cluster);

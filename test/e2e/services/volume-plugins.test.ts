@@ -3,47 +3,59 @@ import { join } from 'node:path';
 import test from 'ava';
 import { pluginFolderOf } from '#deploy/local/daemon.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
-import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { MockPlugin } from '#test/support/engine/mock-plugin.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-test('services: wait for a node with their volume plugin, and get the volumes that it already has', async (t) => {
-  await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
-    await cluster.docker('m1', 'build', '-q', '-t', 'box', busyboxContext(join(cluster.folder, 'box')));
-    const create = (name: string, mount: string): Promise<string> =>
-      cluster.docker(
-        'm1',
-        ...['service', 'create', '-d', '--no-resolve-image', '--name', name, '--mount', `dst=/data,${mount}`],
-        ...['--stop-signal', 'SIGKILL', 'box', '/bin/sh', '-c', 'echo task >>/data/log; sleep 1000'],
+test.serial(
+  'services: wait for a node with their volume plugin, and get the volumes that it already has',
+  async (t) => {
+    await withSharedNode(t, async (cluster) => {
+      await cluster.docker('m1', 'build', '-q', '-t', 'box', busyboxContext(join(cluster.folder, 'box')));
+      const create = (name: string, mount: string): Promise<string> =>
+        cluster.docker(
+          'm1',
+          ...[
+            'service',
+            'create',
+            '-d',
+            '--no-resolve-image',
+            '--name',
+            name,
+            '--mount',
+            `dst=/data,${mount}`,
+          ],
+          ...['--stop-signal', 'SIGKILL', 'box', '/bin/sh', '-c', 'echo task >>/data/log; sleep 1000'],
+        );
+      await create('named', 'src=new,volume-driver=nas');
+      await waitFor('the task waits for the plugin', async () =>
+        (await cluster.docker('m1', 'service', 'ps', '--no-trunc', 'named')).includes(
+          'missing plugin on 1 node',
+        ),
       );
-    await create('named', 'src=new,volume-driver=nas');
-    await waitFor('the task waits for the plugin', async () =>
-      (await cluster.docker('m1', 'service', 'ps', '--no-trunc', 'named')).includes(
-        'missing plugin on 1 node',
-      ),
-    );
 
-    await using plugin = new MockPlugin(join(cluster.folder, 'storage'));
-    const log = (volume: string): string => join(plugin.path(volume), 'log');
-    mkdirSync(plugin.path('external'));
-    writeFileSync(log('external'), 'another node\n');
-    await plugin.listen(join(pluginFolderOf(cluster.node('m1')), 'nas.sock'));
-    await create('unnamed', 'src=external');
-    await waitFor('the first task writes', () => readFileSync(log('new'), 'utf8') === 'task\n');
-    await waitFor(
-      'the second task writes',
-      () => readFileSync(log('external'), 'utf8') === 'another node\ntask\n',
-    );
+      await using plugin = new MockPlugin(join(cluster.folder, 'storage'));
+      const log = (volume: string): string => join(plugin.path(volume), 'log');
+      mkdirSync(plugin.path('external'));
+      writeFileSync(log('external'), 'another node\n');
+      await plugin.listen(join(pluginFolderOf(cluster.node('m1')), 'nas.sock'));
+      await create('unnamed', 'src=external');
+      await waitFor('the first task writes', () => readFileSync(log('new'), 'utf8') === 'task\n');
+      await waitFor(
+        'the second task writes',
+        () => readFileSync(log('external'), 'utf8') === 'another node\ntask\n',
+      );
 
-    await waitFor('both tasks run', async () => {
-      const replicas = await cluster.lines('m1', 'service', 'ls', '--format', '{{.Replicas}}');
-      return replicas.join() === '1/1,1/1';
+      await waitFor('both tasks run', async () => {
+        const replicas = await cluster.lines('m1', 'service', 'ls', '--format', '{{.Replicas}}');
+        return replicas.join() === '1/1,1/1';
+      });
+      await cluster.kill('m1');
+      await cluster.start('m1');
+      t.deepEqual([...plugin.mounts.values()].sort(), ['external', 'new']);
+      for (const name of ['named', 'unnamed'])
+        await waitFor(`${name} is removed`, () => cluster.docker('m1', 'service', 'rm', name));
+      await waitFor('all is unmounted', () => plugin.mounts.size === 0);
     });
-    await cluster.kill('m1');
-    await cluster.start('m1');
-    t.deepEqual([...plugin.mounts.values()].sort(), ['external', 'new']);
-    for (const name of ['named', 'unnamed'])
-      await waitFor(`${name} is removed`, () => cluster.docker('m1', 'service', 'rm', name));
-    await waitFor('all is unmounted', () => plugin.mounts.size === 0);
-  });
-});
+  },
+);

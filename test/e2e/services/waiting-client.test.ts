@@ -1,7 +1,9 @@
 import test from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { releaseTest } from '#test/support/suite.ts';
 
 interface TaskJson {
   readonly Spec: { readonly ContainerSpec: { readonly Env?: readonly string[] } };
@@ -17,7 +19,7 @@ async function tasksOf(cluster: E2eCluster): Promise<string[]> {
 test.serial(
   'docker service update and scale: return when all tasks run the new spec, also right after another change',
   async (t) => {
-    await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    await withSharedNode(t, async (cluster) => {
       await buildWebImage(cluster, 'm1', '1');
       await createWeb(cluster, 2, ['--update-monitor', '200ms']);
       for (const change of ['CHANGE=1', 'CHANGE=2', 'CHANGE=3']) {
@@ -32,8 +34,8 @@ test.serial(
   },
 );
 
-test.serial('docker service update: without options, continues an update that was paused', async (t) => {
-  await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+releaseTest('docker service update: without options, continues an update that was paused', async (t) => {
+  await withSharedNode(t, async (cluster) => {
     await buildWebImage(cluster, 'm1', '1');
     const volume = ['--mount', 'type=volume,source=state,target=/state'];
     await createWeb(cluster, 2, [...volume, '--update-monitor', '200ms', '--update-delay', '2s']);

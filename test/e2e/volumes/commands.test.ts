@@ -4,6 +4,7 @@ import test from 'ava';
 import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { JOURNAL_IMAGE, otherWorker, VolumeLab } from '#test/support/e2e/volume-lab.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Volumes as an operator sees them, through `docker` and `shoal`. Each test has services and volumes of its own. */
@@ -48,7 +49,7 @@ test.serial('drain: the data moves with its task, and ls and inspect show where 
   t.like(volume, { Node: target, State: 'ready', Generation: 2, Users: [{ Service: 'db', Bound: true }] });
 });
 
-test.serial(
+releaseTest(
   'move: a slow one shows in ps and can be cancelled; the command outlasts a restart of the manager',
   async (t) => {
     await lab.create('big');
@@ -143,7 +144,7 @@ test.serial(
   },
 );
 
-test.serial('slot in the name: each replica has a volume of its own, which moves alone', async (t) => {
+releaseTest('slot in the name: each replica has a volume of its own, which moves alone', async (t) => {
   await lab.create('part', '--replicas', '2', '--mount', 'src=part-{{.Task.Slot}},dst=/data');
   const [first, second] = await Promise.all([lab.running('part', 1), lab.running('part', 2)]);
   const target = otherWorker(second.node);
@@ -175,7 +176,7 @@ test.serial('missing folder: no task starts on an empty one until the volume is 
   t.like(await lab.running('gone'), { node, journal: [node] });
 });
 
-test.serial('bad input: is refused with the cause, and the task keeps running', async (t) => {
+releaseTest('bad input: is refused with the cause, and the task keeps running', async (t) => {
   await lab.create('calm');
   const before = await lab.running('calm');
   for (const [command, message] of [

@@ -7,6 +7,7 @@ import { VERSIONS_MIN } from '#deploy/node/program-versions.ts';
 import { compileProgram, programFiles } from '#deploy/package/compile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { PATIENCE_MS } from '#test/support/wait-for.ts';
 
@@ -62,22 +63,25 @@ test('compiled program: contains JavaScript with raft-ts, and no tests', (t) => 
   t.regex(readFileSync(join(folder, 'deploy/bin/plain-modules.mjs'), 'utf8'), /endsWith\('\.ts'\)/);
 });
 
-test('npm package: a checkout without modules packs the whole program, which runs below node_modules', (t) => {
-  const folder = folderFor(t);
-  const [clone, installed] = [join(folder, 'clone'), join(folder, 'node_modules/shoal')];
-  for (const path of ['package.json', '.npmrc', '.gitignore', ...programFiles(REPO)])
-    cpSync(join(REPO, path), join(clone, path));
-  const packed = run('env', '-C', clone, 'npm', 'pack', '--offline', '--cache', join(folder, 'cache'));
-  mkdirSync(installed, { recursive: true });
-  run('tar', '-xf', join(clone, packed), '-C', installed, '--strip-components=1');
-  t.deepEqual(programFiles(installed), programFiles(REPO));
+releaseTest(
+  'npm package: a checkout without modules packs the whole program, which runs below node_modules',
+  (t) => {
+    const folder = folderFor(t);
+    const [clone, installed] = [join(folder, 'clone'), join(folder, 'node_modules/shoal')];
+    for (const path of ['package.json', '.npmrc', '.gitignore', ...programFiles(REPO)])
+      cpSync(join(REPO, path), join(clone, path));
+    const packed = run('env', '-C', clone, 'npm', 'pack', '--offline', '--cache', join(folder, 'cache'));
+    mkdirSync(installed, { recursive: true });
+    run('tar', '-xf', join(clone, packed), '-C', installed, '--strip-components=1');
+    t.deepEqual(programFiles(installed), programFiles(REPO));
 
-  const { bin, dependencies } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
-  for (const name of [...Object.keys(dependencies), `node-linux-${process.arch}`]) {
-    mkdirSync(dirname(join(folder, 'node_modules', name)), { recursive: true });
-    symlinkSync(join(REPO, 'node_modules', name), join(folder, 'node_modules', name));
-  }
-  t.regex(run(join(installed, bin.shoal), '--version'), /^\d+\.\d+\.\d+$/);
-  const load = `import(${JSON.stringify(join(installed, 'manager/consensus/raft-loop.ts'))})`;
-  t.is(run(process.execPath, '--import', join(installed, 'deploy/bin/plain-modules.mjs'), '-e', load), '');
-});
+    const { bin, dependencies } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8'));
+    for (const name of [...Object.keys(dependencies), `node-linux-${process.arch}`]) {
+      mkdirSync(dirname(join(folder, 'node_modules', name)), { recursive: true });
+      symlinkSync(join(REPO, 'node_modules', name), join(folder, 'node_modules', name));
+    }
+    t.regex(run(join(installed, bin.shoal), '--version'), /^\d+\.\d+\.\d+$/);
+    const load = `import(${JSON.stringify(join(installed, 'manager/consensus/raft-loop.ts'))})`;
+    t.is(run(process.execPath, '--import', join(installed, 'deploy/bin/plain-modules.mjs'), '-e', load), '');
+  },
+);

@@ -1,6 +1,8 @@
 /* Returns a cluster to the state in which it was started, through its API. */
+import { isDeepStrictEqual } from 'node:util';
 import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
 import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
+import type { RaftView } from '#manager/api/convert/raft-view.ts';
 import { waitFor } from '../wait-for.ts';
 import type { E2eCluster } from './e2e-cluster.ts';
 
@@ -8,7 +10,8 @@ interface Row {
   readonly ID?: string;
   readonly Id?: string;
   readonly Name?: string;
-  readonly Driver?: string;
+  readonly Node?: string;
+  readonly Copies?: readonly unknown[];
   readonly Ingress?: boolean;
   readonly RepoTags?: readonly string[];
 }
@@ -24,7 +27,7 @@ export type Settings = ReadonlyMap<string, object>;
 
 /** Most tests build it, from the same files. */
 const KEPT_IMAGE = 'web:1';
-const BUILT_IN_NETWORKS: readonly unknown[] = ['bridge', 'host', 'none'];
+const BUILT_IN_NETWORKS: readonly unknown[] = ['bridge', 'host', 'none', 'docker_gwbridge'];
 
 export async function readSettings({ nodes }: LocalCluster): Promise<Settings> {
   const client = clientOf(nodes[0] as LocalNode);
@@ -39,12 +42,20 @@ export async function resetCluster(cluster: E2eCluster, settings: Settings): Pro
   const manager = cluster.node('m1');
   await removeAll(manager, '/services');
   await Promise.all(cluster.nodes.map((node) => removeAll(node, '/containers', { list: '/json' })));
-  for (const path of ['/secrets', '/configs', '/shoal/volumes']) await removeAll(manager, path);
+  for (const path of ['/secrets', '/configs']) await removeAll(manager, path);
   for (const node of cluster.nodes) await resetNode(node);
+  // The record of a removed volume stays for a while, with the outcome.
+  await removeAll(manager, '/shoal/volumes', { keeps: ({ Node, Copies }) => !Node && Copies?.length === 0 });
   for (const kind of ['trust', 'users', 'credentials']) await removeAll(manager, `/shoal/access/${kind}`);
   await removeAll(manager, '/shoal/projects', { keeps: ({ Name }) => Name === 'default' });
   await clientOf(manager).call('POST', '/shoal/access/port/disable');
   for (const [path, spec] of settings) await restore(manager, path, spec);
+  const managers = cluster.nodes.filter((node) => node.manager);
+  for (const { name } of managers)
+    await waitFor(`${name} votes with all managers`, async () => {
+      const { Quorum } = await cluster.get<RaftView>(name, '/shoal/raft');
+      return Quorum.Voters === managers.length && Quorum.Reachable === managers.length;
+    });
 }
 
 async function resetNode(node: LocalNode): Promise<void> {
@@ -73,12 +84,15 @@ async function removeAll(
   });
 }
 
-async function restore(manager: LocalNode, path: string, body: object): Promise<void> {
+/** The settings of the authority stay: the first ones would start a rotation of the root. */
+async function restore(manager: LocalNode, path: string, first: object): Promise<void> {
   const client = clientOf(manager);
   // A report of the node may change the version in between.
   await waitFor(`${path} has its first spec`, async () => {
-    const { Version } = await client.call<Versioned>('GET', path);
-    await client.call('POST', `${path}/update`, { query: { version: String(Version.Index) }, body });
+    const { Spec, Version } = await client.call<Versioned>('GET', path);
+    const body = 'CAConfig' in Spec ? { ...first, CAConfig: Spec.CAConfig } : first;
+    if (!isDeepStrictEqual(Spec, body))
+      await client.call('POST', `${path}/update`, { query: { version: String(Version.Index) }, body });
     return true;
   });
 }

@@ -1,50 +1,68 @@
 /*
- * One cluster of m1 and w1 for all tests of a process; `npm test` gives one process to the files of a folder that use it.
- * Starting and removing a cluster takes as much processor time as a short test.
+ * Clusters that the tests of a process use in turn: starting and removing one takes as much processor time as a short test.
+ * `npm test` runs the files that use the same cluster in one process (test/run/jobs.ts).
+ *
+ * A scenario finds no objects except the image `web:1`, and the logs and deployments of other tests' stacks. It may kill daemons and change roles, but must not remove
+ * nodes or leave their networks changed. After a failure, the next test gets a new cluster.
  */
 import test, { type ExecutionContext } from 'ava';
-import { type E2eCluster, OpenCluster } from './e2e-cluster.ts';
+import { type E2eCluster, type E2eOpts, OpenCluster } from './e2e-cluster.ts';
 import { readSettings, resetCluster, type Settings } from './reset-cluster.ts';
 
 type Scenario = (cluster: E2eCluster) => Promise<void>;
 
-let shared: { readonly open: OpenCluster; readonly settings: Settings } | undefined;
+class SharedCluster {
+  readonly #opts: E2eOpts;
+  #current: { readonly open: OpenCluster; readonly settings: Settings } | undefined;
 
-test.after.always((t) => close(t));
+  constructor(opts: E2eOpts) {
+    this.#opts = opts;
+    test.after.always(async (t) => t.deepEqual(await this.#remove(), [], 'nothing of the cluster is left'));
+  }
 
-/**
- * Runs a scenario on the cluster, which has no objects except the image `web:1` and old logs. The scenario may kill daemons,
- * but must not change the members or the nodes' networks. After a failure, the next test gets a new cluster.
- */
-export async function withSharedCluster(t: ExecutionContext, scenario: Scenario): Promise<void> {
-  const { open, settings } = await sharedCluster();
-  try {
-    await open.run(t, async (cluster) => {
-      await scenario(cluster);
-      await resetCluster(cluster, settings);
-    });
-  } catch (error) {
-    shared = undefined;
-    await open.remove();
-    throw error;
+  async run(t: ExecutionContext, scenario: Scenario): Promise<void> {
+    this.#current ??= await this.#start();
+    const { open, settings } = this.#current;
+    try {
+      await open.run(t, async (cluster) => {
+        await scenario(cluster);
+        await resetCluster(cluster, settings);
+      });
+    } catch (error) {
+      await this.#remove();
+      throw error;
+    }
+  }
+
+  async #start(): Promise<{ open: OpenCluster; settings: Settings }> {
+    const open = await OpenCluster.start(this.#opts);
+    return { open, settings: await readSettings(open.local) };
+  }
+
+  async #remove(): Promise<string[]> {
+    const open = this.#current?.open;
+    this.#current = undefined;
+    return (await open?.remove()) ?? [];
   }
 }
 
-/** Like withSharedCluster(), but all tasks run on m1. */
+const pair = new SharedCluster({ managers: 1, workers: 1 });
+const managers = new SharedCluster({ managers: 3, workers: 1 });
+
+/** Runs a scenario on m1 and w1. The test must be serial. */
+export function withSharedPair(t: ExecutionContext, scenario: Scenario): Promise<void> {
+  return pair.run(t, scenario);
+}
+
+/** Like withSharedPair(), but all tasks run on m1. */
 export function withSharedNode(t: ExecutionContext, scenario: Scenario): Promise<void> {
-  return withSharedCluster(t, async (cluster) => {
+  return pair.run(t, async (cluster) => {
     await cluster.docker('m1', 'node', 'update', '--availability', 'pause', 'w1');
     await scenario(cluster);
   });
 }
 
-async function sharedCluster(): Promise<NonNullable<typeof shared>> {
-  if (shared !== undefined) return shared;
-  const open = await OpenCluster.start({ managers: 1, workers: 1 });
-  shared = { open, settings: await readSettings(open.local) };
-  return shared;
-}
-
-async function close(t: ExecutionContext): Promise<void> {
-  if (shared !== undefined) t.deepEqual(await shared.open.remove(), [], 'nothing of the cluster is left');
+/** Runs a scenario on m1, m2, m3 and w1. Any of the managers may lead. The test must be serial. */
+export function withSharedManagers(t: ExecutionContext, scenario: Scenario): Promise<void> {
+  return managers.run(t, scenario);
 }

@@ -7,7 +7,6 @@ import type { ApiServer } from '#proto/http/server.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { serveEngine } from '#test/support/engine/engine-server.ts';
-import { eventually } from '#test/support/wait-for.ts';
 
 /*
  * Details that the test suites of Docker's clients check, through the unmodified docker command.
@@ -33,21 +32,6 @@ test.after.always(async (t) => {
 function docker(...args: readonly string[]): Promise<string> {
   return cli.output(join(lab.folder, 'd.sock'), args);
 }
-
-test('logs: directly after a start, includes the first output', async (t) => {
-  // The engine waits only 400 ms for the output. A busy machine can exceed that, and then tries another container.
-  const logsAfterStarts = async (): Promise<string[]> => {
-    const id = await docker('create', '--network', 'none', 'busybox', 'echo', 'hi');
-    const logs: string[] = [];
-    while (logs.length < 2) {
-      await docker('start', id);
-      logs.push(await docker('logs', id));
-      await docker('wait', id);
-    }
-    return logs;
-  };
-  await eventually(t, logsAfterStarts, ['hi', 'hi\nhi']);
-});
 
 test('run --init: uses docker-init as the first process', async (t) => {
   const firstProcess = await docker(

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { Digest } from '#agent/core/image/digest.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { fileIn } from '../core/build/support.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
@@ -80,24 +81,27 @@ test('SOURCE_DATE_EPOCH: two builds of the same files give the same image, whose
   t.is(ids[0], ids[1]);
 });
 
-test('platform-split: one platform gets a folder, several are merged unless they have the same file', async (t) => {
-  const server = await openBuildServer(t);
-  const folder = folderWith(t, {
-    Dockerfile: 'FROM scratch\nARG TARGETARCH\nARG NAME=$TARGETARCH\nCOPY Dockerfile /$NAME\n',
-  });
-  const filesOf = async (
-    split: boolean,
-    platforms: string,
-    ...more: readonly string[]
-  ): Promise<string[] | string> => {
-    const dest = temporaryFolder(t);
-    const output = `type=local,dest=${dest},platform-split=${split}`;
-    const args = ['--annotation', 'a=b', '--platform', platforms, '--output', output, ...more, folder];
-    const { code, err } = await server.docker([...BUILD, ...args]);
-    return code === 0 ? readdirSync(dest, { recursive: true }).map(String).sort() : err;
-  };
-  t.deepEqual(await filesOf(true, 'linux/arm64'), ['linux_arm64', 'linux_arm64/arm64']);
-  t.deepEqual(await filesOf(false, 'linux/amd64,linux/arm64'), ['amd64', 'arm64']);
-  const clash = await filesOf(false, 'linux/amd64,linux/arm64', '--build-arg', 'NAME=x');
-  t.regex(String(clash), /cannot overwrite x from linux\/amd64 with linux\/arm64/);
-});
+releaseTest(
+  'platform-split: one platform gets a folder, several are merged unless they have the same file',
+  async (t) => {
+    const server = await openBuildServer(t);
+    const folder = folderWith(t, {
+      Dockerfile: 'FROM scratch\nARG TARGETARCH\nARG NAME=$TARGETARCH\nCOPY Dockerfile /$NAME\n',
+    });
+    const filesOf = async (
+      split: boolean,
+      platforms: string,
+      ...more: readonly string[]
+    ): Promise<string[] | string> => {
+      const dest = temporaryFolder(t);
+      const output = `type=local,dest=${dest},platform-split=${split}`;
+      const args = ['--annotation', 'a=b', '--platform', platforms, '--output', output, ...more, folder];
+      const { code, err } = await server.docker([...BUILD, ...args]);
+      return code === 0 ? readdirSync(dest, { recursive: true }).map(String).sort() : err;
+    };
+    t.deepEqual(await filesOf(true, 'linux/arm64'), ['linux_arm64', 'linux_arm64/arm64']);
+    t.deepEqual(await filesOf(false, 'linux/amd64,linux/arm64'), ['amd64', 'arm64']);
+    const clash = await filesOf(false, 'linux/amd64,linux/arm64', '--build-arg', 'NAME=x');
+    t.regex(String(clash), /cannot overwrite x from linux\/amd64 with linux\/arm64/);
+  },
+);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
@@ -47,7 +48,7 @@ test('several platforms: the registry gets an index, and other builds start from
     t.is(readFileSync(join(target, `linux_${architecture}/program`), 'utf8'), `for ${architecture}\n`);
 });
 
-test('several platforms: one name in the store, whose images survive a prune', async (t) => {
+releaseTest('several platforms: one name in the store, whose images survive a prune', async (t) => {
   const { host } = await startRegistry(t);
   const server = await openBuildServer(t);
   const name = `${host}/cross`;
@@ -65,7 +66,7 @@ test('several platforms: one name in the store, whose images survive a prune', a
   t.regex(loaded.out, /Loaded image: example\/cross:latest/, loaded.err);
 });
 
-test('bake: a target for several platforms starts from another one', async (t) => {
+releaseTest('bake: a target for several platforms starts from another one', async (t) => {
   const server = await openBuildServer(t);
   const out = join(temporaryFolder(t), 'out');
   const platforms = ['linux/amd64', 'linux/arm64'];

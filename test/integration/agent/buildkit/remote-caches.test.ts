@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { MEDIA_TYPES, parseManifest } from '#agent/core/image/oci.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { sha256, temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
@@ -79,24 +80,27 @@ test('type=inline: the pushed image is its own cache', async (t) => {
   t.false(list.out.includes('<none>'));
 });
 
-test('type=inline with several platforms: each image has its cache, also on the node that built them', async (t) => {
-  const { host, first, second } = await openMachines(t);
-  const folder = folderWith(t, {
-    Dockerfile: 'FROM scratch\nARG TARGETARCH\nCOPY $TARGETARCH /program\nCOPY text /\n',
-    ...{ amd64: '1', arm64: '2', text: 'x' },
-  });
-  const both = ['--platform', 'linux/amd64,linux/arm64'];
-  await build(t, first, ...both, '--cache-to', 'type=inline', '--push', '-t', `${host}/app`, folder);
-  const steps = ['linux/amd64 2', 'linux/amd64 3', 'linux/arm64 2', 'linux/arm64 3'];
-  const cached = async (server: BuildServer): Promise<string[]> => {
-    return cachedSteps(await build(t, server, ...both, '--cache-from', `${host}/app`, folder));
-  };
-  t.deepEqual((await cached(second)).sort(), steps);
-  await first.docker(['buildx', 'prune', '--all', '--force']);
-  t.deepEqual((await cached(first)).sort(), steps);
-});
+releaseTest(
+  'type=inline with several platforms: each image has its cache, also on the node that built them',
+  async (t) => {
+    const { host, first, second } = await openMachines(t);
+    const folder = folderWith(t, {
+      Dockerfile: 'FROM scratch\nARG TARGETARCH\nCOPY $TARGETARCH /program\nCOPY text /\n',
+      ...{ amd64: '1', arm64: '2', text: 'x' },
+    });
+    const both = ['--platform', 'linux/amd64,linux/arm64'];
+    await build(t, first, ...both, '--cache-to', 'type=inline', '--push', '-t', `${host}/app`, folder);
+    const steps = ['linux/amd64 2', 'linux/amd64 3', 'linux/arm64 2', 'linux/arm64 3'];
+    const cached = async (server: BuildServer): Promise<string[]> => {
+      return cachedSteps(await build(t, server, ...both, '--cache-from', `${host}/app`, folder));
+    };
+    t.deepEqual((await cached(second)).sort(), steps);
+    await first.docker(['buildx', 'prune', '--all', '--force']);
+    t.deepEqual((await cached(first)).sort(), steps);
+  },
+);
 
-test('compression of a cache: its layers have it, and builds use them', async (t) => {
+releaseTest('compression of a cache: its layers have it, and builds use them', async (t) => {
   const { host, first, second, folder } = await openMachines(t);
   const to = `type=registry,ref=${host}/cache,image-manifest=true,oci-mediatypes=true,compression=zstd`;
   await build(t, first, '--cache-to', to, folder);
@@ -107,7 +111,7 @@ test('compression of a cache: its layers have it, and builds use them', async (t
   t.deepEqual(cachedSteps(output).sort(), ALL.slice(0, 3), output);
 });
 
-test('type=local: a folder of the client; a damaged one is ignored', async (t) => {
+releaseTest('type=local: a folder of the client; a damaged one is ignored', async (t) => {
   const { first, second, folder } = await openMachines(t);
   const cache = join(temporaryFolder(t), 'cache');
   await build(t, first, '--cache-to', `type=local,dest=${cache},mode=max`, folder);

@@ -9,6 +9,7 @@ import { removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
+import { sized } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 const DAEMON = join(import.meta.dirname, '../../../support/engine/engine-daemon.ts');
@@ -157,7 +158,7 @@ test("engine killed at a random moment: the next one knows each container's stat
   const random = seededRandom(seed);
   const folder = newFolder();
   try {
-    for (let round = 0; round < 8; round += 1) {
+    for (let round = 0; round < sized({ short: 2, full: 8 }); round += 1) {
       await runAndKill(folder, random);
       const lab = await EngineLab.at(folder);
       checkTruth(t, lab, `round ${round}`);

@@ -18,6 +18,7 @@ import {
   Topology,
   tellAll,
 } from '#test/support/net/topology.ts';
+import { releaseTest, sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /*
@@ -26,7 +27,7 @@ import { waitFor } from '#test/support/wait-for.ts';
  */
 
 const VIP = '10.0.1.200';
-const SEEDS = 25;
+const SEEDS = sized({ short: 6, full: 25 });
 const load = inScratchNamespace({ clock: systemClock });
 const cluster = new Cluster([1, 2]);
 
@@ -217,7 +218,7 @@ function instances(): string {
   return `${[...new Set(tags)].join()} with ${topology.run(netns, 'ip rule').match(/nop/g)?.length} mesh`;
 }
 
-test.serial(
+releaseTest(
   'another data root: takes the place of the former one, and of its containers keeps those that it knows',
   async (t) => {
     const first = topology.node(3);

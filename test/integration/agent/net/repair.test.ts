@@ -1,6 +1,7 @@
 import test from 'ava';
 import { Cluster } from '#test/support/net/cluster.ts';
 import { startTask, type Task, Topology, tellAll } from '#test/support/net/topology.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Damage by other programs on a node with a client, a local task and a remote one. The tests run in order. */
@@ -141,14 +142,17 @@ const DAMAGES: Readonly<Record<string, () => Damage>> = {
   'the file of a container': () => ['node', `umount ${places().local}`, `rm ${places().local}`],
 };
 
-for (const [what, damageOf] of Object.entries(DAMAGES)) {
-  test.serial(`damage: ${what}: repaired, and connections continue`, async (t) => {
-    const [place, ...commands] = damageOf();
-    topology.run(places()[place], ...commands);
-    t.is(await stateOnceRepaired(), whole);
-    t.is(await client.web.call('askAgain', '10.0.1.21', 80), connection);
-    t.is(await client.web.call('ask', '10.0.1.12', 80), 'local 10.0.1.11');
-  });
+for (const [at, [what, damageOf]] of Object.entries(DAMAGES).entries()) {
+  (at % 3 === 0 ? test.serial : releaseTest)(
+    `damage: ${what}: repaired, and connections continue`,
+    async (t) => {
+      const [place, ...commands] = damageOf();
+      topology.run(places()[place], ...commands);
+      t.is(await stateOnceRepaired(), whole);
+      t.is(await client.web.call('askAgain', '10.0.1.21', 80), connection);
+      t.is(await client.web.call('ask', '10.0.1.12', 80), 'local 10.0.1.11');
+    },
+  );
 }
 
 test.serial('damage without a daemon: repaired by the next one, and connections continue', async (t) => {

@@ -13,7 +13,7 @@ import { IMAGE, imageRoot, importImage } from '../../../bench/engines/image.ts';
 import { runBuilds, runContainers, runPulls, type WorkloadInputs } from './workloads.ts';
 
 /** A full run uses SHOAL_TEST_KILLS=1000. SHOAL_TEST_SEED=n repeats kill n of an earlier run. */
-const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 6);
+const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 2);
 const SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
 /** The daemon is killed within this time after the workloads have started. */
 const LIVES_MS_MAX = 600;

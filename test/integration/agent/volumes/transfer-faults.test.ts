@@ -10,6 +10,7 @@ import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
 import { findProgram } from '#deploy/node/find-program.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { runningProcesses } from '#test/support/processes.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { describeTree, TransferLab } from './transfer-lab.ts';
@@ -81,7 +82,7 @@ test('target without room: the copy fails before it writes, or when the disk fil
   await t.throwsAsync(withRoom(10 * MB, Infinity), { message: /node node-2: its disk is full: free/ });
 });
 
-test('target that cannot store an attribute: the copy fails instead of leaving it out', async (t) => {
+releaseTest('target that cannot store an attribute: the copy fails instead of leaving it out', async (t) => {
   await using lab = await TransferLab.open();
   fs.writeFileSync(join(lab.data, 'file'), '');
   setXattr(join(lab.data, 'file'), 'user.a', Buffer.from('1'));
@@ -144,7 +145,7 @@ test('frozen source: the copy fails when it has made no progress for two minutes
   await waitFor('the source has no process', () => processesAt(lab.data).length === 0);
 });
 
-test('volume that changes faster than it is copied: the copy fails after four passes', async (t) => {
+releaseTest('volume that changes faster than it is copied: the copy fails after four passes', async (t) => {
   await using lab = await TransferLab.open();
   // Larger than all buffers on its way, so that rsync reports progress early in each pass.
   const rewrite = (): void => fs.writeFileSync(join(lab.data, 'file'), randomBytes(4 * MB));

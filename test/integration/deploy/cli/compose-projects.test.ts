@@ -9,6 +9,7 @@ import type { StackJson } from '#manager/api/deployments/json.ts';
 import { decodeStackRequest } from '#manager/api/deployments/request.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { ShopCluster } from '../../../unit/manager/access/policy/shop.ts';
 
 /* test/release/compose-projects.test.ts deploys these projects. */
@@ -33,19 +34,22 @@ function exceptionsFor(name: string, stack: StackJson): string[] {
   ].sort();
 }
 
-for (const project of composeProjects())
-  test(`Compose project ${project.name}: is translated without problems, with all its services, and needs only the listed exceptions`, async (t) => {
-    const env = {
-      ...docker.env(SOCKET),
-      ...machineVariables(project, { dataRoot: '/srv', socket: SOCKET }),
-    };
-    const { name, stack, problems } = await loadStack({ cwd: project.folder, env });
-    t.deepEqual(problems, []);
-    t.is(name, project.name);
-    const names = stack.Services.map(({ Name }) => Name.slice(name.length + 1));
-    t.deepEqual(names.sort(), [...project.jobs, ...Object.keys(project.running)].sort());
-    t.deepEqual(
-      exceptionsFor(name, stack),
-      project.exceptions.map((each) => each.replace('$PWD', project.folder)),
-    );
-  });
+for (const [at, project] of composeProjects().entries())
+  (at % 3 === 0 ? test : releaseTest)(
+    `Compose project ${project.name}: is translated without problems, with all its services, and needs only the listed exceptions`,
+    async (t) => {
+      const env = {
+        ...docker.env(SOCKET),
+        ...machineVariables(project, { dataRoot: '/srv', socket: SOCKET }),
+      };
+      const { name, stack, problems } = await loadStack({ cwd: project.folder, env });
+      t.deepEqual(problems, []);
+      t.is(name, project.name);
+      const names = stack.Services.map(({ Name }) => Name.slice(name.length + 1));
+      t.deepEqual(names.sort(), [...project.jobs, ...Object.keys(project.running)].sort());
+      t.deepEqual(
+        exceptionsFor(name, stack),
+        project.exceptions.map((each) => each.replace('$PWD', project.folder)),
+      );
+    },
+  );

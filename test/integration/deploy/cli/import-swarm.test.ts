@@ -2,15 +2,19 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { writePinnedStacks } from '#test/support/e2e/published-stacks.ts';
+import { sized } from '#test/support/suite.ts';
 
 /** Stacks that are deployed side by side. */
 const BATCH = 6;
+/** The stacks of `npm test`. */
+const SAMPLE = ['every', 'monitoring', 'traefik'];
 
 test('import-swarm: the written files create the same services, networks and configs again', async (t) => {
   await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
     await cluster.docker('m1', 'node', 'update', '--availability', 'drain', 'm1');
     await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'proxy');
-    const stacks = writePinnedStacks(cluster.folder);
+    const all = writePinnedStacks(cluster.folder);
+    const stacks = sized({ short: all.filter(({ name }) => SAMPLE.includes(name)), full: all });
     await deploy(cluster, stacks);
     const before = await specs(cluster);
 

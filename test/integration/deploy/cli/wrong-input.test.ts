@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { sized } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { PATIENCE_MS, timeLimit } from '#test/support/wait-for.ts';
 
@@ -87,7 +88,7 @@ const WRONG: readonly (readonly [command: string, message: RegExp])[] = [
 ];
 
 test('wrong input: every command exits with an error status and names the wrong value', async (t) => {
-  const left = [...WRONG];
+  const left = sized({ short: WRONG.filter((_, at) => at % 4 === 0), full: [...WRONG] });
   const work = async (): Promise<void> => {
     for (let next = left.shift(); next !== undefined; next = left.shift()) {
       const [command, message] = next;

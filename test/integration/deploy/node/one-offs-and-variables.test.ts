@@ -5,6 +5,7 @@ import test from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
@@ -115,7 +116,7 @@ test.serial('run: Ctrl-C stops the command and removes its job', async (t) => {
   t.is(await docker('ps', '-q'), await container());
 });
 
-test.serial(
+releaseTest(
   'secret in a variable: outlasts a killed daemon and docker’s updates, and follows a rotation',
   async (t) => {
     await daemon.end('SIGKILL');

@@ -5,6 +5,7 @@ import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
@@ -269,7 +270,7 @@ test.serial(
   },
 );
 
-test.serial('userns-remap: applies to tasks of services', async (t) => {
+releaseTest('userns-remap: applies to tasks of services', async (t) => {
   await docker('swarm', 'init', '--advertise-addr', '127.0.0.1', '--listen-addr', '127.0.0.1:2377');
   await docker('network', 'create', '-d', 'overlay', 'wide');
   const flags = ['--detach', '--name', 'web', '--network', 'wide', '-p', '18081:80', '--replicas', '2'];
@@ -286,7 +287,7 @@ test.serial('userns-remap: applies to tasks of services', async (t) => {
   await docker('swarm', 'leave', '--force');
 });
 
-test.serial(
+releaseTest(
   'userns-remap: containers outlive the daemon; its state is separate from that without the flag',
   async (t) => {
     const id = await docker('run', '-d', '--name', 'lasting', 'box');

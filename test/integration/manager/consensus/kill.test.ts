@@ -3,7 +3,7 @@ import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { type ManagerProcess, Managers } from './support/managers.ts';
 
 /** SHOAL_TEST_KILLS=1000 runs the full test; SHOAL_TEST_SEED=n chooses other moments to kill. */
-const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 8);
+const KILLS = Number(process.env['SHOAL_TEST_KILLS'] ?? 2);
 const SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 20);
 const MS_MAX = 10_000 * KILLS + 60_000;
 /** The process is killed after up to this many acknowledgements: before, during and after snapshots. */

@@ -40,7 +40,7 @@ const AHEAD_MS_MAX = 60_000;
  * services. Never throws.
  */
 export async function simulateCluster(opts: ClusterHistoryOpts): Promise<ClusterHistoryReport> {
-  const { seed, tell, hasVolumes = seed % WITH_VOLUMES_EVERY === 0 } = opts;
+  const { seed, tell, hasVolumes = seedHasVolumes(seed) } = opts;
   const random = seededRandom(seed);
   const managers = randomInt(random, 3) === 0 ? 1 : 3;
   const agents = 1 + randomInt(random, 3);
@@ -146,4 +146,8 @@ export function checkEmpty(cluster: SimCluster): void {
     cluster.group.checker.violate(
       `leftovers: ${tasks} tasks and ${containers} containers without a service, ${secrets} secrets`,
     );
+}
+
+export function seedHasVolumes(seed: number): boolean {
+  return seed % WITH_VOLUMES_EVERY === 0;
 }

@@ -129,7 +129,7 @@ test('the loss of a node: what stops, what shrinks, what moves', (t) => {
   );
 });
 
-test('shoal accepts the commands of the actions', (t) => {
+test('node: shoal accepts the commands of the actions', (t) => {
   const commands = [
     ...(['active', 'pause', 'drain'] as const).map((availability) => availabilityCommand('w1', availability)),
     joinTokenCommand('manager'),

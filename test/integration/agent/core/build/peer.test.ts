@@ -4,6 +4,7 @@ import { forEachBuild } from '#test/support/builds/comparison.ts';
 import type { BuildFailure } from '#test/support/builds/failure.ts';
 import { PeerAnswers, RECORDED } from '#test/support/builds/peer-answers.ts';
 import { WRITTEN_BUILDS } from '#test/support/builds/written/all.ts';
+import { sized } from '#test/support/suite.ts';
 import { DOCKERD } from '../../../../bench/peers/dockerd.ts';
 
 /* Compares builds with the recorded answers of dockerd: `npm run builds -- --record` records them anew. */
@@ -31,10 +32,14 @@ test.after.always(() => shoal[Symbol.asyncDispose]());
 
 for (const [subject, cases] of Object.entries(WRITTEN_BUILDS)) {
   test(`docker buildx build, ${subject}: configuration, history, files and errors are those of BuildKit`, async (t) => {
-    await forEachBuild(Object.entries(cases), async ([name, given]) => {
-      const failure = NEWER[name];
-      const expected = failure ? { failure } : await answers.outcomeOf(DOCKERD, given);
-      t.deepEqual((await shoal.builder.build(given)).outcome, expected, name);
-    });
+    const all = Object.entries(cases);
+    await forEachBuild(
+      sized({ short: all.filter((_, at) => at % 3 === 0), full: all }),
+      async ([name, given]) => {
+        const failure = NEWER[name];
+        const expected = failure ? { failure } : await answers.outcomeOf(DOCKERD, given);
+        t.deepEqual((await shoal.builder.build(given)).outcome, expected, name);
+      },
+    );
   });
 }

@@ -14,6 +14,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { ContentCluster } from './content-cluster.ts';
 import { makeImage, openStore, sha256 } from './support.ts';
 
@@ -259,33 +260,36 @@ test('pull: a layer blob that was damaged on the local disk is downloaded again'
   t.is(sha256(readFileSync(file)), layer);
 });
 
-test('content peers: a large layer is read from several idle nodes in parallel, and a failing one is replaced', async (t) => {
-  const cluster = new ContentCluster();
-  const holders = [
-    await cluster.add(t, 'one:1'),
-    await cluster.add(t, 'two:1'),
-    await cluster.add(t, 'three:1'),
-  ];
-  const [first, ...others] = holders;
-  const files = [{ name: 'noise', content: noise(20 * 1024 * 1024) }];
-  const image = await makeImage(first?.store as ImageStore, { files, name: 'app:1' });
-  for (const { images } of others) await images.ensure('app:1');
-  for (const { given } of holders) given.length = 0;
-  const wanting = await cluster.add(t, 'wanting:1');
-  let pieces = 0;
-  cluster.onPiece = (address) => {
-    pieces += 1;
-    if (address !== 'two:1' || pieces < 20) return;
-    cluster.nodes.delete(address);
-    throw new ShoalError('UNAVAILABLE', `${address} is gone`);
-  };
-  await wanting.images.ensure('app:1');
-  t.true(wanting.store.isComplete(wanting.store.find('app:1')));
-  const layer = image.content.layers[0]?.digest;
-  const parts = holders.map(({ given }) => given.filter((digest) => digest === layer).length);
-  t.true(
-    parts.every((count) => count > 0),
-    `each node sent a part: ${parts.join()}`,
-  );
-  t.is(cluster.nodes.has('two:1'), false);
-});
+releaseTest(
+  'content peers: a large layer is read from several idle nodes in parallel, and a failing one is replaced',
+  async (t) => {
+    const cluster = new ContentCluster();
+    const holders = [
+      await cluster.add(t, 'one:1'),
+      await cluster.add(t, 'two:1'),
+      await cluster.add(t, 'three:1'),
+    ];
+    const [first, ...others] = holders;
+    const files = [{ name: 'noise', content: noise(20 * 1024 * 1024) }];
+    const image = await makeImage(first?.store as ImageStore, { files, name: 'app:1' });
+    for (const { images } of others) await images.ensure('app:1');
+    for (const { given } of holders) given.length = 0;
+    const wanting = await cluster.add(t, 'wanting:1');
+    let pieces = 0;
+    cluster.onPiece = (address) => {
+      pieces += 1;
+      if (address !== 'two:1' || pieces < 20) return;
+      cluster.nodes.delete(address);
+      throw new ShoalError('UNAVAILABLE', `${address} is gone`);
+    };
+    await wanting.images.ensure('app:1');
+    t.true(wanting.store.isComplete(wanting.store.find('app:1')));
+    const layer = image.content.layers[0]?.digest;
+    const parts = holders.map(({ given }) => given.filter((digest) => digest === layer).length);
+    t.true(
+      parts.every((count) => count > 0),
+      `each node sent a part: ${parts.join()}`,
+    );
+    t.is(cluster.nodes.has('two:1'), false);
+  },
+);

@@ -1,6 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { seededRandom } from '#proto/base/random.ts';
 import { SmallRegistry, type SmallRegistryOpts } from '#test/support/servers/small-registry.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { ContentCluster, type ContentNode } from './content-cluster.ts';
 import { tarOf } from './support.ts';
 
@@ -50,20 +51,23 @@ test('roll-out: other nodes read a blob while the first node still downloads it'
   t.is(registry.fetched.get(registry.layer), 1);
 });
 
-test('roll-out: invalid content from a registry is stored on no node, even if others read it during the download', async (t) => {
-  const registry = await openRegistry(t, {
-    answer: (name, content) => (name === registry.layer ? Buffer.alloc(content.length) : content),
-  });
-  const nodes = await openNodes(t, 3);
-  const results = await Promise.allSettled(nodes.map(({ images }) => images.ensure(registry.pinned)));
-  for (const result of results) {
-    t.regex(result.status === 'rejected' ? String(result.reason) : '', /verification failed for digest/);
-  }
-  for (const { store } of nodes) {
-    await store.collect();
-    t.deepEqual(store.blobs.all(), []);
-  }
-});
+releaseTest(
+  'roll-out: invalid content from a registry is stored on no node, even if others read it during the download',
+  async (t) => {
+    const registry = await openRegistry(t, {
+      answer: (name, content) => (name === registry.layer ? Buffer.alloc(content.length) : content),
+    });
+    const nodes = await openNodes(t, 3);
+    const results = await Promise.allSettled(nodes.map(({ images }) => images.ensure(registry.pinned)));
+    for (const result of results) {
+      t.regex(result.status === 'rejected' ? String(result.reason) : '', /verification failed for digest/);
+    }
+    for (const { store } of nodes) {
+      await store.collect();
+      t.deepEqual(store.blobs.all(), []);
+    }
+  },
+);
 
 test("roll-out: a pinned image that is missing in the registry is reported with Docker's message", async (t) => {
   const registry = await openRegistry(t, { answer: () => undefined });

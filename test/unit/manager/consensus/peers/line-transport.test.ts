@@ -266,7 +266,7 @@ test('snapshot: announced to Raft only once it is complete, with its membership'
   t.is(two.received[0]?.type, MessageType.Snap);
 });
 
-test('snapshot: an interrupted transfer continues where it stopped', async (t) => {
+test('snapshot on a line: an interrupted transfer continues where it stopped', async (t) => {
   const world = new World();
   const [one, two] = await world.pair();
   writeSnapshot(one, 10);

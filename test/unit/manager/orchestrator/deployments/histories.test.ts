@@ -12,7 +12,7 @@ import { RandomStacks, STACK } from '#test/support/sim/deployments/random-stacks
 import { sized } from '#test/support/suite.ts';
 import { SimulatedStack } from './simulated-stack.ts';
 
-/* Histories without Raft and sessions, which are many times cheaper than those of test/sim/deployments.test.ts. */
+/* Histories without Raft and sessions, which are many times cheaper than those of test/sim.test.ts. */
 
 const FIRST_SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
 const HISTORIES = sized({ short: 2, full: 200 });

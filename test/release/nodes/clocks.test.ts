@@ -5,7 +5,7 @@ import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-const SHOALD = join(import.meta.dirname, '../../deploy/bin/shoald');
+const SHOALD = join(import.meta.dirname, '../../../deploy/bin/shoald');
 const [FAKETIME] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
 const DAY_MS = 86_400_000;
 

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { buildArchive } from '#deploy/package/archive/archive.ts';
 
-const REPO = join(import.meta.dirname, '../../..');
+const REPO = join(import.meta.dirname, '../..');
 const root = mkdtempSync(join(tmpdir(), 'shoal-archive-test-'));
 test.after.always(() => rmSync(root, { recursive: true, force: true }));
 

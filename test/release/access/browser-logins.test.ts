@@ -1,3 +1,4 @@
+import test from 'ava';
 import type { Page } from 'playwright-core';
 import { hostAddress } from '#deploy/local/lan.ts';
 import type { CredentialView } from '#manager/access/login/views.ts';
@@ -5,11 +6,10 @@ import { launchBrowser, openConsole } from '#test/support/console/browser.ts';
 import { enableAccess } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { startIdentityProvider } from '#test/support/servers/identity-provider.ts';
-import { releaseTest } from '#test/support/suite.ts';
 
 const PASSWORD = 'correct horse battery';
 
-releaseTest(
+test.serial(
   'a browser logs in through a follower: by an address, an invitation, a password and single sign-on',
   async (t) => {
     await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {

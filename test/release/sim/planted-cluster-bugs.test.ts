@@ -1,18 +1,18 @@
 import test from 'ava';
-import { simulateCluster } from '../support/sim/cluster/simulate-cluster.ts';
+import { simulateCluster } from '../../support/sim/cluster/simulate-cluster.ts';
 import {
   withHastyHandover,
   withoutAddressCounters,
   withoutController,
   withoutShiftedTimes,
-} from '../support/sim/faults/cluster-bugs.ts';
+} from '../../support/sim/faults/cluster-bugs.ts';
 import {
   withHastyShutdown,
   withoutGate,
   withoutStopForMoves,
   withoutWaitingForLostNodes,
-} from '../support/sim/faults/volume-bugs.ts';
-import { findViolation } from '../support/sim/find-violation.ts';
+} from '../../support/sim/faults/volume-bugs.ts';
+import { findViolation } from '../../support/sim/find-violation.ts';
 
 const PLANTED = [
   {

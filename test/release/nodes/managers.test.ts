@@ -1,14 +1,14 @@
 import test, { type ExecutionContext } from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb, runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
+import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const PORT = 8080;
 const NO_QUORUM = /The swarm does not have a leader/;
 
-releaseTest(
+test.serial(
   'managers replaced: a rotated join token is refused, and the cluster continues on the new manager',
   async (t) => {
     await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
@@ -71,32 +71,35 @@ async function managers(cluster: E2eCluster, seenBy: string): Promise<string[]> 
   return lines.filter((line) => /(Leader|Reachable)$/.test(line)).map((line) => line.split(' ')[0] ?? '');
 }
 
-test('quorum lost: requests fail with that reason, containers keep serving, and the cluster continues when its managers return', async (t) => {
-  await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    const tasks = await createWeb(cluster, 4, ['--publish', `${PORT}:80`]);
-    const containers = await runningContainers(cluster, 'w1');
-    await Promise.all([cluster.kill('m2'), cluster.kill('m3')]);
+test.serial(
+  'quorum lost: requests fail with that reason, containers keep serving, and the cluster continues when its managers return',
+  async (t) => {
+    await withSharedManagers(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      const tasks = await createWeb(cluster, 4, ['--publish', `${PORT}:80`]);
+      const containers = await runningContainers(cluster, 'w1');
+      await Promise.all([cluster.kill('m2'), cluster.kill('m3')]);
 
-    await saysThatNobodyLeads(t, cluster);
-    for (const { name } of cluster.nodes)
-      t.is(await waitFor(name, () => cluster.ask(name, PORT)), 'version 1');
-    t.deepEqual(await runningContainers(cluster, 'w1'), containers);
-    const own = (await runningContainers(cluster, 'm1')).length;
-    t.is(
-      await cluster.docker('m1', 'info', '-f', '{{.ContainersRunning}} {{.Swarm.LocalNodeState}}'),
-      `${own} active`,
-    );
+      await saysThatNobodyLeads(t, cluster);
+      for (const { name } of cluster.nodes)
+        t.is(await waitFor(name, () => cluster.ask(name, PORT)), 'version 1');
+      t.deepEqual(await runningContainers(cluster, 'w1'), containers);
+      const own = (await runningContainers(cluster, 'm1')).length;
+      t.is(
+        await cluster.docker('m1', 'info', '-f', '{{.ContainersRunning}} {{.Swarm.LocalNodeState}}'),
+        `${own} active`,
+      );
 
-    await Promise.all([cluster.start('m2'), cluster.start('m3')]);
-    await waitFor('changes are taken again', () =>
-      cluster.docker('m1', 'service', 'update', '-d', '-q', '--label-add', 'quorum=back', 'web'),
-    );
-    await waitFor('three managers', async () => (await managers(cluster, 'm3')).length === 3);
-    t.deepEqual(await runningTasks(cluster, 'm3', 'web'), tasks);
-    t.deepEqual(await runningContainers(cluster, 'w1'), containers);
-  });
-});
+      await Promise.all([cluster.start('m2'), cluster.start('m3')]);
+      await waitFor('changes are taken again', () =>
+        cluster.docker('m1', 'service', 'update', '-d', '-q', '--label-add', 'quorum=back', 'web'),
+      );
+      await waitFor('three managers', async () => (await managers(cluster, 'm3')).length === 3);
+      t.deepEqual(await runningTasks(cluster, 'm3', 'web'), tasks);
+      t.deepEqual(await runningContainers(cluster, 'w1'), containers);
+    });
+  },
+);
 
 /** Waits until the remaining manager knows that it no longer leads; earlier requests could time out. */
 async function saysThatNobodyLeads(t: ExecutionContext, cluster: E2eCluster): Promise<void> {

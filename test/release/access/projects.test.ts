@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { busyboxContext } from '../../support/busybox-image.ts';
 import { enableAccess, type Laptop } from '../../support/e2e/access.ts';
-import { withCluster } from '../../support/e2e/e2e-cluster.ts';
+import { withSharedNode } from '../../support/e2e/shared-cluster.ts';
 
 const IMAGE = 'shoal.internal/web:1';
 const STACK = `services:
@@ -24,7 +24,7 @@ const SLEEPER = ['--stop-signal', 'SIGKILL', IMAGE, 'sleep', '600'];
 test.serial(
   'a deployer deploys one stack with the real clients, and finds nothing of other projects',
   async (t) => {
-    await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
+    await withSharedNode(t, async (cluster) => {
       using access = await enableAccess(cluster);
       const admin = await access.user('root', 'administrator');
       await admin.docker(['build', '-t', IMAGE, busyboxContext(join(cluster.folder, 'image'))]);

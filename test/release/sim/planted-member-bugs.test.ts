@@ -1,5 +1,5 @@
 import test from 'ava';
-import { READS_WITHOUT_QUORUM } from '../support/sim/faults/bugs.ts';
+import { READS_WITHOUT_QUORUM } from '../../support/sim/faults/bugs.ts';
 import {
   COMES_BACK_AS_BEFORE,
   DROPS_WHAT_IS_NOT_COMMITTED,
@@ -9,9 +9,9 @@ import {
   SAYS_NOTHING_WHEN_FULL,
   VOTES_AT_ONCE,
   withoutJointPhase,
-} from '../support/sim/faults/member-bugs.ts';
-import { findViolation } from '../support/sim/find-violation.ts';
-import { simulate } from '../support/sim/simulate.ts';
+} from '../../support/sim/faults/member-bugs.ts';
+import { findViolation } from '../../support/sim/find-violation.ts';
+import { simulate } from '../../support/sim/simulate.ts';
 
 /* The simulation finds each planted bug in membership changes. */
 

@@ -1,14 +1,13 @@
 import { get } from 'node:http';
-import type { ExecutionContext } from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import type { ApiEvent } from '#deploy/cli/load/chart-text.ts';
 import type { ChartView, ClusterLoadView } from '#manager/history/replies.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 // A minute of history takes a minute.
-releaseTest(
+test.serial(
   'history: load and events reach a manager that was away, and outlive the leader and their service',
   async (t) => {
     await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {

@@ -8,9 +8,9 @@ import {
   SAYS_NO_FOR_UNKNOWN,
   SNAPSHOT_MISSES_AN_ENTRY,
   TAKES_ANY_ENTRY_FOR_ITS_OWN,
-} from '../support/sim/faults/bugs.ts';
-import { findViolation } from '../support/sim/find-violation.ts';
-import { simulate } from '../support/sim/simulate.ts';
+} from '../../support/sim/faults/bugs.ts';
+import { findViolation } from '../../support/sim/find-violation.ts';
+import { simulate } from '../../support/sim/simulate.ts';
 
 /* The simulation finds each planted bug, by the expected violation. */
 

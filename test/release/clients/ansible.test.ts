@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 
 /*
@@ -115,13 +116,16 @@ async function play(cluster: E2eCluster): Promise<string[]> {
   return played.filter(({ hosts }) => hosts.localhost.changed).map(({ task }) => task.name);
 }
 
-test('Ansible: a playbook makes networks, files, a service and a container; played again, it changes nothing', async (t) => {
-  await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
-    await buildWebImage(cluster, 'm1', '1');
-    t.deepEqual(
-      await play(cluster),
-      TASKS.map(([module]) => module),
-    );
-    t.deepEqual(await play(cluster), []);
-  });
-});
+test.serial(
+  'Ansible: a playbook makes networks, files, a service and a container; played again, it changes nothing',
+  async (t) => {
+    await withSharedNode(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      t.deepEqual(
+        await play(cluster),
+        TASKS.map(([module]) => module),
+      );
+      t.deepEqual(await play(cluster), []);
+    });
+  },
+);

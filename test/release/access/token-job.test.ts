@@ -4,7 +4,7 @@ import test from 'ava';
 import { busyboxContext } from '../../support/busybox-image.ts';
 import { DockerCli } from '../../support/docker-cli.ts';
 import { enableAccess } from '../../support/e2e/access.ts';
-import { withCluster } from '../../support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '../../support/e2e/shared-cluster.ts';
 import { pageSteps } from '../../support/page-steps.ts';
 
 const COMPOSE = `services:
@@ -19,7 +19,7 @@ test.serial(
   async (t) => {
     const commands = new Map(pageSteps('access.md')).get('A CI job with a token') ?? '';
     t.is(commands.trim().split('\n').length, 3);
-    await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+    await withSharedPair(t, async (cluster) => {
       using cli = new DockerCli(cluster.name);
       const place = { folder: cluster.folder, namespace: cluster.namespace('m1') };
       const { code, out, err } = await cli.shell(cluster.node('m1').socket, commands, place);

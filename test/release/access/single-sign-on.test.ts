@@ -1,17 +1,17 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import test from 'ava';
 import { hostAddress } from '#deploy/local/lan.ts';
 import { enableAccess, type Laptop } from '#test/support/e2e/access.ts';
 import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { CLIENT, startIdentityProvider } from '#test/support/servers/identity-provider.ts';
-import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const SHOAL = join(import.meta.dirname, '../../../deploy/bin/shoal');
 
-releaseTest(
+test.serial(
   'people log in through a follower by browser and by device, and lose a revoked role at once',
   async (t) => {
     await withCluster(t, { managers: 2, workers: 0 }, async (cluster) => {
