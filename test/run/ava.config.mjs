@@ -1,22 +1,44 @@
-/* ava's configuration for one job of run-job.ts, which names the test file and reads the figures. */
+/* ava's configuration for one job of run-job.ts, which names the test file and reads the figures (AvaFigures in report.ts). */
 import { readFileSync, writeFileSync } from 'node:fs';
 import base from '../../ava.config.mjs';
 
 /** The unit of times in /proc, which is the same on all machines (USER_HZ). */
 const TICK_MS = 10;
 
-/** Returns the sum of utime, stime, cutime and cstime: fields 14 to 17 in proc_pid_stat(5). */
-function cpuMs() {
-  const afterName = readFileSync('/proc/self/stat', 'latin1').split(') ').at(-1).split(' ');
-  return afterName.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * TICK_MS, 0);
+/** Returns the processor time of a process and its descendants; fields 14 to 17 in proc_pid_stat(5) include those that have ended. */
+function cpuMsOf(pid) {
+  const afterName = readIfThere(`/proc/${pid}/stat`).split(') ').at(-1).split(' ');
+  const own = afterName.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * TICK_MS, 0);
+  const children = readIfThere(`/proc/${pid}/task/${pid}/children`).match(/\d+/g) ?? [];
+  return children.reduce((sum, child) => sum + cpuMsOf(child), own);
 }
 
+function readIfThere(path) {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return '';
+  }
+}
+
+/** Charges the processor time between the ends of two tests to the file of the second one. */
 async function observeRun({ events }) {
-  let stats = {};
-  process.on('exit', () =>
-    writeFileSync(process.env.SHOAL_JOB_FIGURES, JSON.stringify({ ...stats, cpuMs: cpuMs() })),
-  );
-  for await (const event of events) if (event.type === 'stats') stats = event.stats;
+  const [fileOfTitle, cpuMsOfFiles] = [new Map(), {}];
+  let [stats, declaring, chargedMs] = [{}, process.env.SHOAL_JOB_ENTRY, undefined];
+  process.on('exit', () => {
+    const figures = { ...stats, cpuMs: cpuMsOf(process.pid), cpuMsOfFiles };
+    writeFileSync(process.env.SHOAL_JOB_FIGURES, JSON.stringify(figures));
+  });
+  for await (const { type, title, ...event } of events) {
+    if (type === 'stats') stats = event.stats;
+    if (type === 'declared-test' && event.todo) declaring = title;
+    if (type === 'declared-test') fileOfTitle.set(title, declaring);
+    if (type === 'selected-test') chargedMs ??= cpuMsOf(process.pid);
+    if (type !== 'test-passed' && type !== 'test-failed') continue;
+    const [file, nowMs] = [fileOfTitle.get(title), cpuMsOf(process.pid)];
+    cpuMsOfFiles[file] = (cpuMsOfFiles[file] ?? 0) + nowMs - chargedMs;
+    chargedMs = nowMs;
+  }
 }
 
 export default {

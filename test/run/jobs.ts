@@ -6,8 +6,6 @@ import type { SourceFile } from './files.ts';
 export interface Job {
   readonly name: string;
   readonly files: readonly SourceFile[];
-  /** Processor time above which the report names the job. */
-  readonly budgetMs: number;
   /** The job fetches packages, so it keeps the machine's network. */
   readonly isOnline?: boolean;
   /** Patterns of the titles to run, as for ava's `--match`; by default all. */
@@ -17,7 +15,7 @@ export interface Job {
 
 interface Tier {
   readonly paths: RegExp;
-  /** Budget of one file. */
+  /** Processor time above which the report names a file. */
   readonly budgetMs: number;
   readonly needsMachine: boolean;
 }
@@ -25,15 +23,13 @@ interface Tier {
 /** The first tier that matches has a file. They run in this order. */
 const TIERS: readonly Tier[] = [
   { paths: /^test\/release\//, budgetMs: Number.POSITIVE_INFINITY, needsMachine: true },
-  { paths: /^test\/e2e\//, budgetMs: 30_000, needsMachine: true },
-  { paths: /^test\/sim\//, budgetMs: 15_000, needsMachine: false },
+  { paths: /^test\/e2e\//, budgetMs: 40_000, needsMachine: true },
+  { paths: /^test\/sim\//, budgetMs: 70_000, needsMachine: false },
   { paths: /^test\/integration\/manager\//, budgetMs: 15_000, needsMachine: false },
   { paths: /^test\/integration\//, budgetMs: 15_000, needsMachine: true },
   { paths: /^test\/[^/]+$/, budgetMs: 15_000, needsMachine: false },
-  { paths: /^/, budgetMs: 2_000, needsMachine: false },
+  { paths: /^/, budgetMs: 5_000, needsMachine: false },
 ];
-/** For ava and for loading the modules. */
-const START_BUDGET_MS = 5_000;
 
 /**
  * Folders whose files share a process, because loading and compiling the modules takes longer than most of their tests. The
@@ -60,11 +56,7 @@ const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|afterEach)|(const .* = )?a
 
 export function jobsOf(files: readonly SourceFile[]): Job[] {
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
-  const jobs = [...Map.groupBy(ordered, jobNameOf)].map(([name, members]) => ({
-    name,
-    files: members,
-    budgetMs: members.reduce((sum, file) => sum + tierOf(file).budgetMs, START_BUDGET_MS),
-  }));
+  const jobs = [...Map.groupBy(ordered, jobNameOf)].map(([name, members]) => ({ name, files: members }));
   // Jobs with several files are the longest, and short ones fill the processors at the end.
   return jobs.sort((a, b) => Number(b.files.length > 1) - Number(a.files.length > 1));
 }
@@ -80,6 +72,10 @@ function jobNameOf({ path, text }: SourceFile): string {
 /** Returns true if the file needs root, containers or programs that `deploy/setup` installs. */
 export function needsMachine(file: SourceFile): boolean {
   return tierOf(file).needsMachine;
+}
+
+export function budgetMsOf(file: SourceFile): number {
+  return tierOf(file).budgetMs;
 }
 
 export function isReleaseFile({ path }: SourceFile): boolean {

@@ -7,7 +7,7 @@ import { whyNoContainers } from '#deploy/local/requirements.ts';
 import { readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
 import { countTests, isReleaseFile, jobsOf, needsMachine } from './jobs.ts';
-import { closingLines, type NotRun } from './report.ts';
+import { budgetLines, closingLines, type NotRun } from './report.ts';
 import { runJobs } from './run-job.ts';
 
 const { flags: opts, words: paths } = readArguments('verbose', 'units', 'machine');
@@ -42,5 +42,5 @@ if (isolates) setUp('--test');
 const runnable = isolates ? chosen : chosen.filter((file) => !needsMachine(file));
 const results = await runJobs(jobsOf(runnable), { isolates, verbose: opts.verbose });
 const notRun = refusal === undefined ? undefined : notRunOf(forMachine, refusal);
-console.log(closingLines(results, performance.now(), { notRun }).join('\n'));
+console.log([...budgetLines(results), ...closingLines(results, performance.now(), { notRun })].join('\n'));
 process.exitCode = results.some(({ failed }) => failed > 0) || notRun?.isFailure ? 1 : 0;

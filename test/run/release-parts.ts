@@ -70,7 +70,6 @@ export function jobsOfPart(part: Part, files: readonly SourceFile[], env: Job['e
     ...job,
     ...(part.titles && { titles: part.titles }),
     isOnline: part.isOnline ?? false,
-    budgetMs: Number.POSITIVE_INFINITY,
     env: { SHOAL_TEST_FULL: '1', ...part.env, ...env },
   }));
 }

@@ -1,5 +1,5 @@
 /* What a run of tests prints. */
-import type { Job } from './jobs.ts';
+import { budgetMsOf, type Job } from './jobs.ts';
 
 export interface Counts {
   readonly passed: number;
@@ -13,6 +13,8 @@ export interface JobResult extends Counts {
   readonly wallMs: number;
   /** Processor time of ava and of the processes that have ended before their parent. */
   readonly cpuMs: number;
+  /** The same for the tests of each file, by its path. */
+  readonly cpuMsOfFiles: Readonly<Record<string, number>>;
 }
 
 /** What ava.config.mjs has recorded; nothing if ava was killed. */
@@ -20,7 +22,10 @@ export interface AvaFigures {
   readonly selectedTests?: number;
   readonly passedTests?: number;
   readonly skippedTests?: number;
+  /** The marks of bundle.ts. */
+  readonly todoTests?: number;
   readonly cpuMs?: number;
+  readonly cpuMsOfFiles?: Readonly<Record<string, number>>;
 }
 
 /** Tests that this machine cannot run. */
@@ -31,13 +36,18 @@ export interface NotRun {
   readonly isFailure: boolean;
 }
 
-const PASSED_LINE = /^\s*(✔|- \[skip\])/;
+/** Tests that have not failed, and ava's warnings about its configuration. */
+const UNIMPORTANT = /^\s*(✔|- \[(skip|todo)\]|⚠ (Using conf|Experiments)|\d+ tests? todo|$)/;
 const DETAIL_LINES_MAX = 60;
 
 /** Counts a test that a failure has prevented as failed, and a job that fails outside its tests as one failure. */
 export function countsOf(figures: AvaFigures, succeeded: boolean): Counts {
-  const { selectedTests = 0, passedTests: passed = 0, skippedTests: skipped = 0 } = figures;
-  return { passed, skipped, failed: Math.max(selectedTests - passed - skipped, succeeded ? 0 : 1) };
+  const { selectedTests = 0, todoTests = 0, passedTests: passed = 0, skippedTests: skipped = 0 } = figures;
+  return {
+    passed,
+    skipped,
+    failed: Math.max(selectedTests - todoTests - passed - skipped, succeeded ? 0 : 1),
+  };
 }
 
 /** Returns true for ava's line for a failed test. */
@@ -69,7 +79,6 @@ export function closingLines(
   const counts = { passed: sum('passed'), failed: sum('failed') + failedChecks, skipped: sum('skipped') };
   if (notRun !== undefined) counts[notRun.isFailure ? 'failed' : 'skipped'] += notRun.tests;
   return [
-    ...results.filter(({ job, cpuMs }) => cpuMs > job.budgetMs).map(overBudgetLine),
     ...results.filter(({ failed }) => failed > 0).flatMap(failureLines),
     `Time: ${seconds(wallMs)}, processor ${seconds(sum('cpuMs'))}`,
     ...(notRun === undefined ? [] : notRunLines(notRun)),
@@ -77,8 +86,16 @@ export function closingLines(
   ];
 }
 
-function overBudgetLine({ job, cpuMs }: JobResult): string {
-  return `Over its budget of ${seconds(job.budgetMs)} of processor time: ${job.name} (${seconds(cpuMs)})`;
+/** Returns a line for each file that has needed more processor time than its budget. */
+export function budgetLines(results: readonly JobResult[]): string[] {
+  return results.flatMap(({ job, cpuMsOfFiles }) =>
+    job.files.flatMap((file) => {
+      const [cpuMs, budgetMs] = [cpuMsOfFiles[file.path] ?? 0, budgetMsOf(file)];
+      return cpuMs > budgetMs
+        ? `Over its budget of ${seconds(budgetMs)} of processor time: ${file.path} (${seconds(cpuMs)})`
+        : [];
+    }),
+  );
 }
 
 function failureLines({ job, output }: JobResult): string[] {
@@ -91,7 +108,7 @@ function notRunLines({ files, tests, reason, isFailure }: NotRun): string[] {
 }
 
 function detailsOf(output: string): string[] {
-  return output.split('\n').filter((line) => line.trim() !== '' && !PASSED_LINE.test(line));
+  return output.split('\n').filter((line) => !UNIMPORTANT.test(line));
 }
 
 function countsText({ passed, failed, skipped }: Counts): string {

@@ -88,7 +88,8 @@ async function runJob(job: Job, { isolates }: RunOpts, signal: AbortSignal): Pro
   );
   const figures: AvaFigures = existsSync(figuresFile) ? JSON.parse(readFileSync(figuresFile, 'utf8')) : {};
   const wallMs = performance.now() - startedMs;
-  return { job, output, wallMs, cpuMs: figures.cpuMs ?? 0, ...countsOf(figures, succeeded) };
+  const { cpuMs = 0, cpuMsOfFiles = {} } = figures;
+  return { job, output, wallMs, cpuMs, cpuMsOfFiles, ...countsOf(figures, succeeded) };
 }
 
 async function run(

@@ -1,8 +1,10 @@
 import test from 'ava';
-import { closingLines, countsOf, type JobResult } from '../../../run/report.ts';
+import { budgetLines, closingLines, countsOf, type JobResult } from '../../../run/report.ts';
 
+const TIMES = { 'test/unit/slow.test.ts': 60_000, 'test/unit/fast.test.ts': 10 };
 const PASSED: JobResult = {
-  job: { name: 'slow', files: [], budgetMs: 1_000 },
+  job: { name: 'test/unit', files: Object.keys(TIMES).map((path) => ({ path, text: '' })) },
+  cpuMsOfFiles: TIMES,
   ...{ output: '', wallMs: 0, cpuMs: 3_000, passed: 5, failed: 0, skipped: 1 },
 };
 
@@ -13,10 +15,9 @@ test('counts: tests that a failed hook has prevented, and a job that ends withou
   t.is(countsOf({}, false).failed, 1);
 });
 
-test('closing lines: name a job over its budget, which is no failure', (t) => {
-  const lines = closingLines([PASSED], 0);
-  t.regex(lines[0] ?? '', /budget of 1 s .*: slow \(3 s\)/);
-  t.is(lines.at(-1), '5 passed, 0 failed, 1 skipped');
+test('budgets: a file over its own is named, which is no failure', (t) => {
+  t.regex(budgetLines([PASSED]).join('\n'), /^Over its budget .*slow.test.ts \(60 s\)$/);
+  t.is(closingLines([PASSED], 0).at(-1), '5 passed, 0 failed, 1 skipped');
 });
 
 test('closing lines: tests that could not run count as skipped, and in CI as failed', (t) => {
