@@ -10,7 +10,7 @@ export default ({ production }) => ({
         'deploy/demo/{check-machine,load}.ts!',
         'manager/dashboard/page/app.ts!',
         'manager/console/app/main.ts!',
-        'test/**/*.ts',
+        'test/**/*.{ts,mjs}',
       ],
       project: ['{agent,deploy,manager,proto,scheduler}/**/*.{ts,mjs}!', 'test/**/*.{ts,mjs}'],
     },
@@ -22,5 +22,5 @@ export default ({ production }) => ({
   // Programs of the machine, which deploy/setup installs.
   exclude: ['binaries'],
   // Started by their paths.
-  ignoreDependencies: ['protobufjs-cli', 'typescript7'],
+  ignoreDependencies: ['oxlint', 'oxlint-tsgolint', 'protobufjs-cli', 'typescript7'],
 });

@@ -1,15 +1,13 @@
-import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import test from 'ava';
 import ts from 'typescript';
+import { readFiles } from './run/files.ts';
 
 /*
  * Checks the rules of ARCHITECTURE.md and CONTRIBUTING.md: which module may import which, which modules are pure, how
  * large files, functions and folders may be, and how comments are worded.
  */
 
-const REPO = normalize(join(import.meta.dirname, '..'));
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 60;
 const FOLDER_FILES_MAX = 25;
@@ -233,18 +231,11 @@ const MODULES: Readonly<Record<string, Module>> = {
 /** Folders whose files may run programs. */
 const RUNS_PROGRAMS = ['agent/core/linux', 'deploy', 'test'];
 
-const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.ts'], {
-  cwd: REPO,
-})
-  .toString()
-  .trim()
-  .split('\n')
-  .filter((file) => !file.startsWith('proto/gen/') && !file.startsWith('test/data/'));
-const sources = new Map(files.map((file) => [file, parse(file)]));
-
-function parse(file: string): ts.SourceFile {
-  return ts.createSourceFile(file, readFileSync(join(REPO, file), 'utf8'), ts.ScriptTarget.Latest, true);
-}
+const written = readFiles('*.ts').filter(({ path }) => !/^(proto\/gen|test\/data)\//.test(path));
+const files = written.map(({ path }) => path);
+const sources = new Map(
+  written.map(({ path, text }) => [path, ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)]),
+);
 
 function moduleOf(file: string): { name: string; module: Module } {
   const names = Object.keys(MODULES).filter((name) => file === name || file.startsWith(`${name}/`));

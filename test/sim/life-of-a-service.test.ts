@@ -26,8 +26,8 @@ import { TaskState } from '#proto/types/states.ts';
 import { DESCRIPTION } from '#test/support/agent-tasks.ts';
 import { openTestStore } from '#test/support/local-log.ts';
 import { openTestCluster, type TestAgent, type TestCluster, until } from '#test/support/managers.ts';
-import { callingFile, calls, REPO, record, watched, withMembers } from '#test/support/record-calls.ts';
 import { callRoutes } from '#test/support/routes.ts';
+import { callingFile, calls, REPO, record, watched, withMembers } from '#test/support/sim/record-calls.ts';
 
 /*
  * Creates a service in one process, with a fake container core. Where one part of Shoal calls another, the test records

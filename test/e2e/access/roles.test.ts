@@ -48,10 +48,11 @@ test.serial(
       const callers = await callersOf(access);
       const leader = await cluster.leader('m1');
       const follower = leader === 'm2' ? 'm1' : 'm2';
-      for (const node of sized({ short: [follower], full: [leader, follower] }))
+      const nodes = sized({ short: [follower], full: [leader, follower] });
+      for (const node of nodes)
         for (const caller of callers)
           t.deepEqual(await wrongAnswers(caller, node), [], `${caller.name} on ${node}`);
-      await hidesOtherProject(t, cluster, access, container);
+      await hidesOtherProject(t, cluster, access, { container, nodes });
       const administrator = await access.user('last', 'administrator');
       await statusOf(administrator.client(), DISABLE).catch(() => undefined);
       t.like(await cluster.get('m1', '/shoal/access/port'), { Enabled: false });
@@ -124,16 +125,14 @@ async function hidesOtherProject(
   t: ExecutionContext,
   cluster: E2eCluster,
   access: Access,
-  container: string,
+  { container, nodes }: { readonly container: string; readonly nodes: readonly string[] },
 ): Promise<void> {
   const objects = await objectsOfBlog(cluster, container);
   const outsider = await access.user('outsider', { shop: 'operator' });
-  await waitFor(
-    'the follower knows the user',
-    async () => (await statusOf(outsider.client('m2'), 'GET /_ping')) === 200,
-  );
+
   const lines = ROWS.filter(({ level }) => level !== 'administrator').map(({ line }) => line);
-  for (const client of NODES.map((node) => outsider.client(node))) {
+  for (const client of nodes.map((node) => outsider.client(node))) {
+    await waitFor('the node knows the user', async () => (await statusOf(client, 'GET /_ping')) === 200);
     const answer = async (line: string, ref: string): Promise<string> => {
       const [method, path] = requestOf(line, ref);
       const opts = {

@@ -3,7 +3,7 @@ import { hostAddress } from '#deploy/local/lan.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { startService } from '#test/support/e2e/task-sockets.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { OtlpReceiver } from '#test/support/otlp-receiver.ts';
+import { OtlpReceiver } from '#test/support/servers/otlp-receiver.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 test.serial(

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { Collector } from '#agent/export/collector.ts';
-import { OtlpReceiver } from '#test/support/otlp-receiver.ts';
+import { OtlpReceiver } from '#test/support/servers/otlp-receiver.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 

@@ -12,7 +12,7 @@ import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
 import fc from '#test/support/fast-check.ts';
-import { linesIn } from '#test/support/otlp-receiver.ts';
+import { linesIn } from '#test/support/servers/otlp-receiver.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const ORIGIN = { nodeId: 'n1', hostname: 'w1' };

@@ -1,7 +1,7 @@
 import { join, normalize } from 'node:path';
 import type { Change } from '#manager/store/changes.ts';
 
-export const REPO = normalize(join(import.meta.dirname, '../../'));
+export const REPO = normalize(join(import.meta.dirname, '../../../'));
 
 /** Names of recorded calls, by the file that made them. */
 export const calls = new Map<string, Set<string>>();
