@@ -38,7 +38,7 @@ export async function readSettings({ nodes }: LocalCluster): Promise<Settings> {
 
 export async function resetCluster(cluster: E2eCluster, settings: Settings): Promise<void> {
   for (const node of cluster.nodes) if ((await daemonPid(node)) === undefined) await cluster.start(node.name);
-  await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+  await restoreSettings(cluster, settings);
   const manager = cluster.node('m1');
   await removeAll(manager, '/services');
   await Promise.all(cluster.nodes.map((node) => removeAll(node, '/containers', { list: '/json' })));
@@ -49,8 +49,16 @@ export async function resetCluster(cluster: E2eCluster, settings: Settings): Pro
   for (const kind of ['trust', 'users', 'credentials']) await removeAll(manager, `/shoal/access/${kind}`);
   await removeAll(manager, '/shoal/projects', { keeps: ({ Name }) => Name === 'default' });
   await clientOf(manager).call('POST', '/shoal/access/port/disable');
-  for (const [path, spec] of settings) await restore(manager, path, spec);
+}
+
+async function restoreSettings(cluster: E2eCluster, settings: Settings): Promise<void> {
   const managers = cluster.nodes.filter((node) => node.manager);
+  // A scenario may have demoted m1.
+  const manager = await waitFor('all nodes are ready', async () => {
+    for (const node of managers) if (await cluster.allReady(node.name).catch(() => false)) return node;
+    return undefined;
+  });
+  for (const [path, spec] of settings) await restore(manager, path, spec);
   for (const { name } of managers)
     await waitFor(`${name} votes with all managers`, async () => {
       const { Quorum } = await cluster.get<RaftView>(name, '/shoal/raft');

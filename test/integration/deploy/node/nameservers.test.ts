@@ -21,7 +21,7 @@ const SYSTEMD = join(daemon.folder, 'systemd');
 
 test.before(async () => {
   const mounts =
-    'mount --bind "$1" /etc/resolv.conf && mount --bind "$2" /run/systemd && shift 2 && exec "$@"';
+    'mount --bind "$1" /etc/resolv.conf && mount --mkdir --bind "$2" /run/systemd && shift 2 && exec "$@"';
   daemon.launcher = ['unshare', '--mount', 'sh', '-c', mounts, 'sh', OWN, SYSTEMD];
   await daemon.up(timeLimit(), () => {
     mkdirSync(join(SYSTEMD, 'resolve'), { recursive: true });

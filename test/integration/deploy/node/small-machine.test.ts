@@ -7,7 +7,6 @@ import { runCommand } from '#deploy/local/run.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
-import { releaseTest } from '#test/support/suite.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
@@ -102,7 +101,7 @@ function recorded(file: string): string {
   return readFileSync(join(SHARED, file), { encoding: 'utf8', flag: 'a+' }).trim().replaceAll('\n', ' ');
 }
 
-releaseTest('no memory controller: a task runs, and its status has the warning', async (t) => {
+test.serial('no memory controller: a task runs, and its status has the warning', async (t) => {
   await docker('swarm', 'init');
   const flags = ['--limit-memory', '64m', '--restart-condition', 'on-failure', '--restart-delay', '0s'];
   await docker(
