@@ -4,7 +4,7 @@ import { findViolation } from '../support/sim/find-violation.ts';
 import { replayCommand } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 
-const HISTORIES = sized({ short: 6, full: 12 });
+const HISTORIES = sized({ short: 3, full: 12 });
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {
   const sums = { commands: 0, kills: 0, leaves: 0 };

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { sized } from '#test/support/suite.ts';
 import { SimCluster } from '../support/sim/cluster/cluster.ts';
 import { ClusterFaults } from '../support/sim/cluster/cluster-faults.ts';
 
@@ -26,7 +27,7 @@ async function runsUnderFaults(seed: number) {
   return cluster.view()?.services.byName('each-minute')?.schedule?.runs ?? [];
 }
 
-for (const seed of [1, 3])
+for (const seed of sized({ short: [1], full: [1, 3] }))
   test(`scheduled job: skips no time and repeats none, whatever fails, seed ${seed}`, async (t) => {
     const runs = await runsUnderFaults(seed);
     t.true(runs.length > 5, `${runs.length} runs`);

@@ -45,7 +45,8 @@ test('entry list: any sequence of additions and removals, same content as a plai
         t.deepEqual([list.offset, list.length, list.end], [offset, model.length, offset + model.length]);
         t.is(list.at(within), model[within - offset]);
         t.is(list.at(offset - 1), undefined);
-        t.deepEqual(list.slice(offset, list.end, NO_LIMIT), model);
+        const all = list.slice(offset, list.end, NO_LIMIT);
+        t.true(all.length === model.length && all.every((entry, at) => entry === model[at]));
       }
     }),
     { numRuns: 200 },

@@ -6,8 +6,11 @@ import type { Draft } from '#manager/store/view.ts';
 
 /** Asserts that each controller plans the same when it skips slots as when it decodes and checks all of them. */
 export function checkSkippedSlots(newDraft: () => Draft, context: ReconcileContext): void {
-  const [usual, plain] = [newDraft(), newDraft()];
-  for (const service of servicesInScope(plain, context.scope)) {
+  const plain = newDraft();
+  const services = [...servicesInScope(plain, context.scope)];
+  if (services.length === 0) return;
+  const usual = newDraft();
+  for (const service of services) {
     const state = stateOf(plain, service);
     const { slots } = state;
     state.slotsWhere = () => [...slots];

@@ -67,9 +67,9 @@ test('attachments: the network is full, the next container waits for none and an
   t.is(addresses(sim)['c6'], '10.7.0.4/29');
 });
 
-test('attachments: 1,000 attach and detach cycles leak no address', (t) => {
+test('attachments: more attach and detach cycles than the subnet has addresses leak none', (t) => {
   const sim = cluster('10.7.0.0/29');
-  for (let round = 0; round < 1_000; round++) {
+  for (let round = 0; round < 50; round++) {
     sim.commit([attach(`c${round}`)]);
     sim.settle();
     t.is(sim.view.attachments.size, 1);

@@ -21,6 +21,7 @@ import type { Cluster } from '#proto/types/objects.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { sized } from '#test/support/suite.ts';
 import fc from '../../../support/fast-check.ts';
 import type { TestStore } from '../../../support/local-log.ts';
 import {
@@ -309,7 +310,7 @@ test('ingress: after any changes, what a node has built from diffs equals its co
     n1.next();
     deepStrictEqual({ ...n1.known, version: 0 }, { ...new Listener(at, 'n1').known, version: 0 });
   });
-  await t.notThrowsAsync(fc.assert(property, { numRuns: 100 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: sized({ short: 30, full: 100 }) }));
 });
 
 test('ingress: only ingress nodes report requests and wake services', async (t) => {

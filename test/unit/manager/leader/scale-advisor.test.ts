@@ -1,6 +1,7 @@
 import test from 'ava';
 import { ScaleAdvisor } from '#manager/leader/scale-advisor.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 const LABELS = {
@@ -63,7 +64,7 @@ class ScaledService {
   }
 }
 
-test('autoscaling: follows a load that rises and falls without oscillation', (t) => {
+releaseTest('autoscaling: follows a load that rises and falls without oscillation', (t) => {
   const web = new ScaledService();
   const curveMs = 180 * MINUTE_MS;
   // From 1 to 11 processors and back, with a noise of a tenth.

@@ -54,6 +54,9 @@ export class SimulatedCluster {
   readonly #tables = new Tables();
   readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   #version = 1;
+  #view: StoreView | undefined;
+  /** The version and the time of the last check of the whole cluster. */
+  #checked = '';
   #ofDeployments: OfDeployments = {};
   #scaleAdvice: ReconcileContext['scaleAdvice'];
   readonly #usage = new UsageCounters((id, version) => this.view.revision(id, version));
@@ -68,7 +71,9 @@ export class SimulatedCluster {
   }
 
   get view(): StoreView {
-    return new TablesView(this.#tables.copy(), this.#version);
+    if (this.#view?.version !== this.#version)
+      this.#view = new TablesView(this.#tables.copy(), this.#version);
+    return this.#view;
   }
 
   get requeueAtMs(): number {
@@ -187,15 +192,22 @@ export class SimulatedCluster {
       this.commit(changes);
       all.push(...changes);
       if (changes.length > 0 || !this.#work.isEmpty) continue;
-      // A pass over the whole cluster must not find anything that the smaller scopes missed.
-      const missed = this.#pass(this.draft(), wholeCluster(this.view));
-      assert(missed.changes.length === 0, `a partial scope missed ${JSON.stringify(missed.changes)}`);
-      assert(missed.requeueAtMs >= this.requeueAtMs, 'no partial scope missed a requeue time');
-      checkUsageCounters(this.#usage, this.view);
+      this.#checkWholeCluster();
       this.reconciledInvariant(this.view);
       return all;
     }
     throw new Error(`controllers still plan changes after ${STEPS_MAX} passes`);
+  }
+
+  /** A pass over the whole cluster must not find anything that the smaller scopes missed. */
+  #checkWholeCluster(): void {
+    const moment = `${this.#version} ${this.nowMs}`;
+    if (moment === this.#checked) return;
+    this.#checked = moment;
+    const missed = this.#pass(this.draft(), wholeCluster(this.view));
+    assert(missed.changes.length === 0, `a partial scope missed ${JSON.stringify(missed.changes)}`);
+    assert(missed.requeueAtMs >= this.requeueAtMs, 'no partial scope missed a requeue time');
+    checkUsageCounters(this.#usage, this.view);
   }
 
   draft(): Draft {

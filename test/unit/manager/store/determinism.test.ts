@@ -10,9 +10,10 @@ import { Tables } from '#manager/store/tables.ts';
 import { TablesDraft } from '#manager/store/tables-view.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 import { anyChange, anyTransaction, anyTransactions } from '../../../support/arbitrary/changes.ts';
 
-const runs = { numRuns: 100 };
+const runs = { numRuns: sized({ short: 30, full: 100 }) };
 
 interface Given {
   readonly expects: readonly never[];
@@ -80,7 +81,7 @@ test('draft: a change has the same effect as in the log', (t) => {
       stateHash(drafted) === stateHash(tables) && codeOf(outcome) === (refused as { code?: string })?.code
     );
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 300 }));
+  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
 });
 
 function codeOf(outcome: Outcome): string | undefined {
@@ -97,7 +98,7 @@ test('apply: a refused transaction leaves rows and indexes unchanged', (t) => {
     refusals++;
     return isDeepStrictEqual(indexesOf(tables), indexesOf(untouched));
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 300 }));
+  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
   t.true(refusals > 0);
 });
 

@@ -1,12 +1,14 @@
 import test, { type ExecutionContext } from 'ava';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
+import { sized } from '#test/support/suite.ts';
 import { committedWhole, kindsIn } from './large-model.ts';
 import { LargeWorld } from './large-world.ts';
 
 /** Set SHOAL_TEST_SEED=n to run a single seed. */
 const ONLY = process.env['SHOAL_TEST_SEED'];
-const SEEDS = ONLY === undefined ? Array.from({ length: 150 }, (_, i) => i + 1) : [Number(ONLY)];
+const HISTORIES = sized({ short: 45, full: 150 });
+const SEEDS = ONLY === undefined ? Array.from({ length: HISTORIES }, (_, i) => i + 1) : [Number(ONLY)];
 const STEPS = 120;
 
 async function history(seed: number): Promise<LargeWorld> {
@@ -66,5 +68,8 @@ test('large transactions: in random histories all members agree with the log and
   for (const kind of ['made', 'UNAVAILABLE', 'DEADLINE_EXCEEDED', 'OUT_OF_SEQUENCE'])
     needed.push(`large ${kind}`);
   for (const kind of needed)
-    t.true((seen.get(kind) ?? 0) >= 10, `the histories have ${seen.get(kind) ?? 0} of: ${kind}`);
+    t.true(
+      (seen.get(kind) ?? 0) >= sized({ short: 1, full: 10 }),
+      `the histories have ${seen.get(kind) ?? 0} of: ${kind}`,
+    );
 });

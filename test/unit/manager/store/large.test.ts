@@ -3,12 +3,13 @@ import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { sized } from '#test/support/suite.ts';
 import { openTestStore } from '../../../support/local-log.ts';
 import { createTask, putNode, putService, specOf, statusOf } from './fixtures.ts';
 
 const SERVICES = 20;
 const NODES = 200;
-const TASKS = 100_000;
+const TASKS = sized({ short: 10_000, full: 100_000 });
 const CHANGES_IN_ENTRY = 2_000;
 
 function serviceId(number: number): ServiceId {
@@ -19,7 +20,7 @@ function nodeId(number: number): NodeId {
   return `node-${number % NODES}` as NodeId;
 }
 
-test('store: creates, assigns, runs and restores 100,000 tasks', async (t) => {
+test(`store: creates, assigns, runs and restores ${TASKS} tasks`, async (t) => {
   const { store, machine } = openTestStore();
   const inParts = async (changes: readonly Change[]): Promise<void> => {
     for (let at = 0; at < changes.length; at += CHANGES_IN_ENTRY)

@@ -7,6 +7,7 @@ import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 import { anyTransactions } from '../../../support/arbitrary/changes.ts';
 import { createTask, N1, putNode, putService, S1, Sandbox, specOf, statusOf } from './fixtures.ts';
 
@@ -44,7 +45,7 @@ test('snapshot: restores the same state, however the stream is cut', async (t) =
       }
     },
   );
-  await fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: sized({ short: 20, full: 60 }) });
 });
 
 test('snapshot: a restored state accepts changes like the original', async (t) => {

@@ -17,6 +17,7 @@ import { duration } from '#proto/types/settings/value-types.ts';
 import type { ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
 import { isOlder, SHOAL_VERSION } from '#proto/types/version.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 
 const READERS = {
   service: settingsOf,
@@ -179,6 +180,6 @@ test('any labels of a service: controllers can read them, and accepted ones take
       }
       t.truthy(effect);
     }),
-    { numRuns: 1_000 },
+    { numRuns: sized({ short: 200, full: 1_000 }) },
   );
 });

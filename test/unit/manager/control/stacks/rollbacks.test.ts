@@ -3,6 +3,7 @@ import { specOfRevision } from '#manager/control/revisions.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
+import { sized } from '#test/support/suite.ts';
 import { ONCE } from '../../orchestrator/updates/deployed-stack.ts';
 import { ControlledStack } from './controlled-stack.ts';
 
@@ -71,9 +72,11 @@ const SEQUENCES = [
   ['shoal web:2 worker:2, remove worker', 'web:2 worker:2'],
 ] as const;
 
-for (const [steps, images] of SEQUENCES)
+for (const [index, [steps, images]] of SEQUENCES.entries())
   test(`stack rollback: after ${steps}, the stack has ${images}`, async (t) => {
-    for (const pauses of steps.includes('web:bad') ? [false, true] : [false]) {
+    for (const pauses of steps.includes('web:bad')
+      ? sized({ short: [index % 2 === 0], full: [false, true] })
+      : [false]) {
       const stack = shop(pauses);
       await play(stack, `docker web:0 worker:0, docker web:1 worker:1, ${steps}, rollback`);
       t.is(stack.images, images, stack.history.join('\n'));

@@ -8,6 +8,7 @@ import type { ServiceRequests } from '#proto/types/ingress/measured-requests.ts'
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 import { RoutedCluster } from '../../leader/routed-cluster.ts';
 
 const IDLE = { 'shoal.autoscale.idle': '1m' };
@@ -199,6 +200,7 @@ test('sleep: a service that depends on a sleeping one starts', (t) => {
 test('sleep: in any history, a service sleeps only after the idle time under one leader, and a request wakes it', (t) => {
   const kinds = ['request', 'lost', 'leader', 'update', 'wait', 'wait'] as const;
   const step = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 5 }));
+  const numRuns = sized({ short: 3, full: 20 });
   let sleeps = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), (steps) => {
@@ -230,7 +232,7 @@ test('sleep: in any history, a service sleeps only after the idle time under one
       cluster.pass(40_000);
       t.true(isAsleep());
     }),
-    { numRuns: 20 },
+    { numRuns },
   );
-  t.true(sleeps > 20);
+  t.true(sleeps > numRuns);
 });

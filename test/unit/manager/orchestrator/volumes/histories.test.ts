@@ -3,9 +3,10 @@ import { assert } from '#proto/base/assert.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { sized } from '#test/support/suite.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';
 
-const HISTORIES = 15;
+const HISTORIES = sized({ short: 4, full: 15 });
 const EVENTS = 25;
 const NODES = ['a', 'b', 'c'];
 const SPEC = { update: { order: 'start-first' }, rollback: { order: 'start-first' } } as const;

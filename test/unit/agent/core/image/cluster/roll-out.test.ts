@@ -5,6 +5,7 @@ import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
 import { sha256Of } from '#agent/core/image/digest.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { Client, RpcDialer } from '#proto/rpc/types.ts';
+import { releaseTest } from '#test/support/suite.ts';
 import { repeatUntil } from '#test/support/wait-for.ts';
 import { VirtualClock } from '../../../../../support/virtual-clock.ts';
 
@@ -145,20 +146,23 @@ function placeOf(address: string): number {
   return Number(/\d+/.exec(address)?.[0]) % 2;
 }
 
-test('roll-out: nodes that have the image send it to others, so that the load is shared', async (t) => {
-  const cluster = new Cluster(50);
-  const tookMs = await cluster.rollOut();
-  const given = [...cluster.nodes.values()].map((node) => node.given);
-  const all = 49 * LAYERS.length;
-  t.is(
-    given.reduce((sum, count) => sum + count, 0),
-    all,
-    'nothing is sent twice',
-  );
-  t.true(Math.max(...given) <= all / 7, `one node gave ${Math.max(...given)} of ${all}`);
-  t.true(given.filter((count) => count > 0).length >= 35, 'most nodes with the image send it to others');
-  t.true(tookMs <= 49 * ALONE_MS * 0.2, `${tookMs} ms; a single sender needs ${49 * ALONE_MS}`);
-});
+releaseTest(
+  'roll-out: nodes that have the image send it to others, so that the load is shared',
+  async (t) => {
+    const cluster = new Cluster(50);
+    const tookMs = await cluster.rollOut();
+    const given = [...cluster.nodes.values()].map((node) => node.given);
+    const all = 49 * LAYERS.length;
+    t.is(
+      given.reduce((sum, count) => sum + count, 0),
+      all,
+      'nothing is sent twice',
+    );
+    t.true(Math.max(...given) <= all / 7, `one node gave ${Math.max(...given)} of ${all}`);
+    t.true(given.filter((count) => count > 0).length >= 35, 'most nodes with the image send it to others');
+    t.true(tookMs <= 49 * ALONE_MS * 0.2, `${tookMs} ms; a single sender needs ${49 * ALONE_MS}`);
+  },
+);
 
 test('roll-out: an image is sent to another site a few times, not once for each node there', async (t) => {
   const cluster = new Cluster(40, { farMs: 100 });

@@ -7,6 +7,7 @@ import { nullLog } from '#proto/base/log.ts';
 import type { LogRights } from '#proto/types/log-search.ts';
 import { LogLab, taskOf } from '#test/support/engine/log-lab.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { repeatUntil } from '#test/support/wait-for.ts';
 
@@ -102,7 +103,7 @@ test('search: finds the lines of all tasks in order, by range, text and tail, wh
       }
     },
   );
-  fc.assert(property, { numRuns: 25 });
+  fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
 });
 
 test('follow: every line comes once, although files are rotated and compressed between any two blocks', (t) => {
@@ -120,7 +121,7 @@ test('follow: every line comes once, although files are rotated and compressed b
     found.push(...lab.round(search));
     t.deepEqual(short(found), short(model.lines.map(({ text }) => text)));
   });
-  fc.assert(property, { numRuns: 25 });
+  fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
 });
 
 test('follow: finds a task that came and went between two rounds, and waits for the end of a line', (t) => {

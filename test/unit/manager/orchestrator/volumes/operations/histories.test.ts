@@ -14,6 +14,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
+import { sized } from '#test/support/suite.ts';
 import { mount } from '../reporting-cluster.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -171,5 +172,5 @@ test('random requests, failures and lost nodes: data changes only by a complete 
       assert.deepEqual(writersOf(cluster.view, name), [cluster.volume(name).data?.nodeId], name);
     }
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 25 }));
+  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 5, full: 25 }) }));
 });
