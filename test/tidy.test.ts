@@ -232,7 +232,6 @@ const MODULES: Readonly<Record<string, Module>> = {
 const RUNS_PROGRAMS = ['agent/core/linux', 'deploy', 'test'];
 
 const written = readFiles('*.ts').filter(({ path }) => !/^(proto\/gen|test\/data)\//.test(path));
-const files = written.map(({ path }) => path);
 const sources = new Map(
   written.map(({ path, text }) => [path, ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)]),
 );

@@ -22,7 +22,7 @@ interface Tier {
 
 /** The first tier that matches has a file. They run in this order. */
 const TIERS: readonly Tier[] = [
-  { paths: /^test\/release\//, budgetMs: Number.POSITIVE_INFINITY, needsMachine: true },
+  { paths: /^test\/(release|vm)\//, budgetMs: Number.POSITIVE_INFINITY, needsMachine: true },
   { paths: /^test\/e2e\//, budgetMs: 40_000, needsMachine: true },
   { paths: /^test\/sim\//, budgetMs: 70_000, needsMachine: false },
   { paths: /^test\/integration\/manager\//, budgetMs: 15_000, needsMachine: false },
@@ -49,10 +49,10 @@ const BUNDLES = [
 /** The fixture of files that share a process and a cluster. */
 const SHARED_CLUSTER = /^import .*\/shared-cluster\.ts';$/m;
 /**
- * What would affect the other files of a process: a hook whose failure prevents all tests or that runs around each, waiting
- * while the file loads, and changed variables.
+ * What would affect the other files of a process: a hook that runs around each test, waiting while the file loads, and
+ * changed variables.
  */
-const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|afterEach)|(const .* = )?await |process\.env\b)/m;
+const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|after)Each|(const .* = )?await |process\.env\b)/m;
 
 export function jobsOf(files: readonly SourceFile[]): Job[] {
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
@@ -76,6 +76,11 @@ export function needsMachine(file: SourceFile): boolean {
 
 export function budgetMsOf(file: SourceFile): number {
   return tierOf(file).budgetMs;
+}
+
+/** Returns false for the files that `npm run test:release` or `test/vm/run` runs. */
+export function isInNpmTest({ path }: SourceFile): boolean {
+  return !/^test\/(release|vm)\//.test(path);
 }
 
 export function isReleaseFile({ path }: SourceFile): boolean {

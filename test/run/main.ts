@@ -1,12 +1,12 @@
 /**
- * `npm test [-- [--verbose] [--units | --machine] [PATH…]]`: runs all tests outside test/release, or those in these files and
- * folders. A machine that cannot run containers runs the others, and says what it has left out.
+ * `npm test [-- [--verbose] [--units | --machine] [PATH…]]`: runs all tests outside test/release and test/vm, or those in these
+ * files and folders. A machine that cannot run containers runs the others, and says what it has left out.
  */
 import { relative, resolve } from 'node:path';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
 import { readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
-import { countTests, isReleaseFile, jobsOf, needsMachine } from './jobs.ts';
+import { countTests, isInNpmTest, jobsOf, needsMachine } from './jobs.ts';
 import { budgetLines, closingLines, type NotRun } from './report.ts';
 import { runJobs } from './run-job.ts';
 
@@ -14,7 +14,7 @@ const { flags: opts, words: paths } = readArguments('verbose', 'units', 'machine
 
 function chosenFiles(): SourceFile[] {
   const all = readFiles('*.test.ts');
-  const named = paths.length === 0 ? all.filter((file) => !isReleaseFile(file)) : paths.flatMap(filesAt(all));
+  const named = paths.length === 0 ? all.filter(isInNpmTest) : paths.flatMap(filesAt(all));
   return [...new Set(named)].filter((file) => (needsMachine(file) ? !opts.units : !opts.machine));
 }
 

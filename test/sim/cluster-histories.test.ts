@@ -30,19 +30,19 @@ test.serial(
   'clusters: after any commands and faults, they become what their users asked for',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 17, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
+  seedsTo(sized({ short: 14, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
 );
 
 test.serial(
   'volumes: after any commands and faults, no write is lost, and no volume has two writers',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 64, full: 1000 })).filter(seedHasVolumes),
+  seedsTo(sized({ short: 56, full: 1000 })).filter(seedHasVolumes),
 );
 
 test.serial(
   'deployments: whatever fails, a stack ends wholly new or wholly old, and the result tells which',
   checkHistories,
   'deployments',
-  sized({ short: [...seedsTo(7), ...SLOW_CLOCK_SEEDS], full: seedsTo(100) }),
+  sized({ short: [...seedsTo(6), ...SLOW_CLOCK_SEEDS], full: seedsTo(100) }),
 );

@@ -8,7 +8,7 @@ import { type Access, answerOf, enableAccess } from '#test/support/e2e/access.ts
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { createTwoProjects, PLANTED } from '#test/support/e2e/two-projects.ts';
-import { sized } from '#test/support/suite.ts';
+import { IS_RELEASE, sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* Tries every route with every role. The expected roles are written by hand, so that a route cannot change its own. */
@@ -90,7 +90,7 @@ async function callersOf(access: Access): Promise<TestCaller[]> {
 async function wrongAnswers({ level, client }: TestCaller, node: string): Promise<string[]> {
   const refusal = level === 'anyone' ? 401 : 403;
   const wrong: string[] = [];
-  for (const row of ROWS) {
+  for (const row of ROWS.filter((each) => isTried(level, each.level))) {
     const isPermitted = LEVELS.indexOf(level) >= LEVELS.indexOf(row.level);
     if (isPermitted && row.line === DISABLE) continue;
     const status = await statusOf(client(node), row.line);
@@ -100,6 +100,12 @@ async function wrongAnswers({ level, client }: TestCaller, node: string): Promis
       wrong.push(`${row.line}: ${status}`);
   }
   return wrong;
+}
+
+/** `npm test` tries a route with the lowest role that it permits, the one below that, and no role. */
+function isTried(caller: Level, needed: Level): boolean {
+  const stepsBelow = LEVELS.indexOf(needed) - LEVELS.indexOf(caller);
+  return IS_RELEASE || caller === 'anyone' || stepsBelow === 0 || stepsBelow === 1;
 }
 
 function requestOf(line: string, ref: string): [method: string, path: string] {

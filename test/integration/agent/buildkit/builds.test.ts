@@ -121,7 +121,7 @@ test('--output: the files of the result go to a folder or an archive of the clie
   const target = temporaryFolder(t);
   const toFolder = await server.docker([...PLAIN, '--output', join(target, 'tree'), folder]);
   t.is(toFolder.code, 0, toFolder.err);
-  t.deepEqual(readFileSync(join(target, 'tree/out/large')), large);
+  t.true(readFileSync(join(target, 'tree/out/large')).equals(large));
   t.is(readFileSync(join(target, 'tree/out/one.txt'), 'utf8'), 'one\n');
   t.is(readlinkSync(join(target, 'tree/bin/sh')), 'busybox');
   const toFile = await server.docker([...PLAIN, '--output', `type=tar,dest=${target}/all.tar`, folder]);

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { countTests, jobsOf } from '../../../run/jobs.ts';
+import { countTests, isInNpmTest, jobsOf } from '../../../run/jobs.ts';
 
 function groupsOf(texts: Readonly<Record<string, string>>): string[][] {
   const files = Object.entries(texts).map(([path, text]) => ({ path, text }));
@@ -41,4 +41,12 @@ test('jobs: files that share a cluster share a process, by cluster and folder, a
 test('count of tests: has serial tests and those in loops, but no hooks', (t) => {
   const text = "test.before(f);\ntest('a', f);\ntest.serial(\n  'b', f);\nfor (const x of xs)\n  test(x, f);";
   t.is(countTests({ path: '', text }), 3);
+});
+
+test('npm test: leaves out the release tests and those that need a virtual machine', (t) => {
+  const paths = ['test/e2e/a.test.ts', 'test/release/a.test.ts', 'test/vm/a.test.ts'];
+  t.deepEqual(
+    paths.filter((path) => isInNpmTest({ path, text: '' })),
+    ['test/e2e/a.test.ts'],
+  );
 });

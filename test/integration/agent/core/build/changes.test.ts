@@ -6,7 +6,7 @@ test('generated changes: no result is stale, and unaffected steps are cached', a
   const findings: string[] = [];
   const opts = {
     firstSeed: 1,
-    changes: sized({ short: 6, full: 50 }),
+    changes: sized({ short: 4, full: 50 }),
     changesPerSeed: 2,
     daemons: 1,
     shrunkMax: 0,

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
+import { sized } from '../../../../support/suite.ts';
 import { openStore, sha256, temporaryFolder } from './support.ts';
 
 const CHILD = join(import.meta.dirname, 'crash-child.ts');
@@ -73,7 +74,7 @@ function strays(store: ImageStore): string[] {
 test('image store: after a kill at any moment, it opens with all reported images complete and no leftovers', async (t) => {
   const root = join(temporaryFolder(t), 'store');
   const known = new Map<string, string>();
-  for (const [run, lines] of [1, 2, 4, 7, 11, 3].entries()) {
+  for (const [run, lines] of sized({ short: [1, 4, 7], full: [1, 2, 4, 7, 11, 3] }).entries()) {
     await killedAfter(lines, root, run, known);
     const store = await openStore(t, root);
     await checkWhole(t, store, known);
@@ -82,5 +83,5 @@ test('image store: after a kill at any moment, it opens with all reported images
     t.deepEqual(strays(store), []);
     await checkWhole(t, store, known);
   }
-  t.true(known.size > 5);
+  t.true(known.size > sized({ short: 2, full: 5 }));
 });
