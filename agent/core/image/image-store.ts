@@ -61,6 +61,8 @@ export interface ImageStoreModules {
   readonly isRunning?: (containerId: string) => boolean;
   /** Returns the name or id by which a container refers to its image. */
   readonly imageNameOf?: (containerId: string) => string | undefined;
+  /** Threads that outlive the store. Without them, the store starts and ends its own. */
+  readonly pool?: WorkPool;
 }
 
 export interface AddImage {
@@ -124,7 +126,7 @@ export class ImageStore implements AsyncDisposable {
     const { root } = opts;
     await mkdir(root, { recursive: true, mode: 0o711 });
     const [ingest, trash] = [join(root, 'tmp'), join(root, 'trash')];
-    const pool = new WorkPool({}, modules);
+    const pool = modules.pool ?? new WorkPool({}, modules);
     // Builds interrupted by a crash may have left mounts. Unmount them before deleting their folders.
     unmountUnder(join(root, 'build'));
     for (const folder of [ingest, join(root, 'build')]) await rm(folder, { recursive: true, force: true });
@@ -154,7 +156,7 @@ export class ImageStore implements AsyncDisposable {
     await this.#syncNow();
     await this.#emptying;
     await this.table.saved().catch(() => undefined);
-    await this.pool[Symbol.asyncDispose]();
+    if (this.modules.pool === undefined) await this.pool[Symbol.asyncDispose]();
   }
 
   /** Protects content from garbage collection until the lease is disposed. */

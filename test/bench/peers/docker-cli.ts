@@ -1,11 +1,9 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { dockerClient } from '#deploy/cli/docker-programs.ts';
 import type { Programs } from './peer.ts';
 
-const UNPACKED = join(import.meta.dirname, '../../../node_modules/.docker-client/usr/bin/docker');
-
-/** Returns the docker client that drives both engines: the machine's, that of the tests, or the peer's. */
+/** Returns the docker client that drives both engines: the peer's, or else that of the tests. */
 export function dockerCli(programs: Programs): string {
   const found = programs.path('docker');
-  return !existsSync(found) && existsSync(UNPACKED) ? UNPACKED : found;
+  return existsSync(found) ? found : dockerClient();
 }

@@ -14,6 +14,7 @@ import type { ExecutionContext } from 'ava';
 import { chainIds } from '#agent/core/image/digest.ts';
 import { ImageStore, type ImageStoreModules } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
+import { WorkPool } from '#agent/core/image/jobs/pool.ts';
 import { parseReference } from '#agent/core/image/reference.ts';
 import type { RunConfig } from '#agent/core/image/run-config.ts';
 import type { TarEntry } from '#agent/core/image/tar/entry.ts';
@@ -23,6 +24,9 @@ import { xattrsOf } from '#agent/core/image/tree/attributes.ts';
 import { writeArchiveLayer, writeImage } from '#agent/core/image/write.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+
+/** Starting a thread takes longer than most tests. Without its timer, an idle pool does not keep the process alive. */
+const pool = new WorkPool({}, { clock: { ...systemClock, timer: () => () => undefined } });
 
 /** Creates a temporary folder that is deleted after the test. */
 export function temporaryFolder(t: ExecutionContext): string {
@@ -37,7 +41,7 @@ export async function openStore(
   root = join(temporaryFolder(t), 'store'),
   modules: Partial<ImageStoreModules> = {},
 ): Promise<ImageStore> {
-  const store = await ImageStore.open({ root }, { clock: systemClock, log: nullLog, ...modules });
+  const store = await ImageStore.open({ root }, { clock: systemClock, log: nullLog, pool, ...modules });
   t.teardown(() => store[Symbol.asyncDispose]());
   return store;
 }
