@@ -9,6 +9,7 @@ import { dockerClient } from '#deploy/cli/docker-programs.ts';
 import type { ApiServer } from '#proto/http/server.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { serveEngine } from '#test/support/engine/engine-server.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 /*
  * The unmodified docker CLI against the engine of one machine.
@@ -143,13 +144,10 @@ test('exec: passes input, exit code and options, also detached and in a terminal
   );
   t.is((await sh(`docker exec host sh -c 'exit 9'`)).code, 9);
   t.is((await sh('echo in | docker exec -i host cat')).out, 'in\n');
-  t.is(
-    (
-      await sh(
-        'docker exec -d host touch /made && for i in $(seq 50); do docker exec host ls /made && break; done',
-      )
-    ).code,
-    0,
+  t.is((await sh('docker exec -d host touch /made')).code, 0);
+  await waitFor(
+    'the detached command has run',
+    async () => (await sh('docker exec host ls /made')).code === 0,
   );
   t.regex((await sh(`script -qec 'docker exec -t host tty' /dev/null`)).out, /\/dev\/pts\/\d/);
   const missing = await sh('docker exec host nosuch');

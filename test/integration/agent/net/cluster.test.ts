@@ -1,4 +1,4 @@
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { Cluster, lanAddress } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { startTask, type Task, Topology, tellAll } from '#test/support/net/topology.ts';
@@ -55,6 +55,11 @@ async function balanceTo(
   }
   for (const task of members) cluster.endpoint(name, task);
   await tellAll(topology, cluster);
+}
+
+/** Gives `web` its three tasks back after the test, also after a failure. */
+function restoreWebAfter(t: ExecutionContext): void {
+  t.teardown(() => balanceTo('web', [tasks.h1c1, tasks.h2c1, tasks.h3c1]));
 }
 
 /** Sends `count` requests and returns the different answers, sorted, with their numbers. */
@@ -208,18 +213,18 @@ test.serial('virtual address: answers ping', (t) => {
 });
 
 test.serial('service without tasks: connections are refused immediately', async (t) => {
+  restoreWebAfter(t);
   await balanceTo('web', []);
   t.is(await get(client.web, VIP, 80), REFUSED);
   t.is(await get(ext, lanAddress(1), 8080), REFUSED);
   t.is(await client.web.call('askUdp', VIP, 80), REFUSED);
-  await balanceTo('web', [tasks.h1c1, tasks.h2c1, tasks.h3c1]);
 });
 
 test.serial('dnsrr: the name resolves to the tasks, and there is no virtual address', async (t) => {
+  restoreWebAfter(t);
   await balanceTo('web', [tasks.h1c1, tasks.h2c1], 'dnsrr');
   t.is(await client.web.call('askDns', 'web', 'A', 'udp'), '10.0.1.11,10.0.1.21');
   t.is(await get(client.web, VIP, 80), 'ENETUNREACH');
-  await balanceTo('web', [tasks.h1c1, tasks.h2c1, tasks.h3c1]);
 });
 
 test.serial('names: services, tasks, containers and addresses resolve by UDP and TCP', async (t) => {
@@ -358,7 +363,7 @@ test.serial('resolver: works while a service publishes port 53', async (t) => {
 });
 
 test.serial('drain: an inactive task loses no request', async (t) => {
-  await balanceTo('web', [tasks.h1c1, tasks.h2c1, tasks.h3c1]);
+  restoreWebAfter(t);
   await Promise.all([
     client.web.call('startLoad', VIP, 80, 3),
     ext.call('startLoad', lanAddress(1), 8080, 3),

@@ -140,11 +140,11 @@ test('join: a manager that joins over mTLS receives snapshot and log, and become
   const ca = await testCa();
   await using first = await Host.make(ca);
   await using second = await Host.make(ca);
-  await first.bootstrap();
+  await first.bootstrap(PATIENT);
   await first.write(120);
   const member = await first.raftModules.membership.addMember(second.self);
   const members = first.raftModules.consensus.members();
-  await second.start({ kind: 'join', raftId: member.raftId, members });
+  await second.start({ kind: 'join', raftId: member.raftId, members }, {}, PATIENT);
   const votes = () =>
     first.raftModules.consensus.members().some(({ raftId, learner }) => raftId === member.raftId && !learner);
   await told(votes, (changed) => first.raftModules.consensus.onMembers(changed));

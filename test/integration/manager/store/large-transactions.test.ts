@@ -17,7 +17,14 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { type TestNode, testCa } from '#test/support/certificates.ts';
 import { freePort } from '#test/support/free-port.ts';
 
-const LIMITS = { snapshotEveryEntries: 40, logEntriesForSlowFollowers: 5, segmentBytes: 4 * 1024 * 1024 };
+const LIMITS = {
+  snapshotEveryEntries: 40,
+  logEntriesForSlowFollowers: 5,
+  segmentBytes: 4 * 1024 * 1024,
+  // The election timeout is longer than any scheduling delay on a busy machine.
+  tickMs: 100,
+  electionTicks: 25,
+};
 /** 200 KB each: 8 MB, in about thirty parts. */
 const SERVICES = 40;
 const SERVICE_BYTES = 200_000;
