@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { pluginFolderOf } from '#deploy/local/daemon.ts';
@@ -56,6 +56,9 @@ test.serial(
       for (const name of ['named', 'unnamed'])
         await waitFor(`${name} is removed`, () => cluster.docker('m1', 'service', 'rm', name));
       await waitFor('all is unmounted', () => plugin.mounts.size === 0);
+      for (const name of ['new', 'external'])
+        await waitFor(`${name} is removed`, () => cluster.docker('m1', 'volume', 'rm', name));
+      t.false(existsSync(plugin.path('new')));
     });
   },
 );

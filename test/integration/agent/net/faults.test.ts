@@ -1,3 +1,4 @@
+import { match } from 'node:assert';
 import test from 'ava';
 import { inScratchNamespace, probeTables } from '#agent/net/kernel/probe.ts';
 import { planDifference } from '#agent/net/plan/change.ts';
@@ -67,8 +68,12 @@ function conditionsOf({ driver }: TestNode): Promise<string> {
   return driver.call<string>('conditions');
 }
 
-function nextCondition(of: TestNode): Promise<string> {
-  return waitFor('the node has a condition', async () => (await conditionsOf(of)) || false);
+/** Conditions are reported some time after a change, so those of an earlier test may come first. */
+async function untilCondition(of: TestNode, pattern: RegExp): Promise<void> {
+  await waitFor('the node has the condition', async () => {
+    match(await conditionsOf(of), pattern);
+    return true;
+  });
 }
 
 test.serial(
@@ -110,7 +115,7 @@ test.serial(
     cluster.service('twin', VIP, []);
     await node.net('applyCluster', cluster.stateFor(1));
     t.deepEqual(await answers(), ANSWERS);
-    t.regex(await nextCondition(node), /^service twin: nft: .{10,200}$/);
+    await untilCondition(node, /^service twin: nft: .{10,200}$/);
     cluster.services.delete('twin' as never);
     await node.net('applyCluster', cluster.stateFor(1));
     await waitFor('the condition has ended', async () => (await conditionsOf(node)) === '');
@@ -240,8 +245,8 @@ releaseTest(
     const third = topology.secondNode(first, 'b');
     await third.open();
     await third.net('applyCluster', alone.stateFor(3));
-    t.regex(
-      await nextCondition(third),
+    await untilCondition(
+      third,
       /device mesh-a has VXLAN id 4096 at UDP port 4789 and belongs to another Shoal daemon, which runs/,
     );
     await second.driver.end('SIGKILL');
