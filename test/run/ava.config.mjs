@@ -44,6 +44,7 @@ async function observeRun({ events }) {
 export default {
   ...base,
   files: [process.env.SHOAL_JOB_ENTRY],
+  require: ['./test/run/end-of-job.ts'],
   serial: true,
   // The cache orders files by earlier failures, and jobs would write it at the same time.
   cache: false,

@@ -25,7 +25,11 @@ const TIERS: readonly Tier[] = [
   { paths: /^test\/(release|vm)\//, budgetMs: Number.POSITIVE_INFINITY, needsMachine: true },
   { paths: /^test\/e2e\//, budgetMs: 40_000, needsMachine: true },
   { paths: /^test\/sim\//, budgetMs: 70_000, needsMachine: false },
-  { paths: /^test\/integration\/manager\//, budgetMs: 15_000, needsMachine: false },
+  {
+    paths: /^test\/integration\/manager\/(consensus|dashboard|store)\//,
+    budgetMs: 15_000,
+    needsMachine: false,
+  },
   { paths: /^test\/integration\//, budgetMs: 15_000, needsMachine: true },
   { paths: /^test\/[^/]+$/, budgetMs: 15_000, needsMachine: false },
   { paths: /^/, budgetMs: 5_000, needsMachine: false },

@@ -24,14 +24,14 @@ test('folder as a layer: two threads give the same archive and files as one', as
       to: join(upper, 'dest'),
       exclude: ['left-out'],
       owner: undefined,
-      chmod: '600',
+      chmod: '700',
       kept: new Map(),
     };
     const placed = structuredClone(placeFolder(given, layer));
     const results = await Promise.all(parts.map((part) => copyAsLayer(placed, part, CONTEXT)));
     const written = join(upper, 'dest', 'link');
     t.is(readFileSync(written, 'utf8'), 'content');
-    t.is(statSync(written).mode & 0o777, 0o600);
+    t.is(statSync(written).mode & 0o777, 0o700);
     return results.find((result) => result !== undefined);
   };
   const whole = await copy('one', 'both');

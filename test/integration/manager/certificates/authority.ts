@@ -13,7 +13,7 @@ import type { Change } from '#manager/store/changes.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { type Pebble, type PebbleOpts, startPebble } from '#test/support/servers/pebble.ts';
-import { CertificateLab, config } from './lab.ts';
+import { CertificateLab, config } from '../../../unit/manager/certificates/lab.ts';
 
 export interface Answer {
   readonly status: number;

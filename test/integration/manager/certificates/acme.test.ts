@@ -9,8 +9,15 @@ import { TaskState } from '#proto/types/states.ts';
 import { nodeReady, placeTask, taskStatusIs } from '#test/support/store-changes.ts';
 import { sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import {
+  type CertificateLab,
+  config,
+  removed,
+  routed,
+  secret,
+  swarm,
+} from '../../../unit/manager/certificates/lab.ts';
 import { type Answer, problem, TestAuthority } from './authority.ts';
-import { type CertificateLab, config, removed, routed, secret, swarm } from './lab.ts';
 
 const HOUR_MS = 3_600_000;
 const HOST = 'shop.test';
