@@ -84,6 +84,16 @@ test('a node learns the projects of those objects only that the caller may view'
     t.deepEqual(visibleProjectsOf(cluster.view, caller, kind, [...names, 'unknown']), ['shop', '', ''], kind);
 });
 
+test('a volume without a record belongs to the project of the stack in its name', (t) => {
+  const cluster = withWorker();
+  cluster.commit([{ kind: 'putOwner', owner: { id: 'stack/store', project: 'shop' } }]);
+  const caller = callerOf('ann', { shop: 'viewer', default: 'viewer' });
+  t.deepEqual(visibleProjectsOf(cluster.view, caller, 'volume', ['store_cache', 'other_cache']), [
+    'shop',
+    '',
+  ]);
+});
+
 test('exec is refused in a privileged task, also after its service has lost the privilege', (t) => {
   const cluster = withWorker();
   const operator = callerOf('ann', { shop: 'operator' });
