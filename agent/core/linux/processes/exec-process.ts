@@ -91,13 +91,15 @@ export async function startExec(spec: ExecSpec, modules: Modules): Promise<ExecP
   };
 }
 
-/** Returns undefined if the process ran and ended before its pid was read. */
+/** Returns undefined if the runtime has ended without a pid and without a failure. */
 async function pidOrFailure(
   spec: ExecSpec,
   pipes: Pipes,
   exit: Promise<number>,
 ): Promise<number | undefined> {
-  const pid = await Promise.race([pidFrom(pipes.pid.stream), exit.then(() => undefined)]);
+  const written = pidFrom(pipes.pid.stream);
+  // A busy daemon may learn of the end before it has read the pid.
+  const pid = await Promise.race([written, exit.then(() => written)]);
   const failure = pid === undefined ? failureOf(spec, await exit) : undefined;
   if (failure) throw failure;
   return pid;
@@ -194,7 +196,7 @@ function foldersIn(parent: string): string[] {
 function pidFrom(stream: Socket): Promise<number | undefined> {
   return new Promise((resolve) => {
     stream.once('data', (data) => resolve(Number(data.toString('latin1').trim()) || undefined));
-    stream.once('error', () => resolve(undefined));
+    stream.once('close', () => resolve(undefined));
   });
 }
 
@@ -213,10 +215,8 @@ function failureOf(spec: ExecSpec, code: number): RuntimeFailure | undefined {
 }
 
 function closePipes(pipes: Pipes, clock: Clock): void {
-  pipes.pid.release();
-  pipes.pid.stream.destroy();
   pipes.stdin?.destroy();
-  for (const output of [pipes.stdout, pipes.stderr]) {
+  for (const output of [pipes.pid, pipes.stdout, pipes.stderr]) {
     if (output === undefined) continue;
     output.release();
     closeLater(output.stream, clock);
