@@ -85,6 +85,9 @@ export interface PlanView {
 /** Maximum number of queued plans. Plans are computed one at a time, because each can take seconds of CPU time. */
 export const PLANS_WAITING_MAX = 20;
 
+/** A client refers to the ids from earlier plans, so they must not depend on the cluster's state. They are never stored. */
+const ID_SEED = 0x706c616e;
+
 /** The requests that a plan may contain. They use only the store; other requests could affect nodes or the Raft group. */
 const PLANNED = [
   /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
@@ -211,7 +214,7 @@ function managerOn(manager: ManagerApiModules, copy: StoreCopy): ManagerApiModul
   return {
     ...manager,
     store: copy,
-    control: manager.controlOf(copy, seededRandom(copy.view().version)),
+    control: manager.controlOf(copy, seededRandom(ID_SEED)),
     consensus: {
       leadership: () => ({ ...consensus.leadership(), leading: true }),
       onLeadership: () => () => undefined,

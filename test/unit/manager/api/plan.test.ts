@@ -41,6 +41,17 @@ test('plan: a stack is created on paper; later requests see what earlier ones cr
   t.deepEqual([...lab.view.services.all(), ...lab.view.secrets.all()], [], 'the cluster is unchanged');
 });
 
+test('plan: a created object keeps its id in later plans, although the cluster has changed in between', async (t) => {
+  await using lab = await ApiLab.open();
+  const body = {
+    Requests: [request('POST', '/secrets/create', { Name: 'key', Data: 'YQ==' })],
+    RepliesOnly: true,
+  };
+  const before = await lab.call('POST', '/shoal/plan', body);
+  t.is((await lab.call('POST', '/configs/create', { Name: 'other', Data: 'YQ==' })).status, 201);
+  t.deepEqual((await lab.call('POST', '/shoal/plan', body)).body, before.body);
+});
+
 test('plan: unknown objects and requests that do more than write to the store are refused', async (t) => {
   await using lab = await ApiLab.open();
   const statusOf = async (body: object): Promise<number> =>
