@@ -113,6 +113,8 @@ export class DockerCli implements Disposable {
       DOCKER_HOST: `unix://${socket}`,
       DOCKER_BUILDKIT: '0',
       DOCKER_CLI_HINTS: 'false',
+      // Newer releases of buildx ask before they use files outside the working folder.
+      BUILDX_BAKE_ENTITLEMENTS_FS: '0',
     };
   }
 
