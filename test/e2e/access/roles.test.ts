@@ -11,7 +11,7 @@ import { createTwoProjects, PLANTED } from '#test/support/e2e/two-projects.ts';
 import { IS_RELEASE, sized } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* Tries every route with every role. The expected roles are written by hand, so that a route cannot change its own. */
+/* Tries every route, before a release with every role. The expected roles are written by hand, so that a route cannot change its own. */
 
 const LEVELS = ['anyone', 'user', 'viewer', 'deployer', 'operator', 'administrator'] as const;
 type Level = (typeof LEVELS)[number];

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { sized } from '../../../support/suite.ts';
+import { sized } from '#test/support/suite.ts';
 import { randomHistory } from './support/history.ts';
 import { randomMembershipHistory } from './support/membership-history.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
-import { sized } from '../../../../support/suite.ts';
+import { sized } from '#test/support/suite.ts';
 import { openStore, sha256, temporaryFolder } from './support.ts';
 
 const CHILD = join(import.meta.dirname, 'crash-child.ts');
