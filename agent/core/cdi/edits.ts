@@ -36,7 +36,9 @@ export function withCdiEdits(config: OciConfig, edits: CdiEdits): OciConfig {
 export function withReadOnlyAfterHooks(config: OciConfig): OciConfig {
   const { root, hooks } = config;
   if (!root.readonly || hooks?.createContainer === undefined) return config;
-  const remount = { path: '/bin/mount', args: ['mount', '-n', '-o', 'remount,bind,ro', root.path] };
+  // crun 1.8 fails with EPIPE if a hook ends before crun has written the container's state to its input.
+  const script = 'while read -r _; do :; done; exec /bin/mount -n -o remount,bind,ro "$0"';
+  const remount = { path: '/bin/sh', args: ['sh', '-c', script, root.path] };
   return {
     ...config,
     root: { ...root, readonly: false },

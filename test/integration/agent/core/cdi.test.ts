@@ -56,7 +56,9 @@ test('hooks can write to a root that is read-only for the container, and a faile
   const hostConfig = { ReadonlyRootfs: true, DeviceRequests: [{ Driver: 'cdi', DeviceIDs: [NAME] }] };
   const describeHook = (script: string) =>
     describeGpu(lab, {
-      hooks: [{ hookName: 'createContainer', path: '/bin/sh', args: ['sh', '-c', script] }],
+      hooks: [
+        { hookName: 'createContainer', path: '/bin/sh', args: ['sh', '-c', `cat >/dev/null; ${script}`] },
+      ],
     });
   describeHook('echo linked > rootfs/cache');
   const { out, err } = await lab.shell('cat /cache; touch /other', {}, hostConfig);
