@@ -5,7 +5,11 @@ import { chmodSync, existsSync, mkdirSync, mkdtempDisposableSync, readFileSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { holdHybridCgroups } from '#agent/core/linux/cgroups/cgroup-layout.ts';
+import {
+  holdHybridCgroups,
+  mountController,
+  readCgroupLayout,
+} from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { removeIfEmpty } from '#deploy/node/config/own-files.ts';
 import { REPO } from './files.ts';
 import type { Job } from './jobs.ts';
@@ -60,7 +64,19 @@ function abortOnSignals(controller: AbortController, stack: DisposableStack): vo
 function prepareMachine(stack: DisposableStack): void {
   // A hierarchy that one job mounts would be invisible to the others, and missing from their version 2 hierarchy.
   stack.use(holdHybridCgroups());
+  for (const controller of unmountedControllers()) mountController(controller);
   if (mkdirSync(DATA_ROOT, { recursive: true }) !== undefined) stack.defer(() => removeIfEmpty(DATA_ROOT));
+}
+
+/**
+ * The kernel keeps a version 1 hierarchy that was unmounted just after its last group was removed. Its controller returns
+ * to version 2 at the next unmount, which the Debian machine of a test would cause in the middle of the run.
+ */
+function unmountedControllers(): string[] {
+  const { unified, rootOf } = readCgroupLayout();
+  if (unified === undefined) return [];
+  const attached = readFileSync('/proc/self/cgroup', 'utf8').match(/(?<=^\d+:)\w+(?=:)/gm) ?? [];
+  return attached.filter((controller) => !rootOf.has(controller));
 }
 
 async function runJob(job: Job, { isolates }: RunOpts, signal: AbortSignal): Promise<JobResult> {

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { readMounts } from '../files/mounts.ts';
 import { mount, tryLock, unmountDetach } from '../sys.ts';
 
@@ -54,22 +54,31 @@ export function currentRoots({ version, roots }: CgroupLayout): readonly string[
 
 /**
  * Mounts the controllers that are attached to cgroup v2 as v1 hierarchies, for the whole machine, because crun refuses to
- * run with controllers in both versions. Another program may undo this, so callers repeat it when crun refuses.
+ * run with controllers in both versions.
  */
 export function fixHybridCgroups(): void {
   const leftOver = join(ROOT, 'unified', 'cgroup.controllers');
   if (!existsSync(leftOver)) return;
-  for (const controller of readFileSync(leftOver, 'utf8').trim().split(' ')) {
-    if (controller === '') continue;
-    const target = join(ROOT, controller);
-    mkdirSync(target, { recursive: true });
-    mount(OURS, target, 'cgroup', 0, controller);
-  }
+  for (const controller of readFileSync(leftOver, 'utf8').trim().split(' '))
+    if (controller !== '') mountController(controller);
 }
 
-/** Returns true if crun refused to start because the machine uses both versions. */
-export function isHybridRefusal(message: string): boolean {
-  return message.includes('cgroups in hybrid mode not supported');
+/** Mounts the version 1 hierarchy of a controller. The last holder of holdHybridCgroups() unmounts it. */
+export function mountController(controller: string): void {
+  const target = join(ROOT, controller);
+  mkdirSync(target, { recursive: true });
+  mount(OURS, target, 'cgroup', 0, controller);
+}
+
+/** Runs `crun create`, and again if another program has undone fixHybridCgroups(). crun says so only in its message. */
+export async function withoutHybridCgroups<T>(create: () => Promise<T>): Promise<T> {
+  try {
+    return await create();
+  } catch (error) {
+    if (!messageOf(error).includes('cgroups in hybrid mode not supported')) throw error;
+    fixHybridCgroups();
+    return await create();
+  }
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
-import { fixHybridCgroups, isHybridRefusal } from '../cgroups/cgroup-layout.ts';
+import { withoutHybridCgroups } from '../cgroups/cgroup-layout.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 import { removeMountFolder, unmountIfMounted } from '../files/mounts.ts';
 import { bindReadOnly } from '../files/overlay.ts';
@@ -94,14 +94,8 @@ export class Runtime {
   }
 
   /** Creates a container from its prepared bundle. Its process waits for `start`. */
-  async create(spec: SupervisionSpec): Promise<Supervised> {
-    try {
-      return await this.#createOnce(spec);
-    } catch (error) {
-      if (!isHybridRefusal((error as Error).message)) throw error;
-      fixHybridCgroups();
-      return await this.#createOnce(spec);
-    }
+  create(spec: SupervisionSpec): Promise<Supervised> {
+    return withoutHybridCgroups(() => this.#createOnce(spec));
   }
 
   async #createOnce(spec: SupervisionSpec): Promise<Supervised> {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { withoutHybridCgroups } from '../cgroups/cgroup-layout.ts';
 import type { Runtime } from '../processes/runtime.ts';
 import { lastMessage } from '../processes/runtime-failure.ts';
 import { type Spawner, shellQuoted } from '../processes/spawner.ts';
@@ -57,7 +58,7 @@ export class SeccompFilters {
     const cached = existsSync(file) ? readFileSync(file) : undefined;
     if (cached?.subarray(0, DIGEST_BYTES).equals(digestOf(cached.subarray(DIGEST_BYTES))))
       return cached.subarray(DIGEST_BYTES);
-    const program = await this.#compile(`seccomp-${key}`, profile);
+    const program = await withoutHybridCgroups(() => this.#compile(`seccomp-${key}`, profile));
     try {
       mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
       writeFileSync(file, Buffer.concat([digestOf(program), program]));
