@@ -235,10 +235,17 @@ export interface PeerReadOpts {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface PeerTags {
+  /** One for each node that has the reference. */
+  readonly tags: readonly PeerTag[];
+  /** Ids of the nodes that gave no answer. */
+  readonly silent: readonly string[];
+}
+
 /** Other nodes as a source of image content. The cluster part of this node implements it. */
 export interface ContentPeers {
-  /** Resolves the reference on every reachable node of this role; returns one tag for each node that has it. */
-  findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]>;
+  /** Resolves the reference on every node of this role that is up. */
+  findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTags>;
   /** Whether the cluster's settings allow using a worker's local tag instead of the registry. */
   allowsWorkerImages(): boolean;
   /**

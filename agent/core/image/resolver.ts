@@ -1,5 +1,5 @@
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { ContentPeers, LocalTag, RegistryAuth, ResolvedImage } from '../engine.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { ContentPeers, LocalTag, PeerTags, RegistryAuth, ResolvedImage } from '../engine.ts';
 import { classifyRegistryError } from '../registry/errors.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
 import {
@@ -87,9 +87,9 @@ export class Resolver {
     const own = localTag(this.#modules.store.table, reference);
     if (own?.digest === digest && workerThatSetTag(own) === undefined) return undefined;
     const wanted = withDefaultTag(parseReference(reference));
-    const tags = [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
+    const tags = [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts)).tags];
     if (tags.some(isAuthoritative)) return undefined;
-    tags.push(...(await this.#tagsOf('worker', wanted, opts)));
+    tags.push(...(await this.#tagsOf('worker', wanted, opts)).tags);
     const best = bestTag(tags);
     if (best?.digest !== digest || workerThatSetTag(best) === undefined) return undefined;
     return (await this.resolve(reference, opts)).warning;
@@ -100,9 +100,8 @@ export class Resolver {
    * error with Docker's message, or FAILED_PRECONDITION if the best tag is a worker's and may not be used.
    */
   async lookUp(wanted: Reference, opts: LookupOpts, own?: LocalTag): Promise<Lookup> {
-    const trusted = once(async (): Promise<KnownTag[]> => {
-      return [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts))];
-    });
+    const managers = once(() => this.#tagsOf('manager', wanted, opts));
+    const trusted = async (): Promise<KnownTag[]> => [...(own ? [own] : []), ...(await managers()).tags];
     // A digest cannot move, so a manager that has the image answers for the registry, which a built image is not in.
     const [holder] = opts.purpose === 'pin' && wanted.digest !== undefined ? await trusted() : [];
     if (holder) return { tag: holder };
@@ -112,25 +111,29 @@ export class Resolver {
       if (tag) return { tag };
     }
     const known = once(async () =>
-      bestTag([...(await trusted()), ...(await this.#tagsOf('worker', wanted, opts))]),
+      bestTag([...(await trusted()), ...(await this.#tagsOf('worker', wanted, opts)).tags]),
     );
     try {
       return { registry: await this.#askRegistry(wanted, known, opts) };
     } catch (error) {
       opts.signal?.throwIfAborted();
-      return this.#standIn(wanted, await known(), error, opts);
+      const tag = await known();
+      if (tag === undefined) throw withSilentManagers(error, (await managers()).silent, wanted, opts);
+      return this.#standIn(wanted, tag, error, opts);
     }
   }
 
-  async #tagsOf(role: 'manager' | 'worker', wanted: Reference, { signal }: LookupOpts): Promise<KnownTag[]> {
+  async #tagsOf(role: 'manager' | 'worker', wanted: Reference, { signal }: LookupOpts): Promise<PeerTags> {
     const name = familiarName(withoutTagIfDigest(wanted));
-    const tags = (await this.#modules.peers?.findTags(name, role, signal)) ?? [];
-    return tags.filter(({ digest }) => wanted.digest === undefined || digest === wanted.digest);
+    const { tags = [], silent = [] } = (await this.#modules.peers?.findTags(name, role, signal)) ?? {};
+    return {
+      tags: tags.filter(({ digest }) => wanted.digest === undefined || digest === wanted.digest),
+      silent,
+    };
   }
 
   /** Falls back to `tag`, with a warning, after the registry failed with `error`. Throws if the tag may not be used. */
-  #standIn(wanted: Reference, tag: KnownTag | undefined, error: unknown, opts: LookupOpts): Lookup {
-    if (tag === undefined) throw error;
+  #standIn(wanted: Reference, tag: KnownTag, error: unknown, opts: LookupOpts): Lookup {
     // Any node may provide an image that is requested by digest, because the content is verified.
     if (wanted.digest !== undefined) return { tag };
     const failure = classifyRegistryError(error, wanted, opts.auth);
@@ -186,6 +189,20 @@ export class Resolver {
     const { clock } = this.#modules.store.modules;
     return this.#silent?.domain === domain && clock.monotonicMs() - this.#silent.sinceMs < SILENCE_MS;
   }
+}
+
+/** Adds to a registry's error that the image may be one that was built on a manager. */
+function withSilentManagers(
+  error: unknown,
+  ids: readonly string[],
+  wanted: Reference,
+  { auth }: LookupOpts,
+): unknown {
+  if (ids.length === 0 || classifyRegistryError(error, wanted, auth) === 'refused') return error;
+  const hint = `No answer came from manager ${ids.join(', ')}: if the image was built there, try again when it answers`;
+  return new ShoalError(codeOf(error), `${messageOf(error)}. ${hint}`, {
+    cause: (error as Error).cause ?? error,
+  });
 }
 
 function noAnswer(domain: string): ShoalError {

@@ -1,4 +1,4 @@
-import type { ContentPeers, PeerContent, PeerReadOpts, PeerTag } from '#agent/core/engine.ts';
+import type { ContentPeers, PeerContent, PeerReadOpts, PeerTags } from '#agent/core/engine.ts';
 import { NOOP_LEASE } from '#agent/core/image/cluster/fetch-leases.ts';
 
 /** Source of images on other nodes: empty while this node is in no swarm. */
@@ -9,8 +9,8 @@ export class PeersSwitch implements ContentPeers {
     this.#peers = peers;
   }
 
-  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]> {
-    return (await this.#peers?.findTags(reference, role, signal)) ?? [];
+  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTags> {
+    return (await this.#peers?.findTags(reference, role, signal)) ?? { tags: [], silent: [] };
   }
 
   allowsWorkerImages(): boolean {

@@ -14,8 +14,6 @@ test.serial(
       await cluster.docker('m1', 'network', 'create', '-d', 'overlay', '--attachable', 'back');
       await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'closed');
       await createWeb(cluster, 2, ['--network', 'back', '--replicas-max-per-node', '1']);
-      // On an overloaded machine, the worker's lookup of the manager's tag can fail.
-      await waitFor('w1 has the name of the image', () => cluster.docker('w1', 'pull', 'web:1'));
       await serve(cluster, 'm1', 'one', '--network', 'back', '--network-alias', 'first');
       await serve(cluster, 'w1', 'two', '--network', 'back', '--ip', '10.0.1.77', '--restart', 'always');
       await reachEachOther(t, cluster);

@@ -8,6 +8,7 @@ import type {
   PeerContent,
   PeerReadOpts,
   PeerTag,
+  PeerTags,
 } from '../../engine.ts';
 import { isDigest } from '../digest.ts';
 import { FetchCoordinators, type Peer } from './fetch-coordinators.ts';
@@ -46,6 +47,8 @@ export interface ContentPeersModules {
  */
 const PEERS_PER_GROUP = 32;
 const ANSWER_MS_MAX = 2_000;
+/** A tag that was built on a manager has no other source, and a manager that builds is busy. */
+const MANAGER_TAG_MS_MAX = 5_000;
 /** Attempts to get a blob while every node that has it is busy. Each node that completes the blob can serve others. */
 const ROUNDS_MAX = 300;
 const BACKOFF = { firstMs: 100, maxMs: 2_000 } as const;
@@ -68,20 +71,22 @@ export class ContentPeers implements ContentPeersOfEngine {
     this.#coordinators = new FetchCoordinators(modules);
   }
 
-  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTag[]> {
+  async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTags> {
     const peers = this.#modules.peers().filter(({ isWorker = false }) => isWorker === (role === 'worker'));
+    const opts = { ...this.#callOpts(signal), ...(role === 'manager' && { timeoutMs: MANAGER_TAG_MS_MAX }) };
+    const tags: PeerTag[] = [];
+    const silent: string[] = [];
     const ask = async ({ nodeId, address }: Peer): Promise<PeerTag[]> => {
       // Require the manager role in the certificate: a worker could claim a manager's address, but not that role.
       const client = this.#modules.dialer.client('Content', address, role === 'manager' ? role : 'node');
-      const reply = await client.resolve({ reference }, this.#callOpts(signal)).catch(() => undefined);
+      const reply = await client.resolve({ reference }, opts).catch(() => void silent.push(nodeId));
       return reply?.found && isDigest(reply.digest) ? [tagOf(reply, role, nodeId)] : [];
     };
-    const tags: PeerTag[] = [];
     for (let at = 0; at < peers.length; at += PEERS_PER_GROUP) {
       tags.push(...(await Promise.all(peers.slice(at, at + PEERS_PER_GROUP).map(ask))).flat());
       signal?.throwIfAborted();
     }
-    return tags;
+    return { tags, silent };
   }
 
   allowsWorkerImages(): boolean {

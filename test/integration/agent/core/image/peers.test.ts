@@ -146,14 +146,18 @@ test('content peers: content that does not match its digest is not stored, which
   t.deepEqual(wanting.store.blobs.all(), []);
 });
 
-test('content peers: if no node has the blob, the registry is asked and its error is reported', async (t) => {
+test('content peers: if no node has the blob, the error is that of the registry, and names a silent manager', async (t) => {
   const cluster = new ContentCluster();
   const [one, two] = [await cluster.add(t, 'one:1'), await cluster.add(t, 'two:1')];
   const name = `${await emptyRegistry(t)}/app:1`;
   await makeImage(one.store, { files: FILES, name });
   await removeImage(one.store, name, { force: false, prune: true });
   const error = await t.throwsAsync(two.images.ensure(name), { instanceOf: ShoalError });
-  t.is(error?.message, `manifest for ${name} not found: manifest unknown: no such image`);
+  t.is(
+    error?.message,
+    `manifest for ${name} not found: manifest unknown: no such image. ` +
+      'No answer came from manager gone:1: if the image was built there, try again when it answers',
+  );
   t.is(two.images.resolveLocal(familiar(name)), undefined);
 });
 
