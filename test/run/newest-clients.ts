@@ -1,7 +1,10 @@
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { shellQuoted } from '#agent/core/linux/processes/spawner.ts';
 import { runCommand } from '#deploy/local/run.ts';
 import { findProgram } from '#deploy/node/find-program.ts';
+
+const PACKAGES = ['docker-cli', 'docker-compose', 'docker-buildx'];
 
 /** Installs conda-forge's newest docker, Compose and buildx in an empty folder. Returns the variables with which tests use them. */
 export async function installNewestClients(folder: string): Promise<Record<string, string>> {
@@ -9,16 +12,30 @@ export async function installNewestClients(folder: string): Promise<Record<strin
     throw new Error('the newest clients come from conda-forge: install micromamba, and put it into PATH');
   const prefix = join(folder, 'environment');
   const channel = ['--override-channels', '--channel', 'conda-forge'];
-  const packages = ['docker-cli', 'docker-compose', 'docker-buildx'];
-  await runCommand(['micromamba', 'create', '--yes', '--quiet', '--prefix', prefix, ...channel, ...packages]);
+  await runCommand(['micromamba', 'create', '--yes', '--quiet', '--prefix', prefix, ...channel, ...PACKAGES]);
+  for (const name of PACKAGES) console.log(name, versionOf(name, prefix));
   const plugins = join(folder, 'cli-plugins');
   mkdirSync(plugins);
-  for (const name of packages.slice(1)) symlinkSync(join(prefix, 'bin', name), join(plugins, name));
-  for (const line of (await runCommand(['micromamba', 'list', '--prefix', prefix])).split('\n'))
-    if (line.includes('docker-')) console.log(line.trim().split(/ +/).slice(0, 2).join(' '));
+  symlinkSync(join(prefix, 'bin/docker-compose'), join(plugins, 'docker-compose'));
+  writeFileSync(join(plugins, 'docker-buildx'), buildxScript(prefix), { mode: 0o755 });
   return {
     PATH: `${join(prefix, 'bin')}:${process.env.PATH}`,
     DOCKER_CONFIG: folder,
     SHOAL_TEST_PLUGINS: plugins,
   };
+}
+
+/** Each installed package has a file NAME-VERSION-BUILD.json. */
+function versionOf(name: string, prefix: string): string | undefined {
+  const file = readdirSync(join(prefix, 'conda-meta')).find((each) => each.startsWith(`${name}-`));
+  return file?.split('-').at(-2);
+}
+
+/** conda-forge's buildx reports the version 0.0.0, which Compose refuses. The script reports that of the package. */
+function buildxScript(prefix: string): string {
+  const buildx = shellQuoted(join(prefix, 'bin/docker-buildx'));
+  return `#!/bin/sh
+[ "$1" = docker-cli-plugin-metadata ] || exec ${buildx} "$@"
+${buildx} "$1" | sed 's/v0.0.0+unknown/v${versionOf('docker-buildx', prefix)}/'
+`;
 }
