@@ -18,6 +18,7 @@ import type { NodeSpec, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { checkSkippedSlots } from '#test/support/sim/checks/skipped-slots.ts';
 import { checkUsageCounters } from '#test/support/sim/checks/usage-counters.ts';
+import { sized } from '#test/support/suite.ts';
 import { clusterRow, networkRow, nodeRow } from './rows.ts';
 
 /** The outcome of one step that an agent takes with a task. */
@@ -33,6 +34,8 @@ type OfDeployments = Pick<ReconcileContext, 'imageFetches' | 'failureLogs'>;
 const INGRESS = { ingress: true, ipam: { configs: [{ subnet: '10.0.0.0/24' }] } };
 /** More passes or steps than any test needs to reach a stable state. */
 const STEPS_MAX = 200;
+/** The check plans everything twice more, which takes longer than the pass. */
+const PASSES_PER_SLOT_CHECK = sized({ short: 5, full: 1 });
 
 /**
  * A simulated cluster: the real tables and controllers, with agents that follow the real rules for a task's next step.
@@ -57,6 +60,7 @@ export class SimulatedCluster {
   #view: StoreView | undefined;
   /** The version and the time of the last check of the whole cluster. */
   #checked = '';
+  #passes = 0;
   #ofDeployments: OfDeployments = {};
   #scaleAdvice: ReconcileContext['scaleAdvice'];
   readonly #usage = new UsageCounters((id, version) => this.view.revision(id, version));
@@ -226,7 +230,7 @@ export class SimulatedCluster {
       ...(this.loads && { loads: this.loads }),
       ...(this.requests && { requests: this.requests }),
     };
-    checkSkippedSlots(() => this.draft(), context);
+    if (this.#passes++ % PASSES_PER_SLOT_CHECK === 0) checkSkippedSlots(() => this.draft(), context);
     const result = reconcile(RECONCILE_OPTS, draft, context, fail);
     assert(result.outcome !== 'endless', 'the controllers converge');
     const rolledBack = new Set<ServiceId>();
