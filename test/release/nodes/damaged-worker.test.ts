@@ -12,7 +12,7 @@ import { waitFor } from '#test/support/wait-for.ts';
 const OPAQUE =
   /^(image\/(l\/[^/]+|trash|tmp|build)|containers\/[^/]+\/(upper|work)|volumes\/[^/]+\/_data|reserve)$/;
 
-/** A regular expression that chooses paths; all of them take some minutes. */
+/** A regular expression that chooses paths; all of them take about 20 minutes. */
 const PATHS = process.env['SHOAL_TEST_PATHS'] ?? '';
 
 /** Returns every path that the daemon keeps, so that files of later releases are tested, too. */
