@@ -10,7 +10,7 @@ const ON_W1 = ['--constraint', 'node.hostname==w1'];
 let lab: VolumeLab;
 
 test.before(async () => {
-  lab = await VolumeLab.open('voln');
+  lab = await VolumeLab.open('von');
   await lab.buildImage();
 });
 
