@@ -68,6 +68,7 @@ const OBJECT_PARAMETERS: Readonly<Record<string, string>> = {
   build: 't',
   commit: 'container',
   'container.create': 'name',
+  'folder.create': 't',
   'image.get.read': 'names',
   'image.pull': 'fromImage',
 };

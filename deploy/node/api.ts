@@ -9,6 +9,7 @@ import { execRoutes } from '#agent/api/containers/exec.ts';
 import { eventRoutes } from '#agent/api/events.ts';
 import { buildRoutes } from '#agent/api/images/build.ts';
 import { distributionRoutes } from '#agent/api/images/distribution.ts';
+import { folderRoutes } from '#agent/api/images/folders.ts';
 import { imageStoreInfo } from '#agent/api/images/image-facts.ts';
 import { imageRoutes } from '#agent/api/images/images.ts';
 import { metricsRoutes } from '#agent/api/metrics.ts';
@@ -95,6 +96,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...missingFeatureRoutes(),
     ...withClusterTasks(guarded, () => swarm.taskRelay()),
     ...buildRoutes(builder, buildkit),
+    ...folderRoutes(images.store),
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),
   ];

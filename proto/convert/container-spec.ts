@@ -1,4 +1,5 @@
 import type * as wire from '../gen/shoal.ts';
+import { FOLDER_SETTINGS } from '../types/settings/folder-table.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -46,9 +47,12 @@ const volumeDriver = messageConverter<Options<Options<Mount, 'volume'>, 'driver'
   { name: optional(text), options: optional(textMap) },
 );
 
+/** An older node would not fill the volume. */
+const FOLDERS: Need = { release: '0.5.0', what: 'volumes for the folders of projects' };
+
 const volume = messageConverter<Options<Mount, 'volume'>, wire.MountVolume>('volume options', {
   noCopy: optional(flag),
-  labels: optional(textMap),
+  labels: optional(since(FOLDERS, textMap, (labels) => FOLDER_SETTINGS.folder.label in labels)),
   subpath: optional(text),
   driver: optional(volumeDriver),
 });

@@ -103,6 +103,7 @@ deployer:
   - POST /session
   - GET /shoal/access-log
   - POST /shoal/certificates/{name}/renew
+  - POST /shoal/folders
   - GET /shoal/logs
   - POST /shoal/plan
   - POST /shoal/services/{id}/promote

@@ -271,8 +271,8 @@ export class LocalVolumes {
   }
 
   /** Runs `work` exclusively for this volume, so that two container creations do not fill it at the same time. */
-  async inTurn(name: string, work: () => Promise<void>): Promise<void> {
-    await this.#turns.run(name, () => {
+  async inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
+    return await this.#turns.run(name, () => {
       this.folders.undoFill(name);
       return work();
     });

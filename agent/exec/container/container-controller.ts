@@ -5,6 +5,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
+import type { FolderFills } from '../../core/files/folders/folder-fills.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
 import type { NodeInstances } from '../../core/networks/node-instances.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
@@ -35,6 +36,7 @@ export interface ContainerControllerModules {
   readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'> &
     ContainerRoutesModules['network'];
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
+  readonly folders: Pick<FolderFills, 'fill'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
@@ -50,6 +52,8 @@ export class ContainerController implements TaskController {
   readonly routes: ContainerRoutes;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
+  /** The conflicts that were found when the task's volumes were filled. */
+  #folderWarnings: readonly string[] = [];
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
@@ -59,14 +63,16 @@ export class ContainerController implements TaskController {
 
   async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
     if (this.#container() !== undefined) return;
-    const { images, containers, claims, instances } = this.#modules;
+    const { images, containers, claims, instances, folders } = this.#modules;
     // Fails before the image is fetched if a secret or config is missing or invalid.
     this.#memoryInputs();
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
-    for (const source of mountedImages(containerOf(this.#context).request))
-      await imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+    const ensure = (source: string): Promise<void> =>
+      imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+    for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
+    if (container.mounts) this.#folderWarnings = await folders.fill(container.mounts, ensure);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {
         resources,
@@ -235,7 +241,12 @@ export class ContainerController implements TaskController {
     if (container === undefined) return {};
     const { state, meshAddr, limitWarnings = [] } = container;
     const { imagePorts, error: routeProblem } = this.routes.info();
-    const warnings = [...limitWarnings, ...(routeProblem === undefined ? [] : [routeProblem])];
+    const ofRunning = state.Running ? [...limitWarnings, routeProblem ?? []].flat() : [];
+    // A job may have succeeded before its start is reported.
+    const warnings = [
+      ...ofRunning,
+      ...(state.Status !== 'created' && state.ExitCode === 0 ? this.#folderWarnings : []),
+    ];
     // A container whose start failed is still in state `created`, but has an exit code that explains the failure.
     const ran = state.Status !== 'created' || state.ExitCode !== 0;
     return {
@@ -248,7 +259,7 @@ export class ContainerController implements TaskController {
       ...(imagePorts && { imagePorts }),
       ...this.#hostPorts(container),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
-      ...(state.Running && warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
+      ...(warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
     };
   }
 

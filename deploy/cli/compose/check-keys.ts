@@ -9,7 +9,11 @@ interface Place {
   readonly key: string;
 }
 
-const SHOAL_EXTENSIONS = ['services.*.secrets.x-shoal-environment'];
+const SHOAL_EXTENSIONS = [
+  'services.*.secrets.x-shoal-environment',
+  'services.*.volumes.x-shoal-path',
+  'services.*.volumes.x-shoal-labels',
+];
 
 /** Reports the keys that the table refuses, warns of or does not know. */
 export function checkKeys(model: ComposeModel, findings: Findings): void {
@@ -45,7 +49,7 @@ function checkExtension(name: string, { path, key }: Place, report: Report): voi
   if (name.startsWith('x-shoal') && !SHOAL_EXTENSIONS.includes(path))
     report.warn(
       key,
-      "has no effect: Shoal's only extension is `x-shoal-environment`, in an item of a service's `secrets`",
+      "has no effect: Shoal's extensions are `x-shoal-environment` in an item of a service's `secrets`, and `x-shoal-path` and `x-shoal-labels` in an item of its `volumes`",
     );
 }
 

@@ -182,7 +182,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   [`${SERVICE}.ulimits.*`]: [translated('soft hard')],
   [`${SERVICE}.volumes`]: [
-    translated('source', 'a relative path becomes a config or is refused'),
+    translated('source', 'a path of the project becomes a config, an image or a volume'),
     translated('type target read_only consistency'),
   ],
   [`${SERVICE}.volumes.bind`]: [

@@ -4,6 +4,9 @@ import { findValues, refuseAt } from './check-keys.ts';
 import { ComposeFiles, type LoadOpts } from './compose-files.ts';
 import { readMessages } from './compose-messages.ts';
 import { seccompFileOf } from './container.ts';
+import { projectPathOf, spellingsOf } from './folders/binds.ts';
+import { findPlaces } from './folders/find-places.ts';
+import { NEW_STACK, type StackState, type Upload } from './folders/places.ts';
 import { readLocalPath } from './local-paths.ts';
 import type { ComposeData, ComposeModel } from './model.ts';
 import { parseModel } from './parse-output.ts';
@@ -15,10 +18,18 @@ export interface LoadedStack extends Translation {
   readonly name: string;
   /** The project's folder. */
   readonly directory: string;
+  /** The folders that mounts name as images. */
+  readonly uploads: readonly Upload[];
+  readonly running: StackState;
 }
 
+type StateReader = (stack: string) => Promise<StackState>;
+
 /** Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. */
-export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
+export async function loadStack(
+  opts: LoadOpts,
+  stateOf: StateReader = async () => NEW_STACK,
+): Promise<LoadedStack> {
   const files = await ComposeFiles.open(opts);
   const { succeeded, stdout, stderr } = await files.config();
   const { unsetVariables, warnings, error } = readMessages(stderr);
@@ -34,12 +45,14 @@ export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
   for (const path of notText)
     refuseAt(findings, path, 'is not UTF-8 text: save the file that sets it as UTF-8');
   if (notText.length > 0) throw unreadable('a value has another encoding', findings.problems);
-  const project = await projectOf(files, await files.withRouteFiles(model), opts.name ?? model.name);
+  const { project, uploads } = await projectOf(files, await files.withRouteFiles(model), opts, stateOf);
   const translation = translate(project);
   return {
     ...translation,
     name: project.stack,
     directory: project.directory,
+    uploads,
+    running: project.running,
     problems: [...findings.problems, ...translation.problems],
     warnings: [...warnings.map((Message) => ({ Message })), ...translation.warnings],
   };
@@ -64,22 +77,44 @@ function explained(error: string, { version, directory }: ComposeFiles): string 
 }
 
 /** Reads what the model refers to on this machine. */
-async function projectOf(files: ComposeFiles, model: ComposeModel, stack: string): Promise<Project> {
-  const { directory } = files;
+async function projectOf(
+  files: ComposeFiles,
+  model: ComposeModel,
+  opts: LoadOpts,
+  stateOf: StateReader,
+): Promise<{ project: Project; uploads: Upload[] }> {
+  const [{ directory }, stack] = [files, opts.name ?? model.name];
   const data: ComposeData[] = [...Object.values(model.secrets ?? {}), ...Object.values(model.configs ?? {})];
-  const [relativeBinds, variables] = await Promise.all([
+  const mounts = servicesOf(model).flatMap(([service, { volumes = [] }]) =>
+    volumes.map((mount) => ({ service, mount })),
+  );
+  const [relativeBinds, variables, running] = await Promise.all([
     files.relativeBinds(model),
     files.variables(data.flatMap(({ environment }) => environment ?? [])),
+    mounts.some(({ mount }) => mount.type === 'bind') ? stateOf(stack) : NEW_STACK,
   ]);
-  const ofServices = servicesOf(model).flatMap(([name, { volumes = [], security_opt = [] }]) => [
-    ...volumes.filter(({ target = '' }) => relativeBinds.get(name)?.has(target)).map(({ source }) => source),
-    ...security_opt.map((option) => seccompFileOf(directory, option)),
-  ]);
+  const facts = {
+    stack,
+    directory,
+    spellings: spellingsOf(directory, opts.env['PWD']),
+    relativeBinds,
+    running,
+  };
+  const binds = mounts.flatMap((each) => {
+    const path = projectPathOf(facts, each.service, each.mount);
+    return path === undefined ? [] : [{ ...each, path }];
+  });
+  const profiles = servicesOf(model).flatMap(([, { security_opt = [] }]) =>
+    security_opt.map((option) => seccompFileOf(directory, option)),
+  );
   const wanted = new Set(
-    [...data.map(({ file }) => file), ...ofServices].filter((path) => path !== undefined),
+    [...data.map(({ file }) => file), ...profiles, ...binds.map(({ path }) => path)].filter(
+      (path) => path !== undefined,
+    ),
   );
   const paths = new Map([...wanted].map((path) => [path, readLocalPath(path)]));
+  const { places, uploads } = await findPlaces({ ...facts, paths }, binds);
   // Compose 2 prints `create_host_path` if it is true, later releases if it is false.
   const createsHostPaths = !files.version.startsWith('2.');
-  return { stack, model, directory, relativeBinds, paths, variables, createsHostPaths };
+  return { project: { ...facts, model, paths, places, variables, createsHostPaths }, uploads };
 }

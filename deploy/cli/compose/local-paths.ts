@@ -6,7 +6,7 @@ import type { LocalFile, LocalPath } from './project.ts';
 import { compareText } from './values.ts';
 
 /** Each file of a folder becomes a config, and a mount of each task. Folders count, too. */
-export const FOLDER_ENTRIES_MAX = 100;
+export const CONFIG_ENTRIES_MAX = 100;
 
 /** Says why a path cannot be sent; the message continues a sentence that begins with the path. */
 class Unusable extends Error {}
@@ -15,7 +15,7 @@ class Unusable extends Error {}
 export function readLocalPath(path: string): LocalPath {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
-    if (stats === undefined) throw new Unusable('does not exist');
+    if (stats === undefined) return { kind: 'missing', reason: 'does not exist' };
     if (stats.isDirectory()) return { kind: 'folder', files: readFolder(path) };
     if (!stats.isFile()) throw new Unusable('is neither a file nor a folder');
     const file = readSmallFile(path, LIMITS.configBytesEnd);
@@ -38,8 +38,8 @@ function readFolder(root: string): Map<string, LocalFile> {
     const stats = statSync(path);
     if (stats.isDirectory()) {
       const names = readdirSync(path).sort(compareText);
-      if (entries.length + names.length > FOLDER_ENTRIES_MAX + 1)
-        throw new Unusable(`is a folder with more than ${FOLDER_ENTRIES_MAX} entries`);
+      if (entries.length + names.length > CONFIG_ENTRIES_MAX + 1)
+        throw new Unusable(`is a folder with more than ${CONFIG_ENTRIES_MAX} entries`);
       entries.push(...names.map((name) => join(entry, name)));
       continue;
     }

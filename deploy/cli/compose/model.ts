@@ -201,6 +201,8 @@ export interface ComposeMount {
   readonly volume?: { readonly nocopy?: boolean; readonly subpath?: string; readonly labels?: Named<string> };
   readonly tmpfs?: { readonly size?: string; readonly mode?: string };
   readonly image?: { readonly subpath?: string };
+  readonly 'x-shoal-path'?: unknown;
+  readonly 'x-shoal-labels'?: unknown;
 }
 
 /** An item of a service's `secrets` or `configs`. */

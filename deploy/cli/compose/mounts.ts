@@ -1,15 +1,19 @@
 import { posix } from 'node:path';
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { checkExtensions, insideProject, pathKindOf, projectPathOf } from './folders/binds.ts';
+import { folderMountsOf } from './folders/folder-mounts.ts';
 import { type ComposeMount, entryOf } from './model.ts';
-import { objectNameOf, type Project, type ServiceContext, servicesOf, withStackLabel } from './project.ts';
+import {
+  type MountJson,
+  objectNameOf,
+  type Project,
+  type ServiceContext,
+  servicesOf,
+  withStackLabel,
+} from './project.ts';
 import { type BoundFile, boundFilesOf, derivedName } from './relative-binds.ts';
+import { shownPath } from './secrets-and-configs.ts';
 import { readBytes, readMode, splitOnce } from './values.ts';
-
-export interface MountJson extends Json {
-  readonly Type: string;
-  readonly Source?: string | undefined;
-  readonly ReadOnly?: boolean | undefined;
-}
 
 /** A mount, and the service in whose `volumes` it is written. */
 interface OwnedMount {
@@ -17,32 +21,55 @@ interface OwnedMount {
   readonly mount: ComposeMount;
 }
 
-/** Returns the mounts of a service, and the configs that replace its relative binds. */
-export function mountsOf(context: ServiceContext): { mounts: MountJson[]; files: BoundFile[] } {
-  const { project, service } = context;
+interface Translated {
+  readonly mounts: MountJson[];
+  readonly files: BoundFile[];
+}
+
+/** Returns the mounts of a service, and the configs that replace its binds of small files. */
+export function mountsOf(context: ServiceContext): Translated {
   checkVolumesFrom(context);
-  const mounts: MountJson[] = [];
-  const files: BoundFile[] = [];
-  const owned = ownedMountsOf(project, context.name, []);
+  const owned = ownedMountsOf(context.project, context.name, []);
   const targets = owned.map(({ mount }) => mount.target ?? '');
-  for (const { owner, mount } of owned) {
-    const { source = '', target = '' } = mount;
+  const parts = owned.map((each): Translated => {
+    const { target = '' } = each.mount;
     checkTarget(context, 'volumes', target);
-    if (!project.relativeBinds.get(owner)?.has(target)) mounts.push(mountOf(context, { owner, mount }));
-    else {
-      const inner = targets.filter((other) => other !== target && isWithin(other, target));
-      files.push(
-        ...boundFilesOf(context, mount).filter(
-          (file) => !inner.some((other) => isWithin(file.target, other)),
-        ),
-      );
-      // As a bind would, an empty folder hides the image's files at the target.
-      if (project.paths.get(source)?.kind === 'folder')
-        mounts.push({ Type: 'tmpfs', Target: target, TmpfsOptions: { Mode: 0o755 } });
-    }
-  }
-  const tmpfs = (service.tmpfs ?? []).map((entry) => tmpfsOf(context, entry));
-  return { mounts: [...mounts, ...tmpfs], files };
+    const inner = targets.filter((other) => other !== target && isWithin(other, target));
+    const isShown = (path = ''): boolean => !inner.some((other) => isWithin(path, other));
+    const { mounts, files } = translatedMount(context, each);
+    return {
+      mounts: mounts.filter(({ Target }) => Target === target || isShown(Target)),
+      files: files.filter((file) => isShown(file.target)),
+    };
+  });
+  const tmpfs = (context.service.tmpfs ?? []).map((entry) => tmpfsOf(context, entry));
+  return {
+    mounts: [...parts.flatMap(({ mounts }) => mounts), ...tmpfs],
+    files: parts.flatMap(({ files }) => files),
+  };
+}
+
+function translatedMount(context: ServiceContext, { owner, mount }: OwnedMount): Translated {
+  const { project } = context;
+  const path = projectPathOf(project, owner, mount);
+  const place = path === undefined ? undefined : project.places.get(path);
+  checkExtensions(context, mount, place !== undefined && place.kind !== 'image');
+  if (path === undefined) return { mounts: [mountOf(context, { owner, mount })], files: [] };
+  const { kind } = project.paths.get(path) ?? {};
+  if (kind === 'missing' && mount.bind?.create_host_path === false)
+    context.refuse(
+      'volumes',
+      `${shownPath(project, path)} does not exist, and create_host_path is false: create it`,
+    );
+  if (place !== undefined) return { mounts: folderMountsOf(context, mount, path, place), files: [] };
+  // As a bind would, an empty folder hides the image's files at the target.
+  const folder = {
+    Type: 'tmpfs',
+    Target: mount.target,
+    ReadOnly: mount.read_only,
+    TmpfsOptions: { Mode: 0o755 },
+  };
+  return { mounts: kind === 'file' ? [] : [folder], files: boundFilesOf(context, mount, path) };
 }
 
 /** Managers accept any target, as in Swarm, and each task would then fail. A template may yield an absolute path. */
@@ -110,6 +137,7 @@ function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJs
       };
     case 'bind':
       checkSocket(context, mount);
+      checkKeptBind(context, mount);
       return { ...common, BindOptions: bindOptionsOf(context.project, mount) };
     case 'tmpfs': {
       const SizeBytes = readBytes(context, 'volumes.tmpfs.size', tmpfs?.size);
@@ -131,6 +159,15 @@ function checkSocket({ warn }: ServiceContext, { source = '', target }: ComposeM
     warn(
       'volumes',
       `${source} is Docker's socket, where Shoal does not listen by default. To reach Shoal, write "/run/shoal/docker.sock:${target}"`,
+    );
+}
+
+function checkKeptBind({ project, warn }: ServiceContext, mount: ComposeMount): void {
+  const path = pathKindOf(mount) === undefined ? insideProject(project, mount.source ?? '') : undefined;
+  if (path !== undefined)
+    warn(
+      'volumes',
+      `${mount.source} stays a path of the node, as the stack has it. Write ${shownPath(project, path)} for the project's files, or "x-shoal-path: host" in the long syntax`,
     );
 }
 

@@ -1,6 +1,8 @@
 import type { Problem } from '#manager/api/deployments/json.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { Compose as Json } from '../import-swarm/compose-values.ts';
+import type { Place, StackState } from './folders/places.ts';
 import type { ComposeModel, ComposeObject, ComposeService } from './model.ts';
 
 /** Everything that the translation reads. */
@@ -9,10 +11,15 @@ export interface Project {
   readonly model: ComposeModel;
   /** The folder to which relative paths refer. */
   readonly directory: string;
+  /** All absolute names of that folder. */
+  readonly spellings: readonly string[];
   /** By service: the targets of the binds whose source the file gives as a relative path. */
   readonly relativeBinds: ReadonlyMap<string, ReadonlySet<string>>;
   /** By absolute path. */
   readonly paths: ReadonlyMap<string, LocalPath>;
+  /** By absolute path: the sources of binds that become volumes or images. */
+  readonly places: ReadonlyMap<string, Place>;
+  readonly running: StackState;
   /** The variables that secrets and configs name, if they are set. */
   readonly variables: ReadonlyMap<string, string>;
   /** The value of `create_host_path` where Compose has printed `bind` without it. */
@@ -31,7 +38,14 @@ export interface LocalFile {
 export type LocalPath =
   | LocalFile
   | { readonly kind: 'folder'; readonly files: ReadonlyMap<string, LocalFile> }
-  | { readonly kind: 'unusable'; readonly reason: string };
+  | { readonly kind: 'missing' | 'unusable'; readonly reason: string };
+
+export interface MountJson extends Json {
+  readonly Type: string;
+  readonly Source?: string | undefined;
+  readonly Target?: string | undefined;
+  readonly ReadOnly?: boolean | undefined;
+}
 
 /** Takes the problems and warnings of one service, or of the top level. */
 export interface Report {
@@ -71,6 +85,8 @@ export interface ServiceContext extends Report {
   /** The name in the Compose file. */
   readonly name: string;
   readonly service: ComposeService;
+  /** For what several services would repeat. */
+  readonly warnOfStack: Report['warn'];
 }
 
 export function servicesOf({ services = {} }: ComposeModel): [name: string, service: ComposeService][] {
@@ -82,7 +98,7 @@ export function withoutDots(name: string): string {
   return name.replaceAll('.', '-');
 }
 
-export function serviceNameOf({ stack }: Project, name: string): string {
+export function serviceNameOf({ stack }: Pick<Project, 'stack'>, name: string): string {
   return `${stack}_${withoutDots(name)}`;
 }
 

@@ -2,18 +2,13 @@ import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#manager/api/deployments/json.ts';
 import type { Compose as Json } from '../import-swarm/compose-values.ts';
-import { type ComposeMount, entryOf } from './model.ts';
-import {
-  type LocalFile,
-  type LocalPath,
-  type Project,
-  type ServiceContext,
-  withStackLabel,
-} from './project.ts';
+import type { ComposeMount } from './model.ts';
+import { type LocalFile, type Project, type ServiceContext, withStackLabel } from './project.ts';
 import { type DataUse, dataFieldsOf, shownPath } from './secrets-and-configs.ts';
 
 /*
- * A relative path names a file beside the Compose file, which the nodes do not have. Small files travel as configs.
+ * A relative path names a file beside the Compose file, which the nodes do not have. Small files that tasks only read
+ * travel as configs; folders/ has the others.
  */
 
 export interface BoundFile {
@@ -24,30 +19,30 @@ export interface BoundFile {
 }
 
 /** Images of databases only read this folder, and most files mount it without `:ro`. */
-const INIT_SCRIPTS = '/docker-entrypoint-initdb.d';
+export const INIT_SCRIPTS = '/docker-entrypoint-initdb.d';
 /** Leaves room for the hash and the number of a version in the 64 characters of a name. */
 const NAME_CHARS_MAX = 46;
 const HASH_CHARS = 8;
 
-/** Returns the configs that replace a relative bind, or refuses it. */
-export function boundFilesOf(context: ServiceContext, mount: ComposeMount): BoundFile[] {
+/** Returns the configs that replace the bind of a small file or folder. */
+export function boundFilesOf(context: ServiceContext, mount: ComposeMount, source: string): BoundFile[] {
   const { project } = context;
-  const { source = '', target = '', read_only } = mount;
-  const found = project.paths.get(source) ?? { kind: 'unusable', reason: 'does not exist' };
-  if (found.kind === 'file') {
-    if (!read_only)
-      context.warn(
-        'volumes',
-        `${shownPath(project, source)} becomes a config, so tasks cannot write to ${target}. Add :ro if they only read it; otherwise keep it in a volume`,
-      );
-    return [boundFile(project, source, target, found)];
-  }
-  if (found.kind === 'folder' && found.files.size > 0 && (read_only || target === INIT_SCRIPTS))
+  const { target = '', read_only } = mount;
+  const found = project.paths.get(source);
+  if (found?.kind === 'folder')
     return [...found.files].map(([path, file]) =>
       boundFile(project, join(source, path), posix.join(target, path), file),
     );
-  context.refuse('volumes', refusalOf(context, mount, found));
-  return [];
+  if (found?.kind !== 'file') {
+    context.warn('volumes', `${shownPath(project, source)} does not exist, so ${target} is an empty folder`);
+    return [];
+  }
+  if (!read_only)
+    context.warn(
+      'volumes',
+      `${shownPath(project, source)} becomes a config, so tasks cannot write to ${target}. Add :ro if they only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
+    );
+  return [boundFile(project, source, target, found)];
 }
 
 function boundFile(project: Project, path: string, target: string, file: LocalFile): BoundFile {
@@ -69,31 +64,7 @@ function accessOf({ mode, uid, gid }: LocalFile): Json {
 }
 
 /** Returns a valid name, such as `shop_nginx.conf-1a2b3c4d`, for an object that the file does not name. */
-export function derivedName({ stack }: Project, hint: string, identity: string): string {
+export function derivedName({ stack }: Pick<Project, 'stack'>, hint: string, identity: string): string {
   const hash = createHash('sha256').update(`${stack}/${identity}`).digest('hex').slice(0, HASH_CHARS);
   return `${`${stack}_${hint}`.replace(/[^\w.-]+/g, '-').slice(0, NAME_CHARS_MAX)}-${hash}`;
-}
-
-function refusalOf(context: ServiceContext, mount: ComposeMount, found: LocalPath): string {
-  const { source = '', target = '', read_only } = mount;
-  const path = shownPath(context.project, source);
-  const item = (from: string, isReadOnly = read_only): string =>
-    `- ${JSON.stringify(`${from}:${target}${isReadOnly ? ':ro' : ''}`)}`;
-  const volume = volumeKeyOf(context, source);
-  const hasFiles = found.kind === 'folder' && found.files.size > 0;
-  const folder = hasFiles ? 'is a folder that tasks may write to' : 'is an empty folder';
-  return [
-    `${path} ${found.kind === 'unusable' ? found.reason : folder}, and the nodes do not have the project's folder. Write one of these instead:`,
-    ...(hasFiles ? [`  ${item(path, true)}  # sends its files as configs, if tasks only read them`] : []),
-    `  ${item(volume)}  # a new, empty volume; add "${volume}:" to the top-level volumes`,
-    `  ${item(source)}  # this path on the node that runs the task`,
-  ].join('\n');
-}
-
-/** Proposes the same volume to all services that share the folder, and none that the file has. */
-function volumeKeyOf({ project }: ServiceContext, source: string): string {
-  const words = relative(project.directory, source).match(/[a-zA-Z0-9]+/g) ?? ['project'];
-  const key = words.join('-');
-  // Compose reads a single letter as a drive of Windows.
-  return key.length > 1 && entryOf(project.model.volumes, key) === undefined ? key : `${key}-files`;
 }

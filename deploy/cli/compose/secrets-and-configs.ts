@@ -75,13 +75,13 @@ export function readFile(
   const found = project.paths.get(path);
   if (found?.kind === 'file') return found.data;
   refuse(
-    `expected a file, but ${shownPath(project, path)} ${found?.kind === 'unusable' ? found.reason : 'is a folder'}`,
+    `expected a file, but ${shownPath(project, path)} ${found && 'reason' in found ? found.reason : 'is a folder'}`,
   );
   return undefined;
 }
 
 /** Returns a path inside the project's folder as the file would name it, such as `./conf/app.ini`. */
-export function shownPath({ directory }: Project, path: string): string {
+export function shownPath({ directory }: Pick<Project, 'directory'>, path: string): string {
   const inside = relative(directory, path);
   if (inside === '') return '.';
   return inside === '..' || inside.startsWith('../') ? path : `./${inside}`;

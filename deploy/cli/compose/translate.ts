@@ -24,6 +24,7 @@ export function translate(project: Project): Translation {
     project,
     name,
     service,
+    warnOfStack: report.warn,
     ...findings.reportFor(name),
   }));
   if (contexts.length === 0)

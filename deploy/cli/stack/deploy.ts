@@ -7,15 +7,22 @@ import type {
   SubmittedView,
 } from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { messageOf } from '#proto/base/errors.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
+import type { LoadOpts } from '../compose/compose-files.ts';
+import type { Upload } from '../compose/folders/places.ts';
 import { type LoadedStack, loadStack } from '../compose/load.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
 import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { BuildError, runBuildx } from './build/buildx.ts';
 import { buildFor, imageOf, runBuilds, withBuiltImages, withPlannedImages } from './build/run-builds.ts';
+import { chooseFolderImages, withFolderImages } from './folders/folder-images.ts';
+import { sendFolders } from './folders/send-folders.ts';
+import { stackStateOf } from './folders/stack-state.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
@@ -52,6 +59,9 @@ export interface DeployOpts {
 interface Run extends WatchModules {
   readonly opts: DeployOpts;
   readonly loaded: LoadedStack;
+  readonly client: EngineClient;
+  /** The folders that the cluster lacks. */
+  readonly unsent: readonly Upload[];
   /** The daemon's address, for buildx. */
   readonly address: string;
   /** The warnings that were printed. */
@@ -90,15 +100,20 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   const checked = requireManager(client);
   // An error in the files comes first: it needs no daemon.
   checked.catch(() => undefined);
-  const loaded = await load(name, opts);
+  const read = await loadStack(loadOptsOf(name, opts), (stack) =>
+    checked.then(() => stackStateOf(stack, client)),
+  );
   await checked;
-  const modules = watchModules(new StackClient(loaded.name, client), opts);
-  return { ...modules, opts, loaded, address: addressFor(command).address, warnings: new Set() };
+  const modules = watchModules(new StackClient(read.name, client), opts);
+  const prefix = read.uploads.length > 0 ? await modules.stack.imagePrefix() : '';
+  const { stack, missing: unsent } = await chooseFolderImages(read, client, prefix);
+  const { address } = addressFor(command);
+  return { ...modules, opts, loaded: { ...read, stack }, client, unsent, address, warnings: new Set() };
 }
 
-function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> {
+function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
   const { file: files = [], profile: profiles = [], envFile: envFiles = [], projectDirectory } = opts;
-  return loadStack({
+  return {
     files,
     name,
     profiles,
@@ -106,7 +121,7 @@ function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> 
     projectDirectory,
     cwd: process.cwd(),
     env: process.env,
-  });
+  };
 }
 
 function reportOf(
@@ -250,9 +265,31 @@ function showDryRun({ out, stack, loaded, opts }: Run, plan: StackPlanView): voi
     ]);
 }
 
-async function submit(run: Run, request: DeploymentRequest): Promise<Outcome> {
+/** Returns the images by their names, or the outcome if a folder could not be sent. */
+async function sendMissingFolders(
+  { unsent, client, out, errors, stack }: Run,
+  signal: AbortSignal,
+): Promise<Map<string, string> | RunOutcome> {
+  if (unsent.length === 0) return new Map();
+  out.print([`Sending the folders of ${stack.name}`], 'bold');
+  try {
+    using board = openBoard(out);
+    return await sendFolders(unsent, { client, board }, signal);
+  } catch (error) {
+    errors.print([`${signal.aborted ? 'Interrupted' : messageOf(error)}. Nothing was deployed.`]);
+    if (signal.aborted) return { exitCode: EXIT.interrupted };
+    return { exitCode: EXIT.notDeployed, problems: [{ Key: 'volumes', Message: messageOf(error) }] };
+  }
+}
+
+async function submit(run: Run, request: DeploymentRequest): Promise<RunOutcome> {
   using interrupt = catchInterrupt();
-  const body = { ...request, RequestID: randomUUID() };
+  const images = await sendMissingFolders(run, interrupt.signal);
+  if (!(images instanceof Map)) return images;
+  const body = {
+    ...withFolderImages(request, (image) => images.get(image) ?? image),
+    RequestID: randomUUID(),
+  };
   const sent = await submitChange(
     (wait) => run.stack.submit<SubmittedView>('deployments', { body }, wait),
     run,

@@ -17,7 +17,7 @@ export interface WaitOpts {
 }
 
 /** How long a request is repeated before anything was submitted: longer than an election. */
-const PLAN_PATIENCE_MS = 20_000;
+export const PLAN_PATIENCE_MS = 20_000;
 /** How long it is repeated afterwards: longer than the restart of a machine. */
 const OUTCOME_PATIENCE_MS = 180_000;
 /** A daemon that takes longer for a status has stopped, or the connection is dead. It holds a request for up to 10 s. */

@@ -4,7 +4,7 @@ import { errorText } from '../context.ts';
 import { openBoard, type Row } from './board.ts';
 import { type StackClient, UnknownOutcomeError, type WaitOpts } from './stack-client.ts';
 import { outcomeLines, type StatusReport, serviceRow } from './status-text.ts';
-import { outputFor, Terminal } from './terminal.ts';
+import { harmless, outputFor, Terminal } from './terminal.ts';
 
 /** The exit statuses of the commands that deploy or wait. */
 export const EXIT = {
@@ -73,6 +73,7 @@ export async function watchDeployment(
   try {
     const { status, result } = await untilEnded(number, modules, signal);
     const report = await withLog(status, modules);
+    for (const text of status.Warnings ?? []) errors.print([`Warning: ${harmless(text)}`], 'yellow');
     if (result === 'succeeded') out.print(outcomeLines(report), 'green');
     else errors.print(outcomeLines(report));
     return { exitCode: EXIT_OF[result], status: report };

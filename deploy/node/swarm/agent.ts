@@ -1,3 +1,4 @@
+import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
 import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
@@ -263,6 +264,7 @@ export function executorOf(
     clock,
     containers: engine.containers,
     instances: new NodeInstances(engine.modules),
+    folders: new FolderFills(engine.modules),
     images,
     network,
     sockets,

@@ -1,6 +1,7 @@
 import { LIMITS } from '#proto/base/limits.ts';
+import { FOLDER_BYTES_MAX, FOLDER_ENTRIES_MAX } from '../../cli/compose/folders/entries.ts';
 import { KEY_RULES, type KeyRule, type Verdict } from '../../cli/compose/keys.ts';
-import { FOLDER_ENTRIES_MAX } from '../../cli/compose/local-paths.ts';
+import { CONFIG_ENTRIES_MAX } from '../../cli/compose/local-paths.ts';
 import { code, table } from './configuration.ts';
 
 const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/package/manual/compose-page.ts by \`npm run gen\`. Do not edit. -->
@@ -31,19 +32,50 @@ secrets:
 
 ## Files and folders
 
-The nodes do not have the project's folder, so a bind with a relative path cannot work as it does on one machine.
+What \`docker compose up\` keeps is kept, and what it shares is shared. The nodes do not have the project's folder, so its paths are sent. A path inside
+that folder counts as relative, also as \`\${PWD}/data\`.
 
 | item of \`volumes\` | result |
 | --- | --- |
-| \`./nginx.conf:/etc/nginx/nginx.conf:ro\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to; without \`:ro\`, a warning says so. A changed file updates the service |
-| \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${FOLDER_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
-| \`./data:/var/lib/mysql\`, any other relative path | refused, with the lines that can replace it |
-| \`data:/var/lib/mysql\` | a [volume](volumes.md), whose data stays with the task |
+| \`./data:/var/lib/mysql\`, a writable folder | a [volume](volumes.md), filled from the folder. Services with the same path, or one in it, share the volume and its node |
+| \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to. Without \`:ro\` a warning says so, and an empty file or a database gets a volume |
+| \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${CONFIG_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
+| \`./site:/srv:ro\`, anything larger | an image, mounted read-only on any node |
+| \`data:/var/lib/mysql\` | a volume, whose data stays with the task |
 | \`/srv/data:/data\`, \`~/data:/data\` | that path on the node that runs the task, created if it is missing. With several nodes, add a placement constraint |
 | \`/cache\` | a new volume for each task, with a warning |
 
-Such a config has the mode of its file, without write permission for group and others. It belongs to root, unless the file is not readable for
-everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords under \`secrets\`.
+A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. It belongs to
+root, unless the file is not readable for everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords
+under \`secrets\`. Other files keep their owners and modes. A folder may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries; it is sent whole when a file has
+changed. \`.git\`, sockets, pipes and devices are left out.
+
+### Writable folders
+
+- **Data is copied once**, when the volume is new, and the plan gives its size: the files of databases, and what Git ignores. Stop a local database first.
+- **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added, changed or removed
+  since the last deployment. A rollback undoes that. A folder that is missing or empty, as in CI, removes nothing.
+- **What a task has written is never overwritten.** If the project has changed the same file, the deployment warns of it, as does \`docker service ps\`.
+  For the project's version, delete the file in the container and restart the task.
+
+The volume is named after the path, such as \`shop_data-1a2b3c4d\`, and has the folder below \`files\`. A renamed folder is another volume. Nothing is
+copied back to your machine. The long syntax has two extensions:
+
+\`\`\`yaml
+volumes:
+  - type: bind
+    source: ./dist
+    target: /app/dist
+    x-shoal-path: files
+    x-shoal-labels: { shoal.backup.schedule: "@daily" }   # labels of the volume
+\`\`\`
+
+| \`x-shoal-path\` | the source is |
+| --- | --- |
+| \`files\` | kept up to date, even if Git ignores it. A small writable file gets a volume, too |
+| \`data\` | copied once |
+| \`empty\` | not copied |
+| \`host\` | a path of the node. So is an absolute path that the stack already mounts from its node |
 
 ## Ports
 

@@ -2,6 +2,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
+import { mountedImagesOf } from '#proto/types/volumes/folders.ts';
 import { inTime, type PinModules, type PinRequest, RESOLVE_MS_MAX } from '../../control/image-pin.ts';
 import { registryOf } from '../../orchestrator/images/image-name.ts';
 
@@ -46,6 +47,5 @@ export async function checkImages(
 }
 
 function imagesOf({ container: { image, mounts = [] }, pinned }: TaskSpec): string[] {
-  const mounted = mounts.flatMap(({ type, source = '' }) => (type === 'image' ? source : []));
-  return [image, ...(pinned ? [pinned.image] : []), ...mounted];
+  return [image, ...(pinned ? [pinned.image] : []), ...mountedImagesOf(mounts)];
 }

@@ -107,6 +107,10 @@ const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
   backupSchedule: allowed,
   backupKeep: allowed,
   backupMode: allowed,
+  folder: allowed,
+  filesImage: owned('an image'),
+  dataImage: owned('an image'),
+  folderOwner: allowed,
 };
 
 function byLabel<Table extends Record<keyof Table, Setting>>(

@@ -104,6 +104,8 @@ export interface DeploymentStatusView {
   readonly WentBack: readonly string[];
   /** Those of `WentBack` that were new, if there are any. */
   readonly RemovedAgain?: readonly string[];
+  /** After a success: what the nodes have remarked on the new tasks, if anything. */
+  readonly Warnings?: readonly string[];
 }
 
 export interface ServiceProgressView {

@@ -3,6 +3,8 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import type { Deployment, DeploymentFailure } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { progressOf } from '../../orchestrator/deployments/progress.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
@@ -32,6 +34,7 @@ export function findDeployment({ deployments }: StoreView, stack: string, ref: s
 function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
   const { stack, number, spec, status, createdAtMs } = deployment;
   const { summary, services, jobsRun, wentBack, removedAgain } = progressOf(view, deployment);
+  const warnings = status.result === 'succeeded' ? taskWarningsOf(view, deployment) : [];
   const shown = {
     Stack: stack,
     Deployment: number,
@@ -53,8 +56,20 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     JobsRun: jobsRun,
     WentBack: wentBack,
     ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
+    ...(warnings.length > 0 && { Warnings: warnings }),
   };
   return { ...shown, Tag: deriveId(JSON.stringify(shown)) };
+}
+
+/** A task that runs or has succeeded has only warnings in its `error`. One task stands for each service. */
+function taskWarningsOf({ services, tasks }: StoreView, { status }: Deployment): string[] {
+  return status.changed.flatMap(({ name }) => {
+    const service = services.byName(name);
+    const isWell = ({ state, specVersion }: LazyTask): boolean =>
+      specVersion === service?.specVersion && (state === TaskState.Running || state === TaskState.Complete);
+    const warning = service && tasks.lazyByService(service.id).find(isWell)?.task.status.error;
+    return warning ? [`${name}: ${warning.replace(/^WARNING: /, '')}`] : [];
+  });
 }
 
 function failureView({ message, service, task }: DeploymentFailure): FailureView {

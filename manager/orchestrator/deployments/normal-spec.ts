@@ -1,5 +1,6 @@
 import { capabilityName } from '#proto/types/access/exceptions.ts';
 import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
+import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import {
   type ContainerSpec,
   type Mount,
@@ -64,7 +65,7 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
       ...container,
       // The last value of a variable counts.
       env: sorted([...new Map(env.map((entry) => [entry.split('=', 1)[0], entry])).values()]),
-      mounts: sorted(mounts.map(normalMountOf)),
+      mounts: sorted(mounts.map((mount) => normalMountOf(mount, configs))),
       secrets: sorted(secrets.map((each) => normalReferenceOf(each, '/run/secrets'))),
       configs: sorted(configs.map((each) => normalReferenceOf(each, ''))),
       capabilityAdd: sorted(container.capabilityAdd?.map(capabilityName)),
@@ -81,13 +82,31 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
   };
 }
 
-/** `createMountpoint` is left out: Compose sets it by default, and it makes no difference to a task that runs. */
-function normalMountOf({ consistency: _, ...mount }: Mount): Mount {
+/** They matter only to a new volume, and differ between the checkouts of a project. */
+const OF_NEW_VOLUMES: readonly string[] = [
+  STACK_LABEL,
+  FOLDER_SETTINGS.dataImage.label,
+  FOLDER_SETTINGS.folderOwner.label,
+];
+
+/**
+ * `createMountpoint` is left out: Compose sets it by default, and it makes no difference to a task that runs. So is
+ * `readOnly` of the folder around configs, which 0.4.0 has not set.
+ */
+function normalMountOf(
+  { consistency: _, ...mount }: Mount,
+  configs: readonly SecretOrConfigReference[],
+): Mount {
   const { bind, tmpfs, image, volume: { labels = {}, driver, ...volume } = {} } = mount;
-  const { [STACK_LABEL]: _stack, ...ownLabels } = labels;
+  const ownLabels = Object.fromEntries(
+    Object.entries(labels).filter(([label]) => !OF_NEW_VOLUMES.includes(label)),
+  );
+  const hasConfigs =
+    mount.type === 'tmpfs' && configs.some(({ target }) => target?.name.startsWith(`${mount.target}/`));
   const name = driver?.name === 'local' ? undefined : driver?.name;
   return withoutEmpty({
     ...mount,
+    ...(hasConfigs && { readOnly: false }),
     bind: withoutEmpty({ ...bind, createMountpoint: false }),
     tmpfs: tmpfs && withoutEmpty(tmpfs),
     image: image && withoutEmpty(image),

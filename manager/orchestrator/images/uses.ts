@@ -2,6 +2,7 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
+import { mountedImagesOf } from '#proto/types/volumes/folders.ts';
 import type { StoreView } from '../../store/view.ts';
 import { keptDeployments } from '../deployments/stack.ts';
 import { ServiceState } from '../service-state.ts';
@@ -19,9 +20,7 @@ type Use = readonly [reference: string, user: string];
 
 /** Returns the image that the tasks of a spec run, and those that they mount. A template differs for each task, and is left out. */
 export function imagesOf({ pinned, container }: TaskSpec): string[] {
-  const mounted = (container.mounts ?? []).flatMap(({ type, source }) =>
-    type === 'image' && source && !source.includes('{{') ? source : [],
-  );
+  const mounted = mountedImagesOf(container.mounts).filter((image) => image !== '' && !image.includes('{{'));
   return [pinned?.image ?? container.image, ...mounted];
 }
 

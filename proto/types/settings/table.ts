@@ -1,5 +1,6 @@
 import { LIMITS } from '../../base/limits.ts';
 import { REPOSITORY, RETENTION } from './backup-types.ts';
+import { FOLDER_SETTINGS } from './folder-table.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import type { Setting } from './setting.ts';
@@ -338,6 +339,7 @@ export const VOLUME_SETTINGS = {
     help: 'This command runs in the task before a backup reads the volume. If it fails, the backup has failed.',
     ...VOLUME,
   },
+  ...FOLDER_SETTINGS,
   ...INHERITED_SETTINGS,
 } as const satisfies Record<string, Setting>;
 

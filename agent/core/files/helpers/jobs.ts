@@ -1,5 +1,6 @@
 import { mountVolume, unmountVolume } from '../../linux/files/volume-mount.ts';
 import { accountsIn } from '../accounts.ts';
+import { syncFolder } from '../folders/sync-job.ts';
 import { inspectVolume } from '../volume-state.ts';
 import {
   changesOf,
@@ -28,6 +29,7 @@ export const JOBS = {
   exportRunning,
   changes: changesOf,
   fill: fillVolume,
+  syncFolder,
 };
 
 export type JobKind = keyof typeof JOBS;

@@ -4,7 +4,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
 import { nameBelow } from '#proto/types/access/image-names.ts';
 import type { StackBuild } from '../../compose/builds.ts';
-import type { MountJson } from '../../compose/mounts.ts';
+import type { MountJson } from '../../compose/project.ts';
 import type { Board, Row } from '../board.ts';
 import { elapsed } from '../terminal.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';

@@ -154,6 +154,7 @@ test('prepare: pulls mounted images too; only the registry of the service gets i
   const controller = new ContainerController(contextOf({ container }), {
     images: { ensure: async (image: string, auth: unknown) => void requests.push([image, auth]) },
     containers: { withLabel: () => [], create: async () => undefined },
+    folders: { fill: async () => [] },
     files: new TaskFiles(),
     claims: WITHOUT_RESOURCES,
   } as unknown as ContainerControllerModules);

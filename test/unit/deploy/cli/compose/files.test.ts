@@ -54,26 +54,11 @@ test("relative bind: a read-only folder hides the image's files, and yields to m
   const alone = withBind(FOLDER, { read_only: true });
   t.deepEqual(filesOf(alone), ['/etc/app/a.ini', '/etc/app/sub/b.ini']);
   t.deepEqual(alone.spec.task.container.mounts, [
-    { type: 'tmpfs', target: '/etc/app', tmpfs: { mode: 0o755 } },
+    { type: 'tmpfs', target: '/etc/app', readOnly: true, tmpfs: { mode: 0o755 } },
   ]);
   t.deepEqual(filesOf(withBind(FOLDER, { read_only: true }, [{ type: 'tmpfs', target: '/etc/app/sub' }])), [
     '/etc/app/a.ini',
   ]);
-});
-
-test('relative bind: a folder that tasks may write to is refused, with the lines that can replace it', (t) => {
-  const { problems, stack } = withBind(FOLDER);
-  t.deepEqual(placesOf(problems), ['web volumes']);
-  t.deepEqual(problems[0]?.Message.match(/- "[^"]+"/g), [
-    '- "./conf:/etc/app:ro"',
-    '- "conf:/etc/app"',
-    '- "/srv/shop/conf:/etc/app"',
-  ]);
-  t.deepEqual(stack.Configs, []);
-  t.regex(
-    withBind({ kind: 'unusable', reason: 'does not exist' }).problems[0]?.Message ?? '',
-    /^\.\/conf does not exist/,
-  );
 });
 
 test('bind: create_host_path has the default of the Compose that printed it', (t) => {

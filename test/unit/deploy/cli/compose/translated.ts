@@ -1,3 +1,4 @@
+import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
 import { parseModel } from '#deploy/cli/compose/parse-output.ts';
 import type { LocalFile, Project } from '#deploy/cli/compose/project.ts';
 import { type Translation, translate } from '#deploy/cli/compose/translate.ts';
@@ -13,7 +14,10 @@ export function translated(model: object, facts: Partial<Project> = {}): Transla
     model: parseModel(JSON.stringify({ name: 'shop', ...model }).replaceAll('$', '$$$$')),
     directory: '/srv/shop',
     relativeBinds: new Map(),
+    spellings: ['/srv/shop'],
     paths: new Map(),
+    places: new Map(),
+    running: NEW_STACK,
     variables: new Map(),
     createsHostPaths: false,
     ...facts,

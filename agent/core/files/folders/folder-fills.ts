@@ -1,0 +1,102 @@
+import { mkdirSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { invalid } from '#proto/base/errors.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Mount } from '#proto/types/specs.ts';
+import { FILES } from '#proto/types/volumes/folders.ts';
+import { isNamedFolder, type NamedMount } from '#proto/types/volumes/rules.ts';
+import type { MountPoint } from '../../containers/record.ts';
+import type { CoreModules } from '../../core-modules.ts';
+import { randomId } from '../../names.ts';
+import { volumeMount } from '../mount-config.ts';
+import type { Conflicts } from './sync-job.ts';
+
+type Modules = Pick<CoreModules, 'opts' | 'random' | 'images' | 'rootfs' | 'volumes' | 'helpers'>;
+
+/** Fetches an image unless this node has it. */
+type Ensure = (image: string) => Promise<void>;
+
+/** Brings the files of a Compose project into the volumes that stand for its folders. */
+export class FolderFills {
+  readonly #modules: Modules;
+
+  constructor(modules: Modules) {
+    this.#modules = modules;
+  }
+
+  /** Fills the volumes of a task before its container is created. Returns a warning for each mount with conflicts. */
+  async fill(mounts: readonly Mount[], ensure: Ensure): Promise<string[]> {
+    const warnings: string[] = [];
+    for (const mount of mounts.filter(isNamedFolder)) {
+      const { folder } = volumeSettingsOf(mount.volume);
+      if (folder === undefined) continue;
+      const conflicts = await this.#inUse(mount, () => this.#fill(mount, ensure));
+      if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
+    }
+    return warnings;
+  }
+
+  /** Refuses a volume whose data is missing or being moved, as the start of a container would. */
+  async #inUse(mount: NamedMount, work: () => Promise<Conflicts>): Promise<Conflicts> {
+    const { volumes, random } = this.#modules;
+    const { source: name, target: destination, volume } = mount;
+    const point: MountPoint = { ...volumeMount({ destination, mode: '', rw: true }), name };
+    const holder = randomId(random);
+    volumes.create({ name, labels: volume?.labels ?? null });
+    try {
+      await volumes.use([point], holder);
+      return await volumes.inTurn(name, work);
+    } finally {
+      await volumes.release([point], holder);
+    }
+  }
+
+  async #fill(mount: NamedMount, ensure: Ensure): Promise<Conflicts> {
+    const { volumes, helpers } = this.#modules;
+    const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
+    const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
+    const args = { volume, subpath: subpathOf(mount), owner };
+    if (dataImage !== undefined && (await volumes.inspect(mount.source))?.content === 'empty')
+      await this.#withImage(dataImage, ensure, ({ root }) =>
+        volumes.fill(mount.source, () => helpers.run(subject, 'fill', { from: root, volume })),
+      );
+    if (filesImage === undefined) return await helpers.run(subject, 'syncFolder', args);
+    return await this.#withImage(filesImage, ensure, (image) =>
+      helpers.run(subject, 'syncFolder', { ...args, image }),
+    );
+  }
+
+  async #withImage<T>(
+    reference: string,
+    ensure: Ensure,
+    work: (image: { readonly id: string; readonly root: string }) => Promise<T>,
+  ): Promise<T> {
+    const { images, rootfs, opts, random } = this.#modules;
+    await ensure(reference);
+    const { id } = await images.resolve(reference);
+    const [views, holder] = [join(opts.execRoot, 'v'), randomId(random)];
+    mkdirSync(views, { recursive: true, mode: 0o700 });
+    images.hold(id, holder);
+    try {
+      await images.unpacked(id);
+      return await rootfs.withImage(id, join(views, holder), (root) => work({ id, root }));
+    } finally {
+      images.release(id, holder);
+    }
+  }
+}
+
+function subpathOf({ source, volume: { subpath = '' } = {} }: NamedMount): string {
+  const isBelow =
+    `${subpath}/`.startsWith(`${FILES}/`) && posix.normalize(subpath) === subpath && !subpath.endsWith('/');
+  if (isBelow) return subpath;
+  throw invalid(
+    `volume ${source} stands for a folder of a project: expected the subpath ${FILES} or one below it, found ${JSON.stringify(subpath)}`,
+  );
+}
+
+function conflictText(folder: string, { count, first }: Conflicts): string {
+  const more = count > first.length ? ` and ${count - first.length} more` : '';
+  const paths = first.map((path) => folder + path).join(', ');
+  return `both a task and the project have changed ${paths}${more}. The task's version stays. For the project's, delete the file in the container, and restart the task.`;
+}

@@ -1,0 +1,75 @@
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { Entry } from './entries.ts';
+
+/* Where the paths of a project are in the cluster. */
+
+/** Files that are sent as an image. */
+export interface Upload {
+  /** Such as `./conf`. */
+  readonly shown: string;
+  /** `NAME:TAG`. The tag of the project's files is their number and their fingerprint. */
+  readonly image: string;
+  readonly entries: readonly Entry[];
+}
+
+/** A volume that stands for a folder or file of the project. */
+export interface FolderVolume {
+  readonly name: string;
+  /** Relative to the project's folder. */
+  readonly folder: string;
+  /** Those of `x-shoal-labels`. */
+  readonly labels: LabelMap;
+  /** The image that an empty volume starts with. */
+  readonly dataImage?: string | undefined;
+}
+
+/** Absent from `Project.places`: small files, which travel as configs. */
+export type Place = InImage | InVolume | { readonly kind: 'unusable'; readonly reason: string };
+
+interface Mounted {
+  /** The other volumes that lie in the path, by their paths relative to it. */
+  readonly inner: ReadonlyMap<string, InVolume>;
+  /** What the plan says about the path. */
+  readonly notes: readonly string[];
+}
+
+export interface InImage extends Mounted {
+  readonly kind: 'image';
+  readonly image: string;
+}
+
+export interface InVolume extends Mounted {
+  readonly kind: 'volume';
+  readonly volume: FolderVolume;
+  readonly subpath: string;
+  /** The project's files for this path; absent if it has none. */
+  readonly image?: string | undefined;
+  /** `UID:GID:MODE` of the folder on this machine. */
+  readonly owner?: string | undefined;
+}
+
+/** What the cluster has of a stack, as far as its folders depend on it. */
+export interface StackState {
+  /** The mounts of its services, by their full names. */
+  readonly services: ReadonlyMap<string, RunningService>;
+  /** The sizes of all volumes by their names, with the folders that they stand for. */
+  readonly volumes: ReadonlyMap<string, { readonly folder?: string | undefined; readonly sizeBytes: number }>;
+}
+
+export interface RunningService {
+  readonly mounts: readonly RunningMount[];
+  readonly configTargets: readonly string[];
+}
+
+export interface RunningMount {
+  readonly Type?: string;
+  readonly Source?: string;
+  readonly Target?: string;
+  readonly VolumeOptions?: { readonly Subpath?: string; readonly Labels?: LabelMap };
+}
+
+export const NEW_STACK: StackState = { services: new Map(), volumes: new Map() };
+
+/** The values of `x-shoal-path`, an extension of a bind in the long syntax. */
+export const PATH_KINDS = ['files', 'data', 'empty', 'host'] as const;
+export type PathKind = (typeof PATH_KINDS)[number];

@@ -1,0 +1,226 @@
+import { execFileSync } from 'node:child_process';
+import { chmodSync, chownSync, globSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import type { DockerAnswer } from '#test/support/docker-cli.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* The folders of a Compose project under `shoal deploy`. */
+
+const IDLE = { image: 'web:1', init: true, command: 'sleep 999', stop_grace_period: '1s', restart: 'always' };
+const QUICK = { update_config: { monitor: '1ms' }, rollback_config: { monitor: '1ms' } };
+
+class Project {
+  readonly folder: string;
+  readonly #name: string;
+  readonly #cluster: E2eCluster;
+
+  constructor(cluster: E2eCluster, name: string, checkout = name) {
+    this.folder = join(cluster.folder, checkout);
+    this.#name = name;
+    this.#cluster = cluster;
+  }
+
+  write(files: Record<string, string>): void {
+    for (const [name, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(this.folder, name)), { recursive: true });
+      writeFileSync(join(this.folder, name), content);
+    }
+  }
+
+  /** Writes the Compose file: an idle service for each list of volumes. */
+  mount(volumes: Record<string, readonly unknown[]>, more: object = {}): void {
+    const services = Object.entries(volumes).map(([name, each]) => [
+      name,
+      { ...IDLE, deploy: QUICK, volumes: each, ...more },
+    ]);
+    this.write({ 'compose.yaml': JSON.stringify({ services: Object.fromEntries(services) }) });
+  }
+
+  tryDeploy(): Promise<DockerAnswer> {
+    return this.#cluster.tryShoal('m1', [
+      'deploy',
+      '-f',
+      join(this.folder, 'compose.yaml'),
+      '--observe',
+      '0s',
+      this.#name,
+    ]);
+  }
+
+  /** Returns all that the command has printed. */
+  async deploy(): Promise<string> {
+    const { code, out, err } = await this.tryDeploy();
+    if (code !== 0) throw new Error(`the deployment has failed: ${out}\n${err}`);
+    return `${err}\n${out}`;
+  }
+
+  async run(service: string, script: string): Promise<string> {
+    const args = ['service', 'exec', `${this.#name}_${service}`, '--', 'sh', '-c', `exec 2>&1; ${script}`];
+    return (await this.#cluster.tryShoal('m1', args)).out.trim();
+  }
+
+  task(service: string): Promise<string> {
+    return this.#cluster.docker(
+      'm1',
+      'service',
+      'ps',
+      '-q',
+      '-f',
+      'desired-state=running',
+      `${this.#name}_${service}`,
+    );
+  }
+}
+
+function withProject(
+  t: ExecutionContext,
+  name: string,
+  scenario: (project: Project, cluster: E2eCluster) => Promise<void>,
+) {
+  return withSharedPair(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    await scenario(new Project(cluster, name), cluster);
+  });
+}
+
+test.serial("folders: a deployment writes the project's changes, and never over a task's", (t) =>
+  withProject(t, 'merge', async (project, cluster) => {
+    project.write({
+      'conf/ours': '1',
+      'conf/theirs': '1',
+      'conf/both': '1',
+      'conf/gone': '1',
+      'conf/deleted': '1',
+    });
+    symlinkSync('ours', join(project.folder, 'conf/link'));
+    project.mount({ app: ['./conf:/conf'] });
+    await project.deploy();
+    await project.run('app', 'cd /conf; printf task | tee theirs both new; rm deleted');
+    project.write({ 'conf/ours': '2', 'conf/both': '2', 'conf/sub/ädded': '2' });
+    rmSync(join(project.folder, 'conf/gone'));
+    t.regex(
+      await project.deploy(),
+      /Warning: merge_app: both a task and the project have changed \.\/conf\/both\./,
+    );
+    const files = (): Promise<string> => project.run('app', 'cd /conf; grep -r . * | sort | xargs');
+    t.is(await files(), 'both:task link:2 new:task ours:2 sub/ädded:2 theirs:task');
+    t.regex(await project.deploy(), /is up to date/);
+
+    await cluster.shoal('m1', ['stack', 'rollback', '--yes', 'merge']);
+    t.is(await files(), 'both:task gone:1 link:1 new:task ours:1 theirs:task');
+    await project.run('app', 'rm /conf/both');
+    t.notRegex(await project.deploy(), /both a task/);
+    t.regex(await files(), /^both:2 /);
+  }),
+);
+
+test.serial(
+  'folders: a database and ignored files are copied once, and another checkout changes nothing',
+  (t) =>
+    withProject(t, 'once', async (project, cluster) => {
+      const tracked = { '.gitignore': 'uploads/*\n!.keep\n', 'uploads/.keep': '' };
+      const volumes = { db: ['./db:/db'], web: ['./uploads:/up'] };
+      project.write({
+        ...tracked,
+        'db/PG_VERSION': '17',
+        'db/base/1': 'x'.repeat(3e6),
+        'uploads/photo': 'laptop',
+      });
+      chownSync(join(project.folder, 'db'), 999, 999);
+      chmodSync(join(project.folder, 'db'), 0o700);
+      execFileSync('git', ['init', '-q', project.folder]);
+      project.mount(volumes);
+      t.regex(await project.deploy(), /Copied now, and never again: \.\/db \(3MB\)/);
+      t.is(
+        await project.run('db', 'stat -c %u:%a /db; wc -c </db/base/1; echo row >/db/base/2'),
+        '999:700\n3000000',
+      );
+      const tasks = async (): Promise<string[]> => [await project.task('db'), await project.task('web')];
+      const before = await tasks();
+
+      project.write({ 'db/base/3': 'later', 'uploads/later': '' });
+      t.regex(await project.deploy(), /\.\/db: this data is not sent.*is up to date/s);
+      const ci = new Project(cluster, 'once', 'ci');
+      ci.write(tracked);
+      ci.mount(volumes);
+      t.regex(await ci.deploy(), /is up to date/);
+      t.deepEqual(await tasks(), before);
+
+      const node = await cluster.docker('m1', 'service', 'ps', '--format', '{{.Node}}', 'once_db');
+      await cluster.shoal('m1', ['node', 'update', '--availability', 'drain', node]);
+      ci.mount(volumes, { environment: { V: '2' } });
+      await ci.deploy();
+      t.is(await project.run('db', 'ls /db/base | xargs'), '1 2');
+      t.is(await project.run('web', 'ls -A /up | xargs; cat /up/photo'), '.keep photo\nlaptop');
+    }),
+);
+
+test.serial('folders: nested paths are shared, also with a mount that is added around or in them', (t) =>
+  withProject(t, 'nest', async (project) => {
+    project.mount({ db: ['./data/db:/db'] });
+    await project.deploy();
+    await project.run('db', 'mkdir /db/wal; echo row >/db/wal/1');
+    const task = await project.task('db');
+    project.write({ 'site/index': 'x'.repeat(2e6) });
+    project.mount({
+      db: ['./data/db:/db'],
+      all: ['./data:/data', `${project.folder}/data/db/wal:/wal:ro`],
+      view: ['.:/p:ro'],
+    });
+    await project.deploy();
+    t.is(await project.task('db'), task);
+    t.is(
+      await project.run('all', 'cat /data/db/wal/1 /wal/1; echo new >/data/new; touch /wal/2'),
+      'row\nrow\ntouch: /wal/2: Read-only file system',
+    );
+    t.is(
+      await project.run('view', 'cat /p/data/db/wal/1 /p/data/new; wc -c </p/site/index; touch /p/x'),
+      'row\nnew\n2000000\ntouch: /p/x: Read-only file system',
+    );
+  }),
+);
+
+test.serial('folders: a small read-only folder cannot be written, and a writable empty file is kept', (t) =>
+  withProject(t, 'small', async (project) => {
+    project.write({ 'conf/sub/a': 'a', 'acme.json': '' });
+    const volumes = { app: ['./conf:/conf:ro', './acme.json:/acme.json'] };
+    project.mount(volumes);
+    await project.deploy();
+    t.is(
+      await project.run('app', 'cat /conf/sub/a; touch /conf/b; echo key >/acme.json'),
+      'atouch: /conf/b: Read-only file system',
+    );
+    project.mount(volumes, { environment: { V: '2' } });
+    await project.deploy();
+    t.is(await project.run('app', 'cat /acme.json'), 'key');
+  }),
+);
+
+test.serial('folders: a daemon that is killed during a deployment of many files completes it', (t) =>
+  withProject(t, 'kill', async (project, cluster) => {
+    const version = (text: string) =>
+      Object.fromEntries(Array.from({ length: 3_000 }, (_, at) => [`app/${at % 50}/${at}`, text]));
+    const placed = { deploy: { ...QUICK, placement: { constraints: ['node.hostname==w1'] } } };
+    project.write(version('old\n'));
+    project.mount({ app: ['./app:/app'] }, placed);
+    await project.deploy();
+    project.write(version('new\n'));
+    let hasEnded = false;
+    const deployed = project.deploy().finally(() => {
+      hasEnded = true;
+    });
+    const volumes = join(cluster.node('w1').dataRoot, 'volumes');
+    await waitFor(
+      'the node stages files',
+      () => hasEnded || globSync(`${volumes}/*/_data/incoming/1`).length > 0,
+    );
+    await cluster.kill('w1');
+    await cluster.start('w1');
+    t.notRegex(await deployed, /both a task/);
+    t.is(await project.run('app', 'cat /app/*/* | uniq -c'), '3000 new');
+  }),
+);
