@@ -110,7 +110,7 @@ test.serial("folders: a deployment writes the project's changes, and never over 
     t.is(await files(), 'both:task link:2 new:task ours:2 sub/ädded:2 theirs:task');
     t.regex(await project.deploy(), /is up to date/);
 
-    await cluster.shoal('m1', ['stack', 'rollback', '--yes', 'merge']);
+    await cluster.shoal('m1', ['stack', 'rollback', 'merge']);
     t.is(await files(), 'both:task gone:1 link:1 new:task ours:1 theirs:task');
     await project.run('app', 'rm /conf/both');
     t.notRegex(await project.deploy(), /both a task/);

@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { realpathSync } from 'node:fs';
+import { basename } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '#proto/base/errors.ts';
 
@@ -7,21 +9,28 @@ const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Whether Git ignores the folder itself, and tracks nothing in it. False without Git or a repository. */
 export async function isIgnored(folder: string): Promise<boolean> {
-  return (await git(folder, ['check-ignore', '.'])) !== undefined;
+  // For `.`, Git would also apply the pattern `folder/*`.
+  return (await git(folder, ['check-ignore', `../${basename(realpathSync(folder))}`])) !== undefined;
 }
 
 /** Returns the paths below a folder that Git ignores, in latin1 form. A folder stands for all in it. */
 export async function ignoredIn(folder: string): Promise<Set<string>> {
-  const output = await git(folder, [
-    'ls-files',
-    '-z',
-    '--others',
-    '--ignored',
-    '--exclude-standard',
-    '--directory',
+  const [prefix = '', status = ''] = await Promise.all([
+    git(folder, ['rev-parse', '--show-prefix']),
+    git(folder, [
+      'status',
+      '--porcelain',
+      '-z',
+      '--no-renames',
+      '--ignored=matching',
+      '--untracked-files=all',
+      '.',
+    ]),
   ]);
-  const paths = (output ?? '').split('\0').filter((path) => path !== '');
-  return new Set(paths.map((path) => path.replace(/^\.\/|\/$/g, '')));
+  // The paths start at the top of the repository.
+  const start = `!! ${prefix.replace(/\n$/, '')}`;
+  const lines = status.split('\0').filter((line) => line.startsWith(start));
+  return new Set(lines.map((line) => line.slice(start.length).replace(/\/$/, '')));
 }
 
 /** Returns undefined if Git is missing or says no. */

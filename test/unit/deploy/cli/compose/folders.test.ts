@@ -101,6 +101,17 @@ test('folders: databases and ignored files are sent apart from the others, and o
   t.deepEqual(normalTaskOf(second.spec.task), normalTaskOf(first.spec.task));
 });
 
+test('folders: a file that Git keeps among ignored ones belongs to the project', async (t) => {
+  const directory = checkout(t, {
+    'up/.keep': '',
+    'up/photo': '',
+    'log/a': '',
+    '.gitignore': 'up/*\n!.keep\nlog\n',
+  });
+  execFileSync('git', ['init', '-q', directory]);
+  t.deepEqual((await deployed(directory, { up: {}, log: {} })).sent, [['/photo'], ['/.keep'], ['/a']]);
+});
+
 test('folders: the data is sent again if the first deployment has left its volume empty', async (t) => {
   const directory = checkout(t, { 'db/ibdata1': 'rows' });
   const first = await deployed(directory, { db: {} });
