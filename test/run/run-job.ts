@@ -6,6 +6,7 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import {
+  fixHybridCgroups,
   holdHybridCgroups,
   mountController,
   readCgroupLayout,
@@ -65,6 +66,8 @@ function prepareMachine(stack: DisposableStack): void {
   // A hierarchy that one job mounts would be invisible to the others, and missing from their version 2 hierarchy.
   stack.use(holdHybridCgroups());
   for (const controller of unmountedControllers()) mountController(controller);
+  // The kernel may have released a hierarchy between the two steps, and its controller is then in version 2 again.
+  fixHybridCgroups();
   if (mkdirSync(DATA_ROOT, { recursive: true }) !== undefined) stack.defer(() => removeIfEmpty(DATA_ROOT));
 }
 

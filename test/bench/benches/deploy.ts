@@ -6,8 +6,9 @@ import { StackWork } from '../engines/stack-work.ts';
 import { DOCKERD } from '../peers/dockerd.ts';
 import type { Bench } from '../subject.ts';
 
-const GOALS_MS = { unchanged: 1_000, source: 5_000 } as const;
+const GOALS_MS = { unchanged: 1_000, folder: 1_000, source: 5_000 } as const;
 const UNCHANGED_RUNS = 5;
+const FOLDER_FILES = 10_000;
 
 export const bench: Bench = {
   about: 'shoal deploy, beside docker stack deploy --detach=false',
@@ -28,6 +29,13 @@ export const bench: Bench = {
       peer: 'goal',
     },
     {
+      name: 'folder',
+      meaning: 'what a folder of 10,000 files adds to a run without changes',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
+    {
       name: 'source',
       meaning: 'a changed source line, until 3 nodes answer with it',
       unit: 'ms',
@@ -35,7 +43,7 @@ export const bench: Bench = {
       peer: 'goal',
     },
   ],
-  slices: ['stack', 'unchanged', 'source'],
+  slices: ['stack', 'unchanged', 'folder', 'source'],
   warmUp: 'warm-up',
   sliceMsMax: 1_800_000,
   runs: 3,
@@ -45,6 +53,7 @@ export const bench: Bench = {
         'warm-up': warmUp((work) => work.shoalDeploy()),
         stack: firstAndUpdate((work) => work.shoalDeploy()),
         unchanged,
+        folder,
         source: async (_socket, signal) =>
           (await timeSourceChanges(signal)).map((value) => ({ figure: 'source', value })),
       }),
@@ -52,6 +61,7 @@ export const bench: Bench = {
         'warm-up': warmUp((work) => work.stackDeploy()),
         stack: firstAndUpdate((work) => work.stackDeploy()),
         unchanged: goal('unchanged'),
+        folder: goal('folder'),
         source: goal('source'),
       }),
     }),
@@ -85,6 +95,19 @@ async function unchanged(socket: string, signal: AbortSignal): ReturnType<Slice>
   const times: number[] = [];
   while (times.length < UNCHANGED_RUNS) times.push((await work.shoalDeploy()) - (await work.composeConfig()));
   return times.map((value) => ({ figure: 'unchanged', value }));
+}
+
+async function folder(socket: string, signal: AbortSignal): ReturnType<Slice> {
+  await using work = new StackWork(socket, signal, 1);
+  const unchangedWith = async (files: number): Promise<number[]> => {
+    await work.prepare(1, files);
+    await work.shoalDeploy();
+    const times: number[] = [];
+    while (times.length < UNCHANGED_RUNS) times.push(await work.shoalDeploy());
+    return times;
+  };
+  const withoutMs = Math.min(...(await unchangedWith(0)));
+  return (await unchangedWith(FOLDER_FILES)).map((ms) => ({ figure: 'folder', value: ms - withoutMs }));
 }
 
 function goal(figure: keyof typeof GOALS_MS): Slice {

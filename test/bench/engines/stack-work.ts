@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
@@ -11,6 +11,8 @@ import { Polling } from './polling.ts';
 const STACK = 'bench';
 const SERVICES = 10;
 const REPLICAS = 3;
+const FOLDERS = 500;
+const FILE_BYTES = 4_096;
 /** Clients ask the registry of an image by default. This one refuses at once, inside the engine's network namespace. */
 const NAMED_IMAGE = `127.0.0.1:5000/${IMAGE}`;
 const COMMAND_MS_MAX = 900_000;
@@ -34,17 +36,23 @@ export class StackWork implements AsyncDisposable {
     this.#polling = new Polling(socket, { pollMs: POLL_MS, signal });
   }
 
-  /** Writes the file of a version. All services differ from those of another version. */
-  async prepare(version: number): Promise<void> {
+  /** Writes the file of a version. All services differ from those of another version. With `files`, the first mounts a folder of so many. */
+  async prepare(version: number, files = 0): Promise<void> {
+    for (let at = 0; at < files; at++) {
+      const folder = join(this.#folder.path, 'files', String(at % FOLDERS));
+      mkdirSync(folder, { recursive: true });
+      writeFileSync(join(folder, String(at)), String(at).padEnd(FILE_BYTES));
+    }
     await this.#docker('tag', IMAGE, NAMED_IMAGE);
     const names = Array.from({ length: this.#services }, (_, at) => `service${at + 1}`);
-    const services = names.map((name): [string, object] => [
+    const services = names.map((name, at): [string, object] => [
       name,
       {
         image: NAMED_IMAGE,
         command: [...STOPPABLE_COMMAND],
         environment: { VERSION: String(version) },
         deploy: { replicas: REPLICAS },
+        ...(files > 0 && at === 0 && { volumes: ['./files:/files'] }),
       },
     ]);
     writeFileSync(

@@ -3,6 +3,7 @@ import { chmodSync, chownSync, globSync, mkdirSync, rmSync, symlinkSync, writeFi
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { DockerAnswer } from '#test/support/docker-cli.ts';
+import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
@@ -223,4 +224,49 @@ test.serial('folders: a daemon that is killed during a deployment of many files 
     t.notRegex(await deployed, /both a task/);
     t.is(await project.run('app', 'cat /app/*/* | uniq -c'), '3000 new');
   }),
+);
+
+test.serial(
+  "folders: a deployer sends them, takes turns with an administrator, and gets no other project's",
+  (t) =>
+    withProject(t, 'own', async (project, cluster) => {
+      using access = await enableAccess(cluster);
+      for (const name of ['own', 'blog'])
+        await cluster.shoal('m1', ['project', 'create', name, '--stack', name]);
+      const ann = await access.user('ann', { own: 'deployer' });
+      const bob = await access.user('bob', { blog: 'deployer' });
+      const image = 'shoal.internal/web:1';
+      await cluster.docker('m1', 'tag', 'web:1', image);
+      project.mount({ app: ['./conf:/conf'] }, { image });
+      const asAnn = (): Promise<string> => ann.shoal(['deploy', '--observe=0s'], { cwd: project.folder });
+      const turns = [
+        [asAnn, () => project.deploy()],
+        [() => project.deploy(), asAnn],
+      ] as const;
+      for (const [version, [first, second]] of turns.entries()) {
+        project.write({ 'conf/a': String(version) });
+        await first();
+        t.is(await project.run('app', 'cat /conf/a'), String(version));
+        t.regex(await second(), /is up to date/);
+        const Mounts = JSON.parse(
+          await cluster.docker(
+            'm1',
+            'service',
+            'inspect',
+            '-f',
+            '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}',
+            'own_app',
+          ),
+        );
+        const body = {
+          TaskTemplate: { ContainerSpec: { Image: image, Mounts: [{ ...Mounts[0], Source: 'blog_copy' }] } },
+        };
+        t.regex(
+          (await answerOf(bob.client(), 'POST', '/services/create', { body })).text,
+          /belong to another project/,
+        );
+      }
+      const query = { t: 'shoal.internal/own/conf:1' };
+      t.is((await answerOf(bob.client(), 'POST', '/shoal/folders', { query })).status, 403);
+    }),
 );

@@ -1,6 +1,5 @@
 answers: {80: nginx, 443: nginx}
 # An absolute path is one of the node.
-exceptions: ['bind=$PWD/htpasswd:ro']
 running:
   proxy:
     - has /etc/nginx/nginx.conf events && has /etc/nginx/conf.d/app.conf '$host' && has /etc/nginx/.htpasswd admin

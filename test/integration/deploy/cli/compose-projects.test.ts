@@ -47,9 +47,6 @@ for (const [at, project] of composeProjects().entries())
       t.is(name, project.name);
       const names = stack.Services.map(({ Name }) => Name.slice(name.length + 1));
       t.deepEqual(names.sort(), [...project.jobs, ...Object.keys(project.running)].sort());
-      t.deepEqual(
-        exceptionsFor(name, stack),
-        project.exceptions.map((each) => each.replace('$PWD', project.folder)),
-      );
+      t.deepEqual(exceptionsFor(name, stack), project.exceptions);
     },
   );

@@ -118,7 +118,7 @@ configs: {inline: {content: "$$1 \${TAG}"}}
   );
 });
 
-test('compose: relative binds are told from absolute ones, also in other files and from a folder below', async (t) => {
+test('compose: binds of the project are told from those of the node, also in other files and from a folder below', async (t) => {
   const folder = writeProject(t, {
     '.env': 'SCRIPT=./run.sh\n',
     'run.sh': 'true\n',
@@ -142,15 +142,18 @@ services:
   });
   t.deepEqual([name, directory], ['Shop', folder]);
   const { configs = [], mounts = [] } = specOf(stack, 'web').task.container;
-  t.like(configs, [{ target: { name: '/conf/sub/a.ini' } }, { target: { name: '/run.sh', mode: 0o755 } }]);
-  t.deepEqual(
-    mounts.flatMap(({ source }) => source ?? []),
-    [join(folder, 'run.sh'), '/srv/user/a'],
-  );
-  t.deepEqual(
-    problems.map(({ Message }) => Message.split(',')[0]),
-    ['./large has 1024000 bytes or more', './data is an empty folder'],
-  );
+  t.deepEqual(configs.map(({ target }) => `${target?.name} ${target?.mode.toString(8)}`).sort(), [
+    '/absolute 755',
+    '/conf/sub/a.ini 644',
+    '/run.sh 755',
+  ]);
+  t.deepEqual(mounts.map(({ type, target }) => `${target} ${type}`).sort(), [
+    '/conf tmpfs',
+    '/data volume',
+    '/home bind',
+    '/large image',
+  ]);
+  t.deepEqual(problems, []);
 });
 
 test('compose: unset variables and missing files are refused at once, without the text of a password', async (t) => {
