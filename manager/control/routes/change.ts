@@ -1,6 +1,7 @@
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import type { SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import type { ByName } from '#proto/types/stacks.ts';
+import { newestVersions } from '../../orchestrator/deployments/objects.ts';
 import {
   asCurrentVersion,
   type SecretOrConfigKind,
@@ -35,10 +36,8 @@ export function versionsOfDeployment(
   ids: Readonly<Record<'secrets' | 'configs', readonly SecretOrConfig['id'][]>>,
 ): Record<SecretOrConfigKind, SecretOrConfigSpec[]> {
   const promoted = (table: 'secrets' | 'configs'): SecretOrConfigSpec[] =>
-    ids[table]
-      .flatMap((id) => view[table].get(id) ?? [])
+    newestVersions(ids[table].flatMap((id) => view[table].get(id) ?? []))
       .filter(({ spec }) => versionOf(spec) !== undefined)
-      .sort((a, b) => a.createdAtMs - b.createdAtMs)
       .map(({ spec }) => asCurrentVersion(spec));
   return { secret: promoted('secrets'), config: promoted('configs') };
 }

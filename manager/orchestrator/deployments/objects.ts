@@ -96,7 +96,7 @@ function settleVersions(
 }
 
 /** Returns one version for each name. A rollback can restore several, because a rotation leaves jobs with the old one. */
-function newestVersions(objects: readonly SecretOrConfig[]): SecretOrConfig[] {
+export function newestVersions(objects: readonly SecretOrConfig[]): SecretOrConfig[] {
   const oldestFirst = objects.toSorted((a, b) => a.createdAtMs - b.createdAtMs);
   return [...new Map(oldestFirst.map((each) => [versionOf(each.spec) ?? each.spec.name, each])).values()];
 }
