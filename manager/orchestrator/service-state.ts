@@ -18,6 +18,7 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
@@ -342,11 +343,11 @@ function differenceOf(revision: Template, spec: Template): Difference {
 }
 
 /**
- * Removes what requires no new tasks: registry credentials, and the order of mounts, which Docker's client changes in any
- * update.
+ * Removes what requires no new tasks: registry credentials, the live labels of volumes, and the order of mounts, which
+ * Docker's client changes in any update.
  */
 function comparable(task: TaskSpec): TaskSpec {
-  const { registryAuth: _, mounts = [], ...container } = task.container;
+  const { registryAuth: _, mounts = [], ...container } = withoutLiveLabels(task).container;
   const sorted = mounts.toSorted((a, b) => Number(a.target > b.target) - Number(a.target < b.target));
   return { ...task, container: { ...container, mounts: sorted } };
 }

@@ -3,6 +3,7 @@ import { haveSameSockets } from '#proto/types/access/task-socket.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
+import { withLiveLabelsOf, withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
 import { withAllowedScale } from '../autoscale/allowed-scale.ts';
 import { idleMsOf } from '../autoscale/settings.ts';
 import { registryOf } from '../images/image-name.ts';
@@ -67,7 +68,9 @@ function withTaskToProve(spec: ServiceSpec): ServiceSpec {
 /** Keeps `forceUpdate`, because another value would replace all tasks or start a scheduled job. */
 function taskToWrite(present: TaskSpec, { forceUpdate: _, ...wanted }: TaskSpec): TaskSpec {
   const { forceUpdate } = present;
-  const task = haveSameContainers(present, wanted) ? withPlacementOf(present, wanted) : wanted;
+  const task = haveSameContainers(present, wanted)
+    ? withLiveLabelsOf(withPlacementOf(present, wanted), wanted)
+    : wanted;
   const { registryAuth } = wanted.container;
   return {
     ...task,
@@ -92,7 +95,7 @@ function haveSameContainers(a: TaskSpec, b: TaskSpec): boolean {
  * nodes fetch the image from there, and send it the credentials.
  */
 function containersOf(task: TaskSpec): TaskSpec {
-  const { placement: _, container, ...rest } = normalTaskOf(task);
+  const { placement: _, container, ...rest } = normalTaskOf(withoutLiveLabels(task));
   const image = container.image.replace(/^.*@/, (name) => `${registryOf(name)}@`);
   return { ...rest, container: { ...container, image } };
 }
