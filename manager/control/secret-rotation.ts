@@ -1,7 +1,9 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec, secretsAndConfigsOf } from '#proto/types/specs.ts';
-import { keptDeployments } from '../orchestrator/deployments/stack.ts';
+import { keptDeployments, stackOf } from '../orchestrator/deployments/stack.ts';
 import {
   asOtherVersion,
   idsForRollbacks,
@@ -25,15 +27,20 @@ export interface Rotation {
   readonly services: readonly Service[];
 }
 
-/** Plans a new version of a secret or config. Jobs keep the old version, because an update would run them again. */
+/**
+ * Plans a new version of a secret or config. Jobs without a schedule keep the old version, because an update would run them
+ * again. Throws CONFLICT during a deployment of its stack, which would put the old version back when it ends.
+ */
 export function planRotation(
   view: StoreView,
   kind: SecretOrConfigKind,
   object: SecretOrConfig,
   next: { readonly id: SecretOrConfigId; readonly data: Uint8Array },
 ): Rotation {
+  refuseDuringDeployment(view, kind, object);
   const services = [...view.services.all()].filter(
-    ({ spec, pendingDelete }) => !pendingDelete && !isJob(spec.mode) && uses(spec, object.id),
+    ({ spec, pendingDelete }) =>
+      !pendingDelete && (!isJob(spec.mode) || isScheduled(spec)) && uses(spec, object.id),
   );
   const isTaken = (name: string): boolean => view[`${kind}s`].byName(name) !== undefined;
   return {
@@ -51,6 +58,16 @@ export function planRotation(
       }),
     ],
   };
+}
+
+function refuseDuringDeployment(view: StoreView, kind: SecretOrConfigKind, object: SecretOrConfig): void {
+  const stack = stackOf(object);
+  const deployment = stack === undefined ? undefined : view.deployments.unfinishedOf(stack)[0];
+  if (deployment === undefined) return;
+  throw new ShoalError(
+    'CONFLICT',
+    `${kind} ${object.spec.name} cannot be rotated before deployment ${deployment.number} of its stack has ended, which would undo that: run "shoal stack wait ${stack}" or "shoal stack abort ${stack}" first`,
+  );
 }
 
 function uses({ task }: ServiceSpec, id: SecretOrConfigId): boolean {

@@ -14,6 +14,7 @@ import { fieldChanges, secretHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf } from './outline.ts';
+import { rotationDangers } from './rotations.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems'>;
 
@@ -40,7 +41,11 @@ export async function planStack(
     Fields,
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
-    Dangers: [...dangersOf(before, stack, outline), ...routeDangers(before, prepared)],
+    Dangers: [
+      ...dangersOf(before, stack, outline),
+      ...rotationDangers(before, prepared, objects),
+      ...routeDangers(before, prepared),
+    ],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
   };

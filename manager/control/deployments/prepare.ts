@@ -38,7 +38,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const networks = prepareNetworks(draft, request.networks);
   const secret = prepareVersions(draft, 'secret', request.secrets);
   const config = prepareVersions(draft, 'config', request.configs);
-  const services = prepareServices(draft, request, { secret, config });
+  const services = prepareServices(draft, request, { secret: secret.used, config: config.used });
   const staying = stayingServices(view, request);
   checkDependencies(draft, request, staying);
   checkPorts(draft, request.services, staying);
@@ -53,8 +53,8 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     services,
     networks,
     networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
-    secrets: [...secret.values()],
-    configs: [...config.values()],
+    secrets: secret.ids,
+    configs: config.ids,
   };
   // A service that was left out would seem to keep its routes, or to be missing for the routes of others.
   if (services.length === request.services.length && request.undecoded.length === 0)

@@ -13,26 +13,58 @@ import {
 import { checkSecretOrConfigSpec } from '../secrets-and-configs.ts';
 import { shortName } from './problems.ts';
 import { ownerOf, ownerText } from './request.ts';
+import { isRotatedAway } from './rotated.ts';
 import { addChange, type StackDraft } from './stack-draft.ts';
 
 /** The version that a deployment uses, by the name of the secret or config. */
 export type Versions = ReadonlyMap<string, SecretOrConfigId>;
 
-/** Finds the version with the requested content of each secret or config, or creates it in the draft. */
+interface PreparedVersions {
+  readonly used: Versions;
+  /** The used versions, and those with the files' content that a rotation has replaced. */
+  readonly ids: readonly SecretOrConfigId[];
+}
+
+/**
+ * Finds the version with the requested content of each secret or config, or creates it in the draft. If a rotation has
+ * replaced that content, the rotated version stays.
+ */
 export function prepareVersions(
   draft: StackDraft,
   kind: SecretOrConfigKind,
   specs: readonly SecretOrConfigSpec[],
-): Versions {
+): PreparedVersions {
   const own = [...draft.view[`${kind}s`].all()].filter(({ spec }) => ownerOf(spec) === draft.stack);
   const files = { kind, own, requested: new Set(specs.map(({ name }) => name)) };
-  const versions = new Map<string, SecretOrConfigId>();
+  const used = new Map<string, SecretOrConfigId>();
+  const replaced: SecretOrConfigId[] = [];
   for (const spec of specs) {
     const key = `${kind}s.${shortName(draft.stack, spec.name)}`;
-    const id = draft.findings.attempt({ key }, () => prepareVersion(draft, files, spec));
-    if (id !== undefined) versions.set(spec.name, id);
+    const rotation = rotationOf(draft, files, spec);
+    const data = rotation?.current.spec.data ?? spec.data;
+    const id = draft.findings.attempt({ key }, () => prepareVersion(draft, files, { ...spec, data }));
+    if (id !== undefined) used.set(spec.name, id);
+    if (rotation === undefined) continue;
+    replaced.push(rotation.replaced.id);
+    draft.findings.warnings.push(
+      `${key}: the ${kind} keeps its rotated value, because the files still have an earlier one. Put the new value there, or go back with "shoal ${kind} rotate ${spec.name} FILE"`,
+    );
   }
-  return versions;
+  return { used, ids: [...replaced, ...used.values()] };
+}
+
+/** Returns the version with the requested content and the current one, if rotations lie between them. */
+function rotationOf(
+  { view, stack }: StackDraft,
+  { kind, own }: StackFiles,
+  spec: SecretOrConfigSpec,
+): Record<'replaced' | 'current', SecretOrConfig> | undefined {
+  const current = view[`${kind}s`].byName(spec.name);
+  if (current === undefined || hasSameContent(current.spec, spec)) return undefined;
+  const replaced = own
+    .filter((each) => answersToName(each, spec.name) && hasSameContent(each.spec, spec))
+    .find((each) => isRotatedAway(view, { stack, kind, current }, each));
+  return replaced && { replaced, current };
 }
 
 /** The secrets, or the configs, of a stack. */
