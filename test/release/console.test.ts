@@ -184,7 +184,7 @@ async function rollsStackBack(scene: Scene): Promise<void> {
   const { t, cluster, page, visit } = scene;
   await visit('/stacks/shop?deployment=1');
   const [plan] = await act(scene, 'Roll back to this', 'Roll back');
-  t.regex(plan, /\+ Env: VERSION=2\.3\.0.*shoal stack rollback shop 1/s);
+  t.regex(plan, /\+ environment: VERSION=2\.3\.0.*shoal stack rollback shop 1/s);
   await page.getByRole('link', { name: /Rollback to deployment 1.*succeeded/ }).waitFor();
   t.regex(await cluster.docker('m1', 'service', 'inspect', '--pretty', 'shop_web'), /VERSION=2\.3\.0/);
 }

@@ -1,7 +1,8 @@
 import { isEmptyJson } from '#manager/api/convert/fields.ts';
+import { durationOf } from '#manager/api/plans/file-units.ts';
 import type { ContainerSpec, Healthcheck, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { composeMount } from './compose-mount.ts';
-import { type Compose, durationOf, filled, given, type Report } from './compose-values.ts';
+import { type Compose, filled, given, type Report } from './compose-values.ts';
 import { type Keys, ownLabels, type StackKeys } from './stack-names.ts';
 
 /** Settings for which `docker stack deploy` has no key, or ignores it. */

@@ -1,3 +1,4 @@
+import { bytesOf, cpusOf, durationOf } from '#manager/api/plans/file-units.ts';
 import type {
   ResourceRequirements,
   RestartPolicy,
@@ -5,7 +6,7 @@ import type {
   ServiceSpec,
   UpdateConfig,
 } from '#proto/types/specs.ts';
-import { bytesOf, type Compose, cpusOf, durationOf, filled, given, type Report } from './compose-values.ts';
+import { type Compose, filled, given, type Report } from './compose-values.ts';
 import { ownLabels } from './stack-names.ts';
 
 /** Returns the `deploy` section of a service in a stack file: how the swarm runs and updates the tasks. */

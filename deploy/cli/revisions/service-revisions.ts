@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { credentialHider } from '#manager/api/revisions/credentials.ts';
 import type { RestoredView, RevisionView } from '#manager/api/revisions/revisions.ts';
 import { specDifference } from '#manager/api/revisions/spec-difference.ts';
 import { clientFor, pathOf } from '../context.ts';
@@ -33,7 +34,8 @@ export function addRevisions(service: Command): void {
         revisionIn(revisions, name, revision),
         other === undefined ? last : revisionIn(revisions, name, other),
       ];
-      const lines = differenceLines(specDifference(before.Spec, after.Spec));
+      const hide = credentialHider(revisions.map(({ Spec }) => Spec));
+      const lines = differenceLines(specDifference(before.Spec, after.Spec), hide);
       console.log(lines.length === 0 ? 'The specs are equal.' : lines.join('\n'));
     });
   service

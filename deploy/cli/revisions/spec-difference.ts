@@ -1,17 +1,21 @@
+import { credentialHider, type Hider } from '#manager/api/revisions/credentials.ts';
 import type { SpecDifference } from '#manager/api/revisions/spec-difference.ts';
 import { withShortDigests } from '#proto/base/text.ts';
 
 /* Describes the difference between two service specs as text. */
 
-/** Returns the difference as lines, such as `- TaskTemplate.ContainerSpec.Image: nginx:1`. */
-export function differenceLines({ removed, added }: SpecDifference): string[] {
+/** Returns the difference as lines without credentials, such as `- TaskTemplate.ContainerSpec.Image: nginx:1`. */
+export function differenceLines(
+  { removed, added }: SpecDifference,
+  hide: Hider = credentialHider([]),
+): string[] {
   const lines = [
     ...removed.map((value) => ({ sign: '-', name: value.path.join('.'), ...value })),
     ...added.map((value) => ({ sign: '+', name: value.path.join('.'), ...value })),
   ];
   // The sort is stable: old values stay before new ones.
   lines.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
-  return lines.map(({ sign, name, value }) => `${sign} ${name}: ${value}`);
+  return lines.map(({ sign, name, value }) => `${sign} ${name}: ${hide(name, value)}`);
 }
 
 /** A summary names at most this many settings and counts the rest. */

@@ -2,31 +2,25 @@ import type { NetworkId } from '#proto/types/ids.ts';
 import type { SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { normalSpecOf } from '../../orchestrator/deployments/normal-spec.ts';
+import { servicesOfStack } from '../../orchestrator/deployments/stack.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
 import type { StoreView } from '../../store/view.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
-import { HIDDEN, shownValue, withoutUrlPasswords } from '../revisions/credentials.ts';
+import { credentialHider, type Hider } from '../revisions/credentials.ts';
 import { specDifference } from '../revisions/spec-difference.ts';
 import type { FieldChange } from './json.ts';
 
-/** Hiding a shorter value wherever it occurs would garble the plan, and show by the gaps what the value is. */
-const SECRET_CHARS_MIN = 4;
-
-/** Returns a function that hides the values of a stack's secrets in a text, also those of other versions and external secrets. */
-export function secretHider(
-  view: StoreView,
-  stack: string,
-  specs: readonly ServiceSpec[],
-): (text: string) => string {
+/** Returns a function that hides the passwords in a stack's specs, and its secrets, also other versions and external ones. */
+export function stackHider(view: StoreView, stack: string, wanted: readonly ServiceSpec[]): Hider {
+  const specs = [...wanted, ...servicesOfStack(view, stack).map(({ spec }) => spec)];
   const used = new Set(specs.flatMap(({ task }) => task.container.secrets ?? []).map(({ id }) => id));
-  const values = [...view.secrets.all()]
+  const secrets = [...view.secrets.all()]
     .filter(({ id, spec }) => used.has(id) || spec.labels?.[STACK_LABEL] === stack)
-    .map(({ spec }) => Buffer.from(spec.data).toString().trim())
-    .filter(({ length }) => length >= SECRET_CHARS_MIN)
-    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1)])
-    .sort((a, b) => b.length - a.length);
-  return (text) =>
-    withoutUrlPasswords(values.reduce((shown, value) => shown.replaceAll(value, HIDDEN), text));
+    .map(({ spec }) => Buffer.from(spec.data).toString().trim());
+  return credentialHider(
+    specs.map((spec) => serviceSpec.encode(spec)),
+    secrets,
+  );
 }
 
 /** Returns the fields in which two specs differ in effect, in order of name. `view` has the objects that they refer to. */
@@ -34,11 +28,11 @@ export function fieldChanges(
   view: StoreView,
   before: ServiceSpec,
   after: ServiceSpec,
-  hide: (text: string) => string,
+  hide: Hider,
 ): FieldChange[] {
   const { removed, added } = specDifference(shownSpec(view, before), shownSpec(view, after));
   const valuesOf = (values: typeof removed, field: string): string[] =>
-    values.filter(({ path }) => path.join('.') === field).map(({ value }) => hide(shownValue(field, value)));
+    values.filter(({ path }) => path.join('.') === field).map(({ value }) => hide(field, value));
   const fields = new Set([...removed, ...added].map(({ path }) => path.join('.')));
   return [...fields]
     .sort()

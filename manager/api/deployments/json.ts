@@ -49,6 +49,10 @@ export type { Problem };
 
 /** The reply of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
 export interface StackPlanView extends Omit<PlanView, 'Replies'> {
+  /** Absent in replies of release 0.4.0. */
+  readonly Stack?: string;
+  /** The full names of the services that are without a running task for a while. Absent if there is none. */
+  readonly Interrupted?: readonly string[];
   readonly Problems: readonly Problem[];
   /** The fields that change, by the full name of the service. */
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;

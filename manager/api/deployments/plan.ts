@@ -9,14 +9,16 @@ import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { routeDangers, routePlans } from '../ingress/plan.ts';
 import { serviceDifferences } from '../plan.ts';
+import { withoutQuotedCredentials } from '../revisions/credentials.ts';
 import { dangersOf } from './dangers.ts';
-import { fieldChanges, secretHider } from './fields.ts';
+import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
+import { watchInterruptions } from './interruptions.ts';
 import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf } from './outline.ts';
 import { rotationDangers } from './rotations.ts';
 
-type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems'>;
+type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
 
 /** Returns what a deployment would change, and why it would be refused. Changes only `copy`. */
 export async function planStack(
@@ -35,9 +37,14 @@ export async function planStack(
   const effects = await taskEffects(copy, prepared, outline, signal);
   const Routes = routePlans(before, prepared);
   return {
+    Stack: stack,
     ...effects,
     Objects: objects,
-    Problems: [...problems, ...(isIdle ? [] : releaseProblems(before, outline, nowMs)), ...effects.Problems],
+    Problems: [
+      ...problems.map(withoutCredentials),
+      ...(isIdle ? [] : releaseProblems(before, outline, nowMs)),
+      ...effects.Problems,
+    ],
     Fields,
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
@@ -51,6 +58,10 @@ export async function planStack(
   };
 }
 
+function withoutCredentials(problem: Problem): Problem {
+  return { ...problem, Message: withoutQuotedCredentials(problem.Message) };
+}
+
 function fieldsOf(
   copy: StoreCopy,
   { stack, spec, changes }: PreparedStack,
@@ -59,10 +70,7 @@ function fieldsOf(
   if (writes.length === 0) return {};
   const view = copy.draft();
   view.apply(...changes);
-  const hide = secretHider(view, stack, [
-    ...spec.services,
-    ...writes.flatMap(({ before }) => before?.spec ?? []),
-  ]);
+  const hide = stackHider(view, stack, spec.services);
   const entries = writes.flatMap(({ before, spec: after }) => {
     const fields = before === undefined ? [] : fieldChanges(view, before.spec, after, hide);
     return fields.length === 0 ? [] : [[after.name, fields] as const];
@@ -80,7 +88,9 @@ async function taskEffects(
   const ids = [...outline.writes, ...outline.removed].map(({ id }) => id);
   if (ids.length === 0) return { Services: [], Complete: true, Problems: [] };
   const before = copy.view();
+  const interruptions = watchInterruptions(copy, outline.writes);
   const { isComplete, problems } = await forecastStack(copy, prepared, outline, signal);
+  const Interrupted = interruptions();
   const after = copy.view();
   const used = new Set(
     [before, after].flatMap(({ volumes }) => ids.flatMap((id) => volumes.byService(id))).map(({ id }) => id),
@@ -90,6 +100,7 @@ async function taskEffects(
   return {
     Services: serviceDifferences(before, after, ids),
     ...(volumes.length > 0 && { Volumes: volumes }),
+    ...(Interrupted.length > 0 && { Interrupted }),
     Complete: isComplete,
     Problems: problems,
   };

@@ -2,6 +2,7 @@ import { withShortDigests } from '#proto/base/text.ts';
 import type { ServicePlan, TaskPlan } from '../../orchestrator/plan-difference.ts';
 import type { FieldChange, StackPlanView } from '../deployments/json.ts';
 import type { RoutePlan } from '../ingress/json.ts';
+import { inFileWords } from './file-words.ts';
 import { INCOMPLETE, objectLine, taskLine, volumeLine } from './plan-lines.ts';
 
 /** A line names at most this many nodes and counts the rest. */
@@ -28,8 +29,10 @@ function routeLine({ Address, Service, Action, From }: RoutePlan): string {
   return `route ${Address}: ${From === undefined ? `${Action} (${Service})` : `move from ${From} to ${Service}`}`;
 }
 
-function serviceLines({ Name, Action, Tasks }: ServicePlan, { Fields, Jobs }: StackPlanView): string[] {
-  const fields = (Fields[Name] ?? []).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD).flatMap(fieldLines);
+function serviceLines({ Name, Action, Tasks }: ServicePlan, plan: StackPlanView): string[] {
+  const { Stack, Fields, Jobs, Interrupted = [] } = plan;
+  const changes = (Fields[Name] ?? []).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD);
+  const fields = changes.flatMap((change) => inFileWords(change, Stack)).flatMap(fieldLines);
   const waiting = Tasks.filter(({ Reason }) => Reason !== undefined).map(taskLine);
   if (Jobs.includes(Name)) return [`job ${Name}: run`, ...fields, ...waiting];
   const action = Action === 'none' ? 'same settings' : Action;
@@ -37,9 +40,17 @@ function serviceLines({ Name, Action, Tasks }: ServicePlan, { Fields, Jobs }: St
     Tasks.filter(({ Reason }) => Reason === undefined),
     (task) => task.Action,
   );
-  const tasks = [...placed].map(([kind, group]) => tasksText(kind, group));
+  const isPlacedAnew = changes.some(({ Field }) => Field.startsWith('TaskTemplate.Placement.'));
+  const tasks = [...placed].map(([kind, group]) => tasksText(kind, group, isPlacedAnew));
+  const gap = Interrupted.includes(Name) ? [interruptionLine(Tasks)] : [];
   if (Action === 'update' && Tasks.length === 0) tasks.push('no task restarts');
-  return [`service ${Name}: ${[action, ...tasks].join(', ')}`, ...fields, ...waiting];
+  return [`service ${Name}: ${[action, ...tasks].join(', ')}`, ...gap, ...fields, ...waiting];
+}
+
+function interruptionLine(tasks: readonly TaskPlan[]): string {
+  const stopping = tasks.filter(({ From }) => From !== undefined).length;
+  const which = stopping > 1 ? 'all its tasks stop' : 'its only task stops';
+  return `  ${which} first: the service does not answer until a new one is ready`;
 }
 
 const TASK_VERBS: Readonly<Record<TaskPlan['Action'], string>> = {
@@ -50,17 +61,25 @@ const TASK_VERBS: Readonly<Record<TaskPlan['Action'], string>> = {
   remove: 'stop',
 };
 
-/** Returns a text such as `replace 3 tasks on m1 w1`. */
-function tasksText(action: TaskPlan['Action'], tasks: readonly TaskPlan[]): string {
-  const nodes = [...new Set(tasks.flatMap(({ From, To }) => To ?? From ?? []))].sort();
+/**
+ * Returns a text such as `replace 3 tasks (m1, w1)`, with the nodes that the tasks have now. The nodes of their successors are
+ * named only if the tasks must move: otherwise the choice depends on the order and the load during the deployment.
+ */
+function tasksText(action: TaskPlan['Action'], tasks: readonly TaskPlan[], isPlacedAnew: boolean): string {
+  const [from, to] = [nodesText(tasks.map(({ From }) => From)), nodesText(tasks.map(({ To }) => To))];
+  const moves = (action === 'move' || isPlacedAnew) && from !== '' && to !== '' && from !== to;
+  const where = moves ? `from ${from} to ${to}` : from || to;
   const count = tasks.length === 1 ? '1 task' : `${tasks.length} tasks`;
-  const where = nodes.length > NODES_NAMED_MAX ? `${nodes.length} nodes` : nodes.join(', ');
   return `${TASK_VERBS[action]} ${count}${where === '' ? '' : ` (${where})`}`;
 }
 
+function nodesText(names: readonly (string | undefined)[]): string {
+  const nodes = [...new Set(names.filter((name) => name !== undefined))].sort();
+  return nodes.length > NODES_NAMED_MAX ? `${nodes.length} nodes` : nodes.join(', ');
+}
+
 function fieldLines({ Field, Removed, Added }: FieldChange): string[] {
-  const name = Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, '');
   const line = (sign: string, value: string): string =>
-    `  ${sign} ${name}: ${withShortDigests(value).replaceAll('\n', '\\n')}`;
+    `  ${sign} ${Field}: ${withShortDigests(value).replaceAll('\n', '\\n')}`;
   return [...Removed.map((value) => line('-', value)), ...Added.map((value) => line('+', value))];
 }

@@ -128,7 +128,7 @@ async function checkUpdate(t: ExecutionContext, { cluster, write, deploy, shoal 
   const out = succeeded(t, await deploy('--detach'));
   t.regex(
     out,
-    /config shop_page.*service shop_web: update, replace 2 tasks.*\+ Image: shop-web:latest@sha256:/s,
+    /config shop_page.*service shop_web: update, replace 2 tasks.*\+ image: shop-web:latest@sha256:/s,
   );
   t.notRegex(out, /job shop_migrate/);
   t.regex(succeeded(t, await shoal('stack', 'wait', 'shop')), /Deployment 2 of shop succeeded/);

@@ -1,6 +1,6 @@
 import { withShortDigests } from '#proto/base/text.ts';
 import type { FieldChange } from '../../../../api/deployments/json.ts';
-import { shownValue, withoutUrlPasswords } from '../../../../api/revisions/credentials.ts';
+import { credentialHider } from '../../../../api/revisions/credentials.ts';
 import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { specDifference } from '../../../../api/revisions/spec-difference.ts';
 import type { State } from '../tones.ts';
@@ -17,10 +17,11 @@ const IMAGE_LABEL = 'Labels.com.docker.stack.image';
 /** Returns the fields in which two specs differ, in order of name, with short digests and without passwords. */
 export function changesBetween(before: unknown, after: unknown): FieldChange[] {
   const { removed, added } = specDifference(before, after);
+  const hide = credentialHider([before, after]);
   const valuesOf = (values: typeof added, field: string): string[] =>
     values
       .filter(({ path }) => path.join('.') === field)
-      .map(({ value }) => withShortDigests(withoutUrlPasswords(shownValue(field, valueText(field, value)))));
+      .map(({ value }) => withShortDigests(hide(field, valueText(field, value))));
   return [...new Set([...removed, ...added].map(({ path }) => path.join('.')))]
     .filter((field) => field !== IMAGE_LABEL)
     .sort()

@@ -1,0 +1,133 @@
+import test from 'ava';
+import type { NamedJson, StackPlanView } from '#manager/api/deployments/json.ts';
+import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
+import { publishing, StackLab, service, volume } from './stack-lab.ts';
+
+async function linesBetween(before: NamedJson[], after: NamedJson[]): Promise<string[]> {
+  await using lab = await StackLab.open();
+  const Networks = [{ Name: 'shop_back' }];
+  await lab.deploy({ Services: before, Networks });
+  const plan = await lab.plan({ Services: after, Networks });
+  return [...plan.Problems.map(({ Message }) => Message), ...changeLines(plan).map((line) => line.trim())];
+}
+
+test("plan lines: have the file's keys and units", async (t) => {
+  const container = {
+    Args: ['serve', 'two words'],
+    Env: ['A=1'],
+    Labels: { 'my.StartDelay': '1000' },
+    Healthcheck: { Test: ['CMD-SHELL', 'test -f /up'], StartPeriod: 60e9, Retries: 3 },
+    Mounts: [
+      volume('shop_data', 'shop'),
+      { Type: 'bind', Source: '/etc/ssl', Target: '/ssl', ReadOnly: true },
+      { Type: 'tmpfs', Target: '/tmp', TmpfsOptions: { SizeBytes: 2 ** 26, Mode: 0o755 } },
+    ],
+    Ulimits: [{ Name: 'nofile', Soft: 10, Hard: 20 }],
+    DNSConfig: { Options: ['ndots:1'] },
+    TTY: true,
+  };
+  const task = {
+    Resources: { Limits: { MemoryBytes: 2 ** 29, NanoCPUs: 5e8 } },
+    Networks: [{ Target: 'shop_back', Aliases: ['a', 'b'] }],
+    Placement: { Preferences: [{ Spread: { SpreadDescriptor: 'node.labels.zone' } }] },
+    LogDriver: { Name: 'json-file', Options: { 'max-size': '1m' } },
+  };
+  const after = service('web', { container, task, Labels: { tier: 'a' }, ...publishing(8080) });
+  t.deepEqual((await linesBetween([service('web')], [after])).slice(2, -1), [
+    '+ ports: 8080:80',
+    '+ deploy.labels.tier: a',
+    "+ command: serve 'two words'",
+    '+ dns_opt: ndots:1',
+    '+ environment: A=1',
+    '+ healthcheck.retries: 3',
+    '+ healthcheck.start_period: 1m',
+    '+ healthcheck.test: test -f /up',
+    '+ labels.my.StartDelay: 1000',
+    '+ volumes: /etc/ssl:/ssl:ro',
+    '+ volumes: data:/data',
+    '+ volumes: /tmp (type: tmpfs, size: 64M, mode: 0755)',
+    '+ tty: true',
+    '+ ulimits: nofile (hard: 20, soft: 10)',
+    '+ logging.driver: json-file',
+    '+ logging.options.max-size: 1m',
+    '+ networks: back (aliases: a b)',
+    '+ deploy.placement.preferences: spread: node.labels.zone',
+    '+ deploy.resources.limits.memory: 512M',
+    '+ deploy.resources.limits.cpus: 0.5',
+  ]);
+});
+
+test('plan lines: a changed label of a volume is named by itself, and restarts no task', async (t) => {
+  const keeping = (keep: string): NamedJson[] => {
+    const VolumeOptions = { Labels: { 'com.docker.stack.namespace': 'shop', 'shoal.backup.keep': keep } };
+    return [service('db', { container: { Mounts: [{ ...volume('shop_data'), VolumeOptions }] } })];
+  };
+  t.deepEqual(await linesBetween(keeping('last=3'), keeping('last=5')), [
+    'service shop_db: update, no task restarts',
+    '- volumes.data.labels.shoal.backup.keep: last=3',
+    '+ volumes.data.labels.shoal.backup.keep: last=5',
+  ]);
+});
+
+test('plan lines: say which services are without a task for a while', async (t) => {
+  const startFirst = { UpdateConfig: { Parallelism: 1, Order: 'start-first' } };
+  const two = { Mode: { Replicated: { Replicas: 2 } } };
+  const stack = (release: number): NamedJson[] => {
+    const container = { Env: [`RELEASE=${release}`] };
+    return [
+      service('alone', { container }),
+      service('at-once', { container, ...two, UpdateConfig: { Parallelism: 0 } }),
+      service('beside', { container, ...startFirst }),
+      service('db', { container: { ...container, Mounts: [volume('shop_data', 'shop')] }, ...startFirst }),
+      service('in-turn', { container, ...two }),
+      service('stopped', { container, Mode: { Replicated: { Replicas: 2 - release } } }),
+    ];
+  };
+  const lines = await linesBetween(stack(1), stack(2));
+  const gaps = lines.flatMap((line, at) =>
+    line.includes(' first: ') ? `${lines[at - 1]?.split(':')[0]}: ${line.split(':')[0]}` : [],
+  );
+  t.deepEqual(gaps, [
+    'service shop_alone: its only task stops first',
+    'service shop_at-once: all its tasks stop first',
+    'service shop_db: its only task stops first',
+  ]);
+});
+
+test("plan lines: name a task's present node, and its next one only if the placement changes", (t) => {
+  const firstLine = (Field: string): string | undefined => {
+    const Tasks = [{ Name: 'shop_web.1', Action: 'replace', From: 'm1', To: 'm2' }] as const;
+    const plan: StackPlanView = {
+      ...{ Objects: [], Problems: [], Jobs: [], Dangers: [], Complete: true, Unchanged: false },
+      Services: [{ Name: 'shop_web', Action: 'update', Tasks, Kept: 0 }],
+      Fields: { shop_web: [{ Field, Removed: [], Added: ['x'] }] },
+    };
+    return changeLines(plan)[0];
+  };
+  t.is(firstLine('TaskTemplate.ContainerSpec.User'), 'service shop_web: update, replace 1 task (m1)');
+  t.is(
+    firstLine('TaskTemplate.Placement.Constraints'),
+    'service shop_web: update, replace 1 task (from m1 to m2)',
+  );
+});
+
+test("plan lines: hide another service's password, the old and the new", async (t) => {
+  const stack = (password: string): NamedJson[] => [
+    service('db', { container: { Env: [`DB_PASSWORD=${password}`] } }),
+    service('web', { container: { Args: ['-a', password] } }),
+  ];
+  const lines = await linesBetween(stack('walrus-1'), stack('narwhal-2'));
+  t.true(lines.includes('+ command: -a (hidden)'));
+  t.notRegex(lines.join(), /walrus|narwhal/);
+});
+
+test('plan: a problem quotes no credential', async (t) => {
+  await using lab = await StackLab.open();
+  const Labels = {
+    'shoal.http.host': 'a.test',
+    'shoal.http.request-headers': 'Authorization: Bearer walrus | x',
+  };
+  const problems = (await lab.problems({ Services: [service('web', { Labels })] })).join();
+  t.regex(problems, /Bearer \(hidden\)/);
+  t.notRegex(problems, /walrus/);
+});
