@@ -1,7 +1,7 @@
 import { shellLine } from '#proto/base/text.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { ROUTE_PREFIX } from '#proto/types/settings/http-table.ts';
-import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import type { LabelMap, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { ComposedFile } from '../compose-files.ts';
 import { fileNameOf } from '../stack-names.ts';
 import type { ApiFile } from '../swarm-objects.ts';
@@ -23,10 +23,14 @@ import { isTrue, objectsBelow, type Settings, settingsOfLabels } from './setting
 
 export interface TranslationOpts extends ChoiceOpts {
   readonly configs: readonly ApiFile[];
+  /** Leaves ports 80 and 443 to the services that publish them. */
+  readonly keepsPorts?: boolean;
 }
 
 export interface TranslatedService {
   readonly spec: ServiceSpec;
+  /** The labels that `spec` has gained. */
+  readonly routeLabels: LabelMap;
   /** What has no route, or works differently than with Traefik. */
   readonly notes: readonly string[];
   /** The secrets of basic authentication that the routes need. */
@@ -45,7 +49,8 @@ export function translateTraefik(specs: readonly ServiceSpec[], opts: Translatio
     const secrets = routes
       .flatMap(({ draft }) => draft.effects.flatMap(({ secret }) => secret ?? []))
       .map(secretOf);
-    const taken = choice.routes.length > 0 ? (spec.endpoint?.ports ?? []).filter(isIngressPort) : [];
+    const taken =
+      choice.routes.length > 0 && !opts.keepsPorts ? (spec.endpoint?.ports ?? []).filter(isIngressPort) : [];
     const notes = [
       ...labelNotes(spec, setup),
       ...routers.filter((router) => router.spec === spec).flatMap((router) => refusalOf(router, choice)),
@@ -54,7 +59,8 @@ export function translateTraefik(specs: readonly ServiceSpec[], opts: Translatio
       ...taken.map((port) => portNote(spec, port)),
       ...(routes[0] !== undefined && routes[0] === choice.routes[0] ? setupNotes(setup) : []),
     ];
-    return { spec: withRoutes(isTraefik(spec) ? withoutPorts(spec, taken) : spec, routes), notes, secrets };
+    const routed = withRoutes(isTraefik(spec) ? withoutPorts(spec, taken) : spec, routes);
+    return { spec: routed, routeLabels: labelsOfRoutes(routes), notes, secrets };
   });
 }
 

@@ -331,11 +331,11 @@ test('restart: a setup step without the key may end, and a server may not', (t) 
   t.is(conditionOf({ command, deploy: { replicas: 2 } }, 'always'), undefined);
 });
 
-test("volumes: a bind of Docker's socket names that of Shoal", (t) => {
+test("volumes: a bind of Docker's socket gets the advice to use shoal.api", (t) => {
   const warningsOf = (source: string): string[] =>
     translatedService({ volumes: [{ type: 'bind', source, target: '/s' }] }).warnings.map(
       ({ Message }) => Message,
     );
-  t.regex(warningsOf('/var/run/docker.sock').join(), /write "\/run\/shoal\/docker.sock:\/s"/);
+  t.regex(warningsOf('/var/run/docker.sock').join(), /set "shoal.api: viewer".*instead of at \/s\./);
   t.deepEqual(warningsOf('/run/shoal/docker.sock'), []);
 });
