@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { checkSocket } from '../route/socket-advice.ts';
 import { type ComposeMount, entryOf } from './model.ts';
 import { objectNameOf, type Project, type ServiceContext, servicesOf, withStackLabel } from './project.ts';
 import { type BoundFile, boundFilesOf, derivedName } from './relative-binds.ts';
@@ -124,14 +125,6 @@ function mountOf(context: ServiceContext, { owner, mount }: OwnedMount): MountJs
       context.refuse('volumes.type', `expected volume, bind, tmpfs or image, found ${type}`);
       return { Type: 'tmpfs', Target: target };
   }
-}
-
-function checkSocket({ warn }: ServiceContext, { source = '', target }: ComposeMount): void {
-  if (/^(\/var)?\/run\/docker\.sock$/.test(source))
-    warn(
-      'volumes',
-      `${source} is Docker's socket, where Shoal does not listen by default. To reach Shoal, write "/run/shoal/docker.sock:${target}"`,
-    );
 }
 
 function volumeOptionsOf({ volume }: ComposeMount): Json {

@@ -1,4 +1,5 @@
 import type { NamedJson, Problem, StackJson } from '#manager/api/deployments/json.ts';
+import { adviseRoutes } from '../route/traefik-advice.ts';
 import { buildsOf, type StackBuild } from './builds.ts';
 import { checkKeys } from './check-keys.ts';
 import { externalVolumesOf } from './mounts.ts';
@@ -39,6 +40,7 @@ export function translate(project: Project): Translation {
     ],
     ExternalVolumes: externalVolumesOf(project),
   };
+  adviseRoutes(contexts, stack);
   const builds = contexts.flatMap(buildsOf);
   // JSON has no undefined values.
   return {
