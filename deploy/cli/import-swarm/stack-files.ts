@@ -45,7 +45,7 @@ export function stackFilesOf(swarm: SwarmObjects, opts: StackFileOpts): Imported
   const newNameOf = ({ name, labels }: ServiceSpec): string =>
     stackOf(labels) ? name : `${others}_${shortName(others, name)}`;
   const translated = opts.keepTraefik
-    ? specs.map((spec) => ({ spec, notes: [], secrets: [] }))
+    ? specs.map((spec) => ({ spec, routeLabels: {}, notes: [], secrets: [] }))
     : translateTraefik(specs, { ...swarm, newNameOf });
   return [...stacks]
     .map(([stack, services]) => {

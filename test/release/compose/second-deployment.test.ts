@@ -1,0 +1,57 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+
+function composeFile(repository: string, word: string): string {
+  return `
+services:
+  db:
+    image: web:1
+    volumes: [data:/data]
+    secrets: [key]
+    deploy: {update_config: {monitor: 1ms}}
+secrets: {key: {file: key}}
+volumes:
+  data:
+    labels:
+      shoal.backup.repository: ${repository}
+      shoal.backup.password-secret: restic
+      shoal.backup.command: echo ${word} > /data/dump
+`;
+}
+
+test.serial(
+  'second deployment: keeps a rotated secret, and applies a backup label to the running task',
+  async (t) => {
+    await withSharedNode(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      const [folder, repository] = [join(cluster.folder, 'second'), join(cluster.folder, 'second-backups')];
+      for (const path of [folder, repository]) mkdirSync(path);
+      const shoal = (...args: string[]): Promise<string> => cluster.shoal('m1', args);
+      const deploy = (word: string): Promise<string> => {
+        writeFileSync(join(folder, 'compose.yaml'), composeFile(repository, word));
+        return shoal('deploy', '-f', join(folder, 'compose.yaml'), '--observe', '0s');
+      };
+      const read = async (path: string): Promise<string> =>
+        (await shoal('service', 'exec', 'second_db', '--', 'cat', path)).trim();
+      writeFileSync(join(folder, 'key'), 'leaked');
+      await cluster.shoal('m1', ['secret', 'create', 'restic', '-'], 'opensesame');
+      await deploy('one');
+      await cluster.shoal('m1', ['secret', 'rotate', 'second_key', '-'], 'fresh');
+      const hostname = await read('/etc/hostname');
+
+      t.regex(await deploy('two'), /\+ volumes\.data\.labels\.shoal\.backup\.command: echo two/);
+      await shoal('volume', 'backup', 'second_data');
+      t.deepEqual(
+        [await read('/etc/hostname'), await read('/data/dump'), await read('/run/secrets/key')],
+        [hostname, 'two', 'fresh'],
+      );
+
+      writeFileSync(join(folder, 'key'), 'changed');
+      t.regex(await deploy('two'), /its only task stops first.*DANGER: secrets\.key/s);
+      t.is(await read('/run/secrets/key'), 'changed');
+    });
+  },
+);
