@@ -104,7 +104,7 @@ test('plan: a line for each service and field, and for each task that finds no n
   t.deepEqual(lines, [
     'config shop_page: update',
     'service shop_db: update, no task restarts',
-    'service shop_web: update, replace 2 tasks (m1, w1)',
+    'service shop_web: update, replace 2 tasks (m1)',
     '  - image: a@sha256:111111111111',
     '  + image: b',
     '  shop_web.3: create, finds no node: no memory',
