@@ -1,4 +1,8 @@
 import { shellLine } from '#proto/base/text.ts';
+import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { FILES, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import type { FieldChange } from '../deployments/json.ts';
 import { parsed } from '../revisions/credentials.ts';
 import { bytesOf, cpusOf, durationOf } from './file-units.ts';
@@ -52,6 +56,8 @@ const UNITS: readonly (readonly [name: RegExp, format: (count: number) => string
   [/Mode$/, (mode) => `0${mode.toString(8)}`],
 ];
 
+const FINGERPRINT_CHARS = 12;
+
 /** A key of the file with one of its values. */
 type Entry = readonly [key: string, value: string];
 type Json = Readonly<Record<string, unknown>>;
@@ -103,7 +109,7 @@ function entriesOf(field: string, value: string, short: (name: string) => string
   const json = parsed(value);
   if (json === undefined) return [[key, /^-?\d+$/.test(value) ? withUnit(field, Number(value)) : value]];
   if (Array.isArray(json)) return [[key, commandText(key, json.map(String))]];
-  if (key === 'volumes') return mountEntries(json as Json, short);
+  if (key === 'volumes') return mountEntries(asInProject(json as Json), short);
   return [[key, itemText(key, json as Json, short)]];
 }
 
@@ -148,11 +154,27 @@ function itemText(key: string, item: Json, short: (name: string) => string): str
   }
 }
 
+/** Returns the volume of a project's folder as the bind that the file has, with the version of its files. */
+function asInProject(mount: Json): Json {
+  const { VolumeOptions, ...rest } = mount;
+  const { Labels: labels = {}, Subpath = '' } = (VolumeOptions ?? {}) as {
+    Labels?: LabelMap;
+    Subpath?: string;
+  };
+  const { folder, filesImage = '' } = volumeSettingsOf({ labels });
+  if (folder === undefined) return mount;
+  const own = Object.entries(labels).filter(([label]) => !label.startsWith(FOLDER_SETTINGS.folder.label));
+  const tag = parseFilesTag(filesImage);
+  const Files = tag && `${tag.count} (${tag.fingerprint.slice(0, FINGERPRINT_CHARS)})`;
+  const Source = folder + Subpath.slice(FILES.length);
+  return { ...rest, Type: 'bind', Source, VolumeOptions: { Labels: Object.fromEntries(own), Files } };
+}
+
 /** The labels and the driver of a named volume have keys of their own, as in the file's section `volumes`. */
 function mountEntries(mount: Json, short: (name: string) => string): Entry[] {
   const { Type, Source, Target, ReadOnly, BindOptions, VolumeOptions, TmpfsOptions, ImageOptions, ...rest } =
     mount;
-  const { Labels, DriverConfig, ...volume } = (VolumeOptions ?? {}) as Json;
+  const { Labels, DriverConfig, Files, ...volume } = (VolumeOptions ?? {}) as Json;
   const { Name: Driver, Options: DriverOpts } = (DriverConfig ?? {}) as Json;
   const source = Type === 'volume' && Source ? short(String(Source)) : Source;
   const text = [source, Target, ReadOnly && 'ro'].filter(Boolean).join(':');
@@ -161,6 +183,7 @@ function mountEntries(mount: Json, short: (name: string) => string): Entry[] {
   const ofVolume = settingsOf({ Labels, Driver, DriverOpts });
   return [
     ['volumes', withSettings(text, options)],
+    ...(typeof Files === 'string' ? [[`files in ${source}`, Files] as const] : []),
     ...ofVolume.map(([key, value]): Entry => [`volumes.${source || Target}.${key}`, value]),
   ];
 }

@@ -14,3 +14,13 @@ export function mountedImagesOf(mounts: readonly Mount[] = []): string[] {
     return [filesImage ?? [], dataImage ?? []].flat();
   });
 }
+
+/** Returns the tag of an image with a project's files. Equal tags mean equal files, whoever has sent them. */
+export function filesTag(count: number, fingerprint: string): string {
+  return `${count}-${fingerprint}`;
+}
+
+export function parseFilesTag(image: string): { count: number; fingerprint: string } | undefined {
+  const [, count, fingerprint] = /:(\d+)-([0-9a-f]+)(@|$)/.exec(image) ?? [];
+  return fingerprint === undefined ? undefined : { count: Number(count), fingerprint };
+}

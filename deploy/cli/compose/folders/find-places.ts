@@ -1,10 +1,8 @@
-import { basename, dirname, relative, resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { decodeFileName, nameOf } from '#agent/core/image/tar/entry.ts';
-import { humanSize } from '#proto/base/bytes.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
-import { FILES } from '#proto/types/volumes/folders.ts';
-import { counted } from '../../stack/terminal.ts';
+import { FILES, filesTag } from '#proto/types/volumes/folders.ts';
 import type { ComposeMount } from '../model.ts';
 import type { Project } from '../project.ts';
 import { derivedName, INIT_SCRIPTS } from '../relative-binds.ts';
@@ -14,15 +12,16 @@ import {
   type Entry,
   fileCountOf,
   fingerprintOf,
+  isAtOrBelow,
   isOfDatabase,
   type Listing,
   list,
   topOf,
-  totalSizeOf,
 } from './entries.ts';
-import { ignoredIn, isIgnored } from './git-ignored.ts';
 import { isWithin, rootOf, rootsBelow, volumeRootsOf } from './layout.ts';
+import { fewerFilesNotes, newVolumeNote, unsentDataNotes } from './notes.ts';
 import type { FolderVolume, InVolume, Place, RunningMount, Upload } from './places.ts';
+import { splitData } from './split-data.ts';
 
 /** A mount of a path of the project. */
 export interface Bind {
@@ -122,16 +121,15 @@ class PlaceFinder {
     const owner = stats?.isDirectory()
       ? `${stats.uid}:${stats.gid}:${(stats.mode & 0o7777).toString(8)}`
       : undefined;
-    const fewer = fewerFilesNote(this.#shown(path), last, fileCountOf(own));
+    const fewer = fewerFilesNotes(this.#shown(path), last, fileCountOf(own));
     return { kind: 'volume', volume, subpath, image, owner, inner, notes: [...notes, ...fewer] };
   }
 
   async #readRoot(root: string): Promise<Root> {
     const { running, directory } = this.#project;
-    const [name, shown, top] = [this.#nameOf(root), this.#shown(root), topOf(root)];
-    const { entries: files, data } = top
-      ? await this.#split(root, checkedKind(top))
-      : { entries: [], data: [] };
+    const [name, shown] = [this.#nameOf(root), this.#shown(root)];
+    const binds = this.#binds.filter(({ path }) => rootOf(path, this.#roots) === root);
+    const { entries: files, data } = await this.#split(root, binds);
     const hasFiles = (running.volumes.get(name)?.sizeBytes ?? 0) > 0;
     const isUsed = hasFiles || this.#runningMounts(name).length > 0;
     const upload = isUsed ? undefined : this.#sendData(root, files, data);
@@ -139,51 +137,31 @@ class PlaceFinder {
     const dataImage = hasFiles
       ? undefined
       : (upload?.image ?? this.#runningLabel(name, FOLDER_SETTINGS.dataImage.label));
-    const ofRoot = this.#binds.filter(({ path }) => rootOf(path, this.#roots) === root);
-    const labels = Object.assign({}, ...ofRoot.map(({ mount }) => volumeLabelsOf(mount)));
-    const names = namesOf(shown, data);
-    const notes = isUsed
-      ? data.length === 0
-        ? []
-        : [`${names}: this data is not sent, because volume ${name} has its own`]
-      : [
-          `${shown} is kept in the new volume ${name}${upload ? `. Copied now, and never again: ${names} (${humanSize(totalSizeOf(upload.entries))})` : ''}`,
-        ];
+    const labels = Object.fromEntries(
+      binds.flatMap(({ mount }) => Object.entries(volumeLabelsOf(mount) ?? {})),
+    );
+    const notes = isUsed ? unsentDataNotes(shown, name, data) : [newVolumeNote(shown, name, data, upload)];
     return { volume: { name, folder: relativeName(directory, root), labels, dataImage }, files, notes };
   }
 
-  /** Separates the project's files from data: databases, and what Git ignores, which another checkout lacks. */
-  async #split(root: string, top: Entry): Promise<Listing> {
-    const kindAt = (name: string) =>
-      this.#binds
-        .filter(
-          ({ path, mount }) =>
-            pathKindOf(mount) && isWithin(path, root) && isAtOrBelow(name, nameIn(root, path)),
-        )
-        .sort((a, b) => b.path.length - a.path.length)
-        .map(({ mount }) => pathKindOf(mount))[0];
-    const ignored = await this.#ignoredIn(root, top);
-    const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
-      const kind = kindAt(entry.name);
-      if (kind !== undefined) return kind !== 'files';
-      return ignored.has(entry.name) || isOfDatabase(entry, children);
-    };
-    const { entries, data } = list([top], { hollow: this.#hollowOf(root), isData });
-    const isWanted = ({ name }: Entry): boolean => kindAt(name) !== 'empty';
-    return { entries: entries.filter(({ isHollow }) => !isHollow), data: data.filter(isWanted) };
-  }
-
-  /** A project that is ignored as a whole is not the repository's. */
-  async #ignoredIn(root: string, { stats }: Entry): Promise<Set<string>> {
-    if (await isIgnored(this.#project.directory)) return new Set();
-    if (!stats.isDirectory())
-      return new Set((await ignoredIn(dirname(root))).has(nameOf(basename(root))) ? [''] : []);
-    if (await isIgnored(root)) return new Set(['']);
-    return new Set([...(await ignoredIn(root))].map((path) => path && `/${path}`));
+  async #split(root: string, binds: readonly Bind[]): Promise<Listing> {
+    const top = topOf(root);
+    if (top === undefined) return { entries: [], data: [] };
+    const kinds = binds.flatMap(({ path, mount }) => {
+      const kind = pathKindOf(mount);
+      return kind === undefined ? [] : [[nameIn(root, path), kind] as const];
+    });
+    const { directory } = this.#project;
+    return await splitData(checkedKind(top), {
+      directory,
+      root,
+      hollow: this.#hollowOf(root),
+      kinds: new Map(kinds),
+    });
   }
 
   #sendFiles(path: string, entries: readonly Entry[]): string {
-    const image = `${this.#imageNameOf(path)}:${fileCountOf(entries)}-${fingerprintOf(entries)}`;
+    const image = `${this.#imageNameOf(path)}:${filesTag(fileCountOf(entries), fingerprintOf(entries))}`;
     this.uploads.set(image, { shown: this.#shown(path), image, entries });
     return image;
   }
@@ -225,11 +203,8 @@ class PlaceFinder {
   }
 
   #imageNameOf(path: string): string {
-    return (
-      this.#nameOf(path)
-        .toLowerCase()
-        .match(/[a-z0-9]+/g) ?? []
-    ).join('-');
+    const name = this.#nameOf(path).toLowerCase();
+    return name.replace(/[^a-z0-9]+/g, '-');
   }
 
   #shown(path: string): string {
@@ -261,28 +236,8 @@ function nameIn(root: string, path: string): string {
   return root === path ? '' : nameOf(`/${relative(root, path)}`);
 }
 
-function isAtOrBelow(name: string, folder: string): boolean {
-  return name === folder || name.startsWith(`${folder}/`);
-}
-
 function relativeName(directory: string, path: string): string {
   const inside = relative(directory, path);
   if (inside === '') return '.';
   return isWithin(path, directory) ? `./${inside}` : inside;
-}
-
-const NAMES_MAX = 3;
-
-function namesOf(root: string, data: readonly Entry[]): string {
-  const names = data.slice(0, NAMES_MAX).map(({ name }) => root + decodeFileName(name));
-  return names.join(', ') + (data.length > NAMES_MAX ? ` and ${data.length - NAMES_MAX} more` : '');
-}
-
-function fewerFilesNote(shown: string, lastImage: string | undefined, count: number): string[] {
-  const before = Number(/:(\d+)-[0-9a-f]+(@|$)/.exec(lastImage ?? '')?.[1] ?? 0);
-  if (count >= before) return [];
-  if (count === 0) return [`${shown} has no files here, so those of the last deployment stay in its volume`];
-  return [
-    `${shown} has ${counted(before - count, 'file')} fewer than before. Its volume loses them, too, unless a task has changed them`,
-  ];
 }

@@ -131,3 +131,22 @@ test('plan: a problem quotes no credential', async (t) => {
   t.regex(problems, /Bearer \(hidden\)/);
   t.notRegex(problems, /walrus/);
 });
+
+test("plan lines: a project's folder has its path and the version of its files", async (t) => {
+  const withFiles = (tag: string) => {
+    const Labels = { 'shoal.volume.folder': './app', 'shoal.volume.folder.files': `app:${tag}` };
+    const VolumeOptions = { NoCopy: true, Subpath: 'files/conf', Labels };
+    return service('web', {
+      container: { Mounts: [{ Type: 'volume', Source: 'shop_app-1', Target: '/conf', VolumeOptions }] },
+    });
+  };
+  const changes = (lines: string[]) => lines.filter((line) => /^[+-]/.test(line));
+  t.deepEqual(changes(await linesBetween([service('web')], [withFiles('1-ab')])), [
+    '+ volumes: ./app/conf:/conf',
+    '+ files in ./app/conf: 1 (ab)',
+  ]);
+  t.deepEqual(changes(await linesBetween([withFiles('1-ab')], [withFiles('2-cd')])), [
+    '- files in ./app/conf: 1 (ab)',
+    '+ files in ./app/conf: 2 (cd)',
+  ]);
+});
