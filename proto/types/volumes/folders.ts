@@ -15,7 +15,7 @@ export function mountedImagesOf(mounts: readonly Mount[] = []): string[] {
   });
 }
 
-/** Returns the tag of an image with a project's files. Equal tags mean equal files, whoever has sent them. */
+/** Returns the tag of an image with a project's files. Equal tags mean equal files. */
 export function filesTag(count: number, fingerprint: string): string {
   return `${count}-${fingerprint}`;
 }

@@ -41,7 +41,7 @@ export function insideProject({ directory, spellings }: BindFacts, source: strin
 }
 
 /** Whether a service of the stack has this path from its node. Its data is then there. */
-export function runsAsBind({ running }: BindFacts, { source = '' }: ComposeMount): boolean {
+function runsAsBind({ running }: BindFacts, { source = '' }: ComposeMount): boolean {
   const binds = [...running.services.values()].flatMap(({ mounts }) =>
     mounts.filter(({ Type }) => Type === 'bind'),
   );

@@ -33,7 +33,7 @@ interface Mounted {
   readonly notes: readonly string[];
 }
 
-export interface InImage extends Mounted {
+interface InImage extends Mounted {
   readonly kind: 'image';
   readonly image: string;
 }
@@ -56,7 +56,7 @@ export interface StackState {
   readonly volumes: ReadonlyMap<string, { readonly folder?: string | undefined; readonly sizeBytes: number }>;
 }
 
-export interface RunningService {
+interface RunningService {
   readonly mounts: readonly RunningMount[];
   readonly configTargets: readonly string[];
 }

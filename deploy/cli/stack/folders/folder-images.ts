@@ -20,7 +20,7 @@ export interface FolderImages {
   readonly missing: readonly Upload[];
 }
 
-/** A service that has the same files keeps its image, whoever has sent it, unless the cluster has lost it. */
+/** A service that has the same files keeps its image, also that of another user, unless the cluster has lost it. */
 export async function chooseFolderImages(
   { stack, uploads, running }: { stack: StackJson; uploads: readonly Upload[]; running: StackState },
   client: Pick<EngineClient, 'call'>,
