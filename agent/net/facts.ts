@@ -1,5 +1,7 @@
-import type { NetMachine } from './net-machine.ts';
+import { bindingOf, type LoopbackPort } from '#proto/types/settings/loopback-ports.ts';
+import { isUsedByProgram, type NetMachine } from './net-machine.ts';
 import type { NodeFacts } from './plan/context.ts';
+import { asPortBinding } from './plan/published/loopback.ts';
 import type { FeatureName } from './plan/state/kernel-features.ts';
 
 const LAN_MTU_DEFAULT = 1_500;
@@ -12,6 +14,7 @@ export interface NetworkNeeds {
   readonly ipv6: boolean;
   /** This node publishes ports. */
   readonly publishes: boolean;
+  readonly loopbackPorts: readonly LoopbackPort[];
 }
 
 export interface FactsModules {
@@ -29,12 +32,15 @@ export class NodeFactsReader {
     value: LAN_MTU_DEFAULT,
   };
 
+  #busy: readonly string[] = [];
+
   constructor(opts: Pick<NodeFacts, 'names' | 'netnsDir'>, modules: FactsModules) {
     this.#opts = opts;
     this.#modules = modules;
   }
 
-  async find(resolverPort: number, { bridges, ipv6, publishes }: NetworkNeeds): Promise<NodeFacts> {
+  async find(resolverPort: number, needs: NetworkNeeds): Promise<NodeFacts> {
+    const { bridges, ipv6, loopbackPorts } = needs;
     const { machine } = this.#modules;
     const dataPathAddr = this.#modules.dataPathAddr();
     const ownDevices = new Set([...bridges, this.#opts.names.meshDevice]);
@@ -42,7 +48,8 @@ export class NodeFactsReader {
       ownDevices.has(device) ? [] : own,
     );
     const lacks = (await machine.tableSupport()).missing.map(({ name }) => name);
-    const translates = this.translates(publishes, lacks);
+    const translates = this.translates(needs, lacks);
+    this.#busy = this.#busyOf(loopbackPorts);
     const isBehindNat =
       dataPathAddr !== undefined &&
       !dataPathAddr.startsWith('127.') &&
@@ -56,6 +63,7 @@ export class NodeFactsReader {
       ...(isBehindNat && { isBehindNat }),
       translates,
       lacks,
+      busyLoopbackPorts: this.#busy,
       apart: machine.openForwarding(ipv6 || translates),
       addresses: addresses.sort(),
       lanMtu: dataPathAddr === undefined ? LAN_MTU_DEFAULT : await this.#mtuOf(dataPathAddr, isBehindNat),
@@ -63,8 +71,24 @@ export class NodeFactsReader {
   }
 
   /** Whether ports must be published for IPv6 clients of containers that only have IPv4. */
-  translates(publishes: boolean, lacks: readonly FeatureName[]): boolean {
-    return publishes && !lacks.includes('ipv6') && this.#modules.machine.translatesIpv6();
+  translates(
+    { publishes, loopbackPorts }: Pick<NetworkNeeds, 'publishes' | 'loopbackPorts'>,
+    lacks: readonly FeatureName[],
+  ): boolean {
+    const hasLocalClients = loopbackPorts.some(({ address }) => address === '::1');
+    const isNeeded = (publishes || hasLocalClients) && !lacks.includes('ipv6');
+    return isNeeded && this.#modules.machine.translatesIpv6(hasLocalClients);
+  }
+
+  /** Whether programs of the node have opened or closed some of these ports since the last `find`. */
+  haveBusyPortsChanged(ports: readonly LoopbackPort[]): boolean {
+    return this.#busyOf(ports).join() !== this.#busy.join();
+  }
+
+  #busyOf(ports: readonly LoopbackPort[]): string[] {
+    const isBusy = (port: LoopbackPort): boolean =>
+      isUsedByProgram(this.#modules.machine, asPortBinding(port), this.#busy.includes(bindingOf(port)));
+    return ports.filter(isBusy).map(bindingOf);
   }
 
   async #mtuOf(address: string, isBehindNat: boolean): Promise<number> {

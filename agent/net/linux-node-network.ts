@@ -16,6 +16,7 @@ import type { Resolver } from './dns/resolver.ts';
 import type { FirewallWatch } from './firewall-watch.ts';
 import { FlowRemover } from './flow-remover.ts';
 import { causesNeededBy, concernsCluster } from './kernel/failures.ts';
+import { isUsedByProgram } from './net-machine.ts';
 import type {
   AttachmentInfo,
   AttachmentRequest,
@@ -27,7 +28,6 @@ import type {
   SandboxRequest,
 } from './node-network.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange, withRoutes } from './plan/choose.ts';
-import { conflictsWithSocket } from './plan/choose-ports.ts';
 import type { Directory } from './plan/directory.ts';
 import { checkBridge } from './plan/local.ts';
 import type { InstanceNames } from './plan/names.ts';
@@ -318,7 +318,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
       ...(cluster === undefined ? {} : { cluster }),
       sandboxes,
       locals,
-      isForeign: (port) => this.#isForeign(port),
+      isForeign: (port) => isUsedByProgram(machine, port),
       get translates() {
         return machine.translatesIpv6();
       },
@@ -333,15 +333,6 @@ export class LinuxNodeNetwork implements NodeNetwork {
       ...this.#slots.facts,
       lastPort: this.#lastPort,
     };
-  }
-
-  /** Tries to bind the port first, because that is fast; reads the table of sockets only if the port is taken. */
-  #isForeign(port: PortBinding): boolean {
-    const { machine } = this.#modules;
-    const { protocol, hostPort } = port;
-    if (protocol === 'sctp') return false;
-    if (machine.canBind(protocol, port.hostIp === '' ? '0.0.0.0' : port.hostIp, hostPort)) return false;
-    return machine.openSockets(protocol).some((socket) => conflictsWithSocket(port, socket));
   }
 
   #describe(record: SandboxRecord): Sandbox {

@@ -21,6 +21,8 @@ import { type NamespaceWatch, type WatchOpts, watchNamespace } from './namespace
 import { chainRequests } from './netlink/chains.ts';
 import { canTranslate } from './netlink/programs.ts';
 import { changeWithTaps } from './netlink/taps.ts';
+import type { PortBinding } from './node-network.ts';
+import { conflictsWithSocket } from './plan/choose-ports.ts';
 import type { IsolatedDevices } from './plan/context.ts';
 import type { NetworkCommand } from './plan/network-command.ts';
 import type { Chain } from './plan/table.ts';
@@ -74,9 +76,9 @@ export interface NetMachine extends AsyncDisposable {
   openForwarding(ipv6: boolean): IsolatedDevices;
   /**
    * Whether IPv6 clients can reach containers that only have IPv4: this machine has an IPv6 address that others can
-   * reach, and its kernel translates packets.
+   * reach, and its kernel translates packets. For `localClients`, the address ::1 is enough.
    */
-  translatesIpv6(): boolean;
+  translatesIpv6(localClients?: boolean): boolean;
   /** Returns the kernel features that Shoal's tables need and this machine lacks. Probed once, at the first call. */
   tableSupport(): Promise<TableSupport>;
   forgetFlows(netns: NetnsPath, kind: FlowKind, addresses: ReadonlySet<string>): Promise<number>;
@@ -127,7 +129,8 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
       ipv4: openForwarding('ipv4'),
       ipv6: ipv6 && openForwarding('ipv6'),
     }),
-    translatesIpv6: () => hasGlobalIpv6() && canTranslate(),
+    translatesIpv6: (localClients = false) =>
+      (hasGlobalIpv6() || (localClients && hasLoopback6())) && canTranslate(),
     tableSupport: () => {
       support ??= probeTables(inScratchNamespace(modules));
       return support;
@@ -143,6 +146,24 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
       closeSync(home);
     },
   };
+}
+
+/**
+ * Whether a program of the node uses a port. Tries to bind the port first, because that is fast. Reads the table of sockets
+ * only if that fails, and the port is not known to have been in use (`wasUsed`).
+ */
+export function isUsedByProgram(
+  machine: Pick<NetMachine, 'canBind' | 'openSockets'>,
+  port: PortBinding,
+  wasUsed = false,
+): boolean {
+  const { protocol, hostIp, hostPort } = port;
+  if (protocol === 'sctp' || machine.canBind(protocol, hostIp || '0.0.0.0', hostPort)) return false;
+  return wasUsed || machine.openSockets(protocol).some((socket) => conflictsWithSocket(port, socket));
+}
+
+function hasLoopback6(): boolean {
+  return networkInterfaces()['lo']?.some(({ address }) => address === '::1') ?? false;
 }
 
 function ownAddresses(): Map<string, string[]> {

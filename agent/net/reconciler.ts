@@ -10,7 +10,7 @@ import { ConditionKind } from '#proto/types/conditions.ts';
 import type { NamespaceFailure } from './apply.ts';
 import { DataPlane, type DataPlaneOpts } from './data-plane.ts';
 import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
-import { NodeFactsReader } from './facts.ts';
+import { type NetworkNeeds, NodeFactsReader } from './facts.ts';
 import type { FlowRemover } from './flow-remover.ts';
 import { failuresText } from './kernel/failures.ts';
 import type { Obstacles } from './kernel/instances.ts';
@@ -21,6 +21,7 @@ import { NODE_NAMESPACE } from './plan/fragment.ts';
 import { bridgeDevice, hasIpv6 } from './plan/local.ts';
 import { type Plan, type PlanInput, publishesPorts } from './plan/plan.ts';
 import { ingressPortProblem } from './plan/published/ingress.ts';
+import { loopbackPortsOf } from './plan/published/loopback.ts';
 import { isAddressReused, staleFlows } from './plan/stale-flows.ts';
 import { TaskAddresses } from './plan/state/task-addresses.ts';
 import type { PortProxy } from './proxy/port-proxy.ts';
@@ -146,16 +147,18 @@ export class NetworkReconciler implements AsyncDisposable {
 
   /**
    * Whether the plan is outdated: forwarding between non-Shoal devices was switched on or off, the node gained or lost IPv6,
-   * ESP keys were deleted, or the proxy process listens on other ports.
+   * a program opened or closed a loopback port of a service, ESP keys were deleted, or the proxy process listens on other ports.
    */
   async #hasMachineChanged(): Promise<boolean> {
     const context = this.#plane.plan?.context;
     if (context === undefined) return false;
     const { apart, ipv6, translates, lacks } = context;
-    const { machine, wanted, encryption, proxy } = this.#modules;
+    const { machine, encryption, proxy } = this.#modules;
     const now = machine.openForwarding(ipv6);
     if (now.ipv4 !== apart.ipv4 || now.ipv6 !== apart.ipv6) return true;
-    if (translates !== this.#facts.translates(publishesPorts(wanted), lacks)) return true;
+    const ports = this.#portNeeds();
+    if (translates !== this.#facts.translates(ports, lacks)) return true;
+    if (this.#facts.haveBusyPortsChanged(ports.loopbackPorts)) return true;
     return proxy?.hasMoved === true || (await encryption?.isDamaged(context)) === true;
   }
 
@@ -194,6 +197,9 @@ export class NetworkReconciler implements AsyncDisposable {
     const taken = ingressPortProblem(wanted.cluster, wanted.sandboxes.values());
     if (taken === undefined) conditions.clear(ConditionKind.IngressPortTaken);
     else conditions.set(ConditionKind.IngressPortTaken, taken);
+    const [closed] = this.plan?.loopback.problems ?? [];
+    if (closed === undefined) conditions.clear(ConditionKind.LoopbackPortClosed);
+    else conditions.set(ConditionKind.LoopbackPortClosed, closed);
   }
 
   #addressProblem(): string | undefined {
@@ -249,8 +255,13 @@ export class NetworkReconciler implements AsyncDisposable {
     const { wanted } = this.#modules;
     const locals = [...wanted.locals.values()];
     const bridges = new Set(locals.map((network) => bridgeDevice(this.#opts.names, network)));
-    const needs = { bridges, ipv6: hasIpv6(locals), publishes: publishesPorts(wanted) };
+    const needs = { bridges, ipv6: hasIpv6(locals), ...this.#portNeeds() };
     return this.#facts.find(this.resolverPort, needs);
+  }
+
+  #portNeeds(): Pick<NetworkNeeds, 'publishes' | 'loopbackPorts'> {
+    const { wanted } = this.#modules;
+    return { publishes: publishesPorts(wanted), loopbackPorts: loopbackPortsOf(wanted.cluster) };
   }
 
   async #changeKernel(input: PlanInput): Promise<readonly NamespaceFailure[]> {

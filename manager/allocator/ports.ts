@@ -1,7 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 
@@ -40,7 +40,14 @@ export function checkPublishedPorts(
 /** The published ports of all services, as allocated. */
 export function readPorts(view: StoreView): PortBook {
   const { httpPort, httpsPort } = swarmSettingsOf(view.cluster?.spec);
-  const book = new PortBook([httpPort, httpsPort, ...portsForUsers(view)]);
+  const loopback = [...view.services.all()].flatMap(({ spec }) => settingsOf(spec).loopbackPorts ?? []);
+  const reserved = [
+    httpPort,
+    httpsPort,
+    ...portsForUsers(view),
+    ...loopback.map((port) => port.publishedPort),
+  ];
+  const book = new PortBook(reserved);
   for (const service of view.services.all()) book.record(service, service.endpoint?.ports ?? []);
   return book;
 }

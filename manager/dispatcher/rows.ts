@@ -1,3 +1,4 @@
+import { LIMITS } from '#proto/base/limits.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
@@ -22,7 +23,7 @@ import type {
   Service,
   Task,
 } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import {
   type ClusterSpec,
   isPerNode,
@@ -71,8 +72,11 @@ export function ownerOf(view: StoreView, { serviceId }: Task): Pick<AssignedTask
 /** Returns how long a stopping task waits for open connections, according to the current labels of its service. */
 export function drainOf(view: StoreView, task: Task): Pick<AssignedTask, 'drainMs'> {
   if (!isAskedToStop(task)) return {};
-  const { drainMs } = settingsOf(view.services.get(task.serviceId)?.spec);
-  return drainMs === undefined ? {} : { drainMs };
+  const { drainMs, loopbackPorts } = settingsOf(view.services.get(task.serviceId)?.spec);
+  if (drainMs !== undefined) return { drainMs };
+  // The agent knows the ports of the task's revision, which may be older than the loopback ports.
+  const revision = loopbackPorts && view.revision(task.serviceId, task.specVersion);
+  return revision && servedPortsOf(revision).length === 0 ? { drainMs: LIMITS.drainMsMax } : {};
 }
 
 /** Returns a revision with the pinned image, and with the cluster's default log driver if the service names none. */
@@ -178,6 +182,7 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
   if (endpoint === undefined) return undefined;
   const { affinity, prefer, proxyProtocol } = settingsOf(spec);
   const routeLabels = routeLabelsOf(service);
+  const loopbackPorts = loopbackPortsOf(service);
   return {
     id,
     name: spec.name,
@@ -186,13 +191,25 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
     ...(prefer === 'local' && { preferLocal: true }),
     ...(proxyProtocol === undefined ? {} : { proxyProtocol }),
     ...(routeLabels && { routeLabels, createdAtMs: service.createdAtMs }),
+    ...(loopbackPorts && { loopbackPorts, createdAtMs: service.createdAtMs }),
+    ...(hasComposeNames(service) && { hasComposeNames: true }),
   };
+}
+
+/** A service that is being removed gives up its ports at once. */
+function loopbackPortsOf(service: Service | undefined): ServiceInfo['loopbackPorts'] {
+  return service?.pendingDelete ? undefined : settingsOf(service?.spec).loopbackPorts;
+}
+
+export function hasComposeNames(service: Service | undefined): boolean {
+  return settingsOf(service?.spec).nameRules === 'compose';
 }
 
 /** Whether the service has ports in the routing mesh, or HTTP routes. Any node may get its requests, so all need its rows. */
 export function isPublished(service: Service | undefined): boolean {
   return (
     hasRoutes(service) ||
+    loopbackPortsOf(service) !== undefined ||
     (service?.endpoint?.ports.some(({ publishMode }) => publishMode === 'ingress') ?? false)
   );
 }
@@ -230,11 +247,19 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 
 /**
  * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down,
- * gets them only if its service has no active task.
+ * gets them only if its service has no active task. Only services that need `startPhase` get it, because it costs a message
+ * to each node.
  */
-export function balancedAs(task: Task, node: Node | undefined): Pick<EndpointInfo, 'active' | 'standby'> {
-  if (task.status.state !== TaskState.Running || isAskedToStop(task)) return { active: false };
-  return isUp(node) ? { active: true } : { active: false, standby: true };
+export function balancedAs(
+  task: Task,
+  node: Node | undefined,
+  service?: Service,
+): Pick<EndpointInfo, 'active' | 'standby' | 'startPhase'> {
+  const { state } = task.status;
+  if (state > TaskState.Running || isAskedToStop(task)) return { active: false };
+  if (state === TaskState.Running) return isUp(node) ? { active: true } : { active: false, standby: true };
+  if (!hasComposeNames(service)) return { active: false };
+  return { active: false, startPhase: state === TaskState.Starting && isUp(node) ? 'starting' : 'preparing' };
 }
 
 /** Returns the addresses and names under which a task is reached; undefined if it accepts no connections. */
@@ -247,7 +272,7 @@ export function endpointInfo(view: StoreView, task: Task): EndpointInfo | undefi
     taskId: task.id,
     serviceId: task.serviceId,
     nodeId: task.nodeId,
-    ...balancedAs(task, view.nodes.get(task.nodeId)),
+    ...balancedAs(task, view.nodes.get(task.nodeId), service),
     networks: task.networks.filter(({ addresses }) => addresses.length > 0),
     names: taskNames(view, task),
     slot: task.slot,

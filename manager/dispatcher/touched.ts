@@ -11,6 +11,7 @@ import { pacingFor } from './pacing.ts';
 import {
   attachedEndpoint,
   balancedAs,
+  hasComposeNames,
   isAssigned,
   isEndpoint,
   isPublished,
@@ -183,7 +184,7 @@ function otherScopes(previous: Task | undefined, row: Task | undefined, view: St
 function endpointFields(task: Task | undefined, view: StoreView): object | undefined {
   if (task?.nodeId === undefined || !isEndpoint(task, view.services.get(task.serviceId))) return undefined;
   const { nodeId, networks, status, specVersion } = task;
-  const balanced = balancedAs(task, view.nodes.get(nodeId));
+  const balanced = balancedAs(task, view.nodes.get(nodeId), view.services.get(task.serviceId));
   const container = shortContainerId(task);
   const { meshAddr, imagePorts } = status;
   return { nodeId, networks, specVersion, ...balanced, container, meshAddr, imagePorts };
@@ -206,11 +207,16 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
 /** Resends the tasks whose rows follow the service's current labels: all for its routes, stopping ones for its drain time. */
 function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
   const concernsAll = mayChangeRoutePorts(previous, row);
-  if (!concernsAll && settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
+  if (!concernsAll && sameValue(drainFactsOf(previous), drainFactsOf(row))) return [];
   const tasks = view.tasks.byService(id as ServiceId).filter((task) => concernsAll || isAskedToStop(task));
   return tasks.flatMap((task) =>
     ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
   );
+}
+
+function drainFactsOf(service: Service | undefined): object {
+  const { drainMs, loopbackPorts } = settingsOf(service?.spec);
+  return { drainMs, hasLoopbackPorts: loopbackPorts !== undefined };
 }
 
 function balancingTouches(
@@ -219,7 +225,7 @@ function balancingTouches(
 ): ChangedRow[] {
   if (sameValue(serviceFields(previous), serviceFields(row))) return [];
   const scopes = serviceScopes([previous, row]);
-  const moved = !sameValue(reach(previous), reach(row));
+  const moved = !sameValue(reach(previous), reach(row)) || hasComposeNames(previous) !== hasComposeNames(row);
   const tasks = moved ? view.tasks.byService(id as ServiceId) : [];
   return [
     ...scopes.map((scope) => ({ scope, topic: 'services', id }) as const),

@@ -7,6 +7,7 @@ export const ConditionKind = {
   DiskReadOnly: 'DiskReadOnly',
   DataPlaneNotApplied: 'DataPlaneNotApplied',
   IngressPortTaken: 'IngressPortTaken',
+  LoopbackPortClosed: 'LoopbackPortClosed',
   ClockOff: 'ClockOff',
   FileDamaged: 'FileDamaged',
   ShuttingDown: 'ShuttingDown',

@@ -14,9 +14,11 @@ import type {
   RoutePort,
   RouteTarget,
   ServiceInfo,
+  StartPhase,
 } from '../types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import type { IngressSettings } from '../types/ingress/state.ts';
+import { formatLoopbackPorts, LOOPBACK_PORTS, type LoopbackPort } from '../types/settings/loopback-ports.ts';
 import { networkEncryption, networkSpec } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';
 import { revision, endpoint as serviceEndpoint } from './service.ts';
@@ -110,6 +112,11 @@ export const assignedNetwork = messageConverter<NetworkInfo, wire.NetworkInfo>('
   perNode: optional(networkSpec),
 });
 
+const loopbackPorts: Converter<readonly LoopbackPort[], string> = {
+  toWire: formatLoopbackPorts,
+  fromWire: (label) => LOOPBACK_PORTS.parse(label) ?? [],
+};
+
 const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   id: id<ServiceId>(),
   name: text,
@@ -119,6 +126,8 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   proxyProtocol: optional(word<ProxyVersion>('version of the PROXY protocol', { v1: true, v2: true })),
   routeLabels: optional(textMap),
   createdAtMs: optional(uint64),
+  hasComposeNames: optional(flag),
+  loopbackPorts: optional(loopbackPorts),
 });
 
 const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {
@@ -138,6 +147,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   slot: optional(uint64),
   standby: optional(flag),
   routeTarget: optional(routeTarget),
+  startPhase: optional(word<StartPhase>('phase of a start', { preparing: true, starting: true })),
 });
 
 /** Caches the encoding of each row, for immutable rows that are sent to many nodes. */

@@ -2,6 +2,7 @@ import type { NetworkEncryption } from './encryption.ts';
 import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { IngressSettings } from './ingress/state.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
+import type { LoopbackPort } from './settings/loopback-ports.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
 import type { AssignedVolume } from './volumes/assigned.ts';
@@ -94,9 +95,15 @@ export interface ServiceInfo {
   readonly proxyProtocol?: ProxyVersion;
   /** The labels that define the service's HTTP routes and its canaries' share of requests; absent without routes. */
   readonly routeLabels?: LabelMap;
-  /** Present with `routeLabels`: of two services with one host and path, the older one gets the requests. */
+  /** Present with `routeLabels` or `loopbackPorts`: of two services with one route or port, the older one gets the requests. */
   readonly createdAtMs?: number;
+  /** The service has the label `shoal.names=compose`. */
+  readonly hasComposeNames?: boolean;
+  readonly loopbackPorts?: readonly LoopbackPort[];
 }
+
+/** `starting`: the task's container was started or is about to be, and is not yet healthy. */
+export type StartPhase = 'preparing' | 'starting';
 
 /** The id of a task, or of the attachment of a container outside services. */
 export type EndpointId = TaskId | AttachmentId;
@@ -123,6 +130,8 @@ export interface EndpointInfo {
   readonly slot?: number;
   /** Absent unless the task runs and its service has HTTP routes. */
   readonly routeTarget?: RouteTarget;
+  /** Present until the task runs or is asked to stop, if its service has `hasComposeNames`. */
+  readonly startPhase?: StartPhase;
 }
 
 /** Where ingress nodes send the requests for a task. */

@@ -33,14 +33,24 @@ export function balancedEndpoints(endpoints: readonly EndpointInfo[]): readonly 
   return active.length > 0 ? active : endpoints.filter((endpoint) => endpoint.standby);
 }
 
+/**
+ * Returns the tasks to which a service's names lead: those that get new connections, or else those that are starting. Published
+ * ports and routes never lead to the latter.
+ */
+export function namedEndpoints(endpoints: readonly EndpointInfo[]): readonly EndpointInfo[] {
+  const balanced = balancedEndpoints(endpoints);
+  return balanced.length > 0 ? balanced : endpoints.filter(({ startPhase }) => startPhase === 'starting');
+}
+
 /** Returns the addresses of the tasks that get new connections from this node. */
 export function targetsOf(
   mesh: Pick<MeshContext, 'nodeId'> | undefined,
   { service, endpoints }: { readonly service?: ServiceInfo; readonly endpoints: readonly EndpointInfo[] },
   addressesOf: (endpoint: EndpointInfo) => string | readonly string[],
+  choose = balancedEndpoints,
 ): Target[] {
   const reachable = endpoints.filter((endpoint) => [addressesOf(endpoint)].flat().length > 0);
-  const reached = balancedEndpoints(reachable).flatMap((endpoint) => {
+  const reached = choose(reachable).flatMap((endpoint) => {
     const addresses = [addressesOf(endpoint)].flat();
     return addresses.map((address) => ({ address, replica: replicaOf(endpoint), nodeId: endpoint.nodeId }));
   });
@@ -49,7 +59,7 @@ export function targetsOf(
 }
 
 /** Returns the slot; the node id for a global service (slot 0); the task id if the manager sent no slot (release 0.2.0). */
-function replicaOf({ slot, nodeId, taskId }: EndpointInfo): string {
+export function replicaOf({ slot, nodeId, taskId }: EndpointInfo): string {
   if (slot === undefined) return taskId;
   return slot === 0 ? nodeId : String(slot);
 }

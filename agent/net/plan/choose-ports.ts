@@ -184,7 +184,8 @@ function cannotPublish(request: SandboxRequest, problem: Problem): ShoalError {
   );
 }
 
-function meets(a: PortBinding, b: PortBinding): boolean {
+/** Whether two ports cannot both be published. */
+export function meets(a: PortBinding, b: PortBinding): boolean {
   if (a.protocol !== b.protocol || a.hostPort !== b.hostPort) return false;
   if (isIpv6(a.hostIp) !== isIpv6(b.hostIp)) return false;
   return isUnspecifiedAddress(a.hostIp) || isUnspecifiedAddress(b.hostIp) || a.hostIp === b.hostIp;

@@ -56,6 +56,8 @@ export interface NodeFacts {
   readonly lacks?: readonly FeatureName[];
   /** The ports on which HAProxy listens; by default none. */
   readonly openIngressPorts?: readonly number[];
+  /** The loopback ports of services that programs of the node use (`bindingOf`); by default none. */
+  readonly busyLoopbackPorts?: readonly string[];
 }
 
 /** The node's properties in the mesh, the network that connects published ports of all nodes. */

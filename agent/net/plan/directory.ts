@@ -2,7 +2,7 @@ import { isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { LocalNetwork } from '../node-network.ts';
-import { balancedEndpoints } from './balancing.ts';
+import { balancedEndpoints, namedEndpoints, replicaOf } from './balancing.ts';
 import { type MeshContext, planContextOf } from './context.ts';
 import { bothFamilies, type DualStack, ipv4For } from './ipv6.ts';
 import type { PlanInput } from './plan.ts';
@@ -25,12 +25,22 @@ export interface DirectoryInput {
   readonly mesh?: MeshContext;
 }
 
+/** What the names of a service mean to its own tasks. */
+interface OwnNames {
+  /** In lower case. */
+  readonly names: ReadonlySet<string>;
+  /** Returns the task's answer, given that for all other containers. */
+  answer(common: ReadonlySet<string>): Iterable<string>;
+}
+
 /** The names on one network. */
 class NetworkNames {
   readonly #services = new Map<string, Set<string>>();
   readonly #containers = new Map<string, Set<string>>();
   readonly #servers = new Map<string, NamedServers>();
   readonly names = new Map<string, string>();
+  /** By the address of the task that asks. */
+  readonly own = new Map<string, OwnNames>();
 
   /**
    * Adds a service name. It takes precedence over containers of the same name, because tasks often use the service's
@@ -44,9 +54,11 @@ class NetworkNames {
     add(this.#containers, name, addresses);
   }
 
-  /** Expects `name` in lower case. */
-  addressesOf(name: string): ReadonlySet<string> | undefined {
-    return this.#services.get(name) ?? this.#containers.get(name);
+  /** Expects `name` in lower case. `asker` is the address of the container that asks. */
+  addressesOf(name: string, asker: string): Iterable<string> | undefined {
+    const common = this.#services.get(name) ?? this.#containers.get(name);
+    const own = this.own.get(asker);
+    return common && own?.names.has(name) ? own.answer(common) : common;
   }
 
   /** Sets the targets and named ports for SRV queries of a name. The first call wins. */
@@ -100,8 +112,8 @@ export class Directory {
 
   /** Returns the addresses of a name; an empty list if a known name has none, undefined if the name is unknown. */
   addressesOf(asker: SandboxRecord, name: string): readonly string[] | undefined {
-    return this.#find(asker, name, (names, key, { overlay }) => {
-      const found = names.addressesOf(key);
+    return this.#find(asker, name, (names, key, { overlay, address }) => {
+      const found = names.addressesOf(key, withoutPrefixLength(address));
       return found && withIpv6(overlay, found);
     });
   }
@@ -236,7 +248,9 @@ function addGroup(names: NetworkNames, networkId: string, group: ServiceGroup, k
   const servers = { ports: service.endpoint.ports, servers: serversOn(networkId, onNetwork) };
   const active = servers.servers.flatMap(({ addresses }) => addresses);
   const targets = vip === undefined ? active : [vip];
-  for (const name of [service.name, ...aliasesOf(networkId, group)]) {
+  const all = [service.name, ...aliasesOf(networkId, group)];
+  if (service.hasComposeNames) addOwnNames(names, all, { networkId, endpoints: onNetwork, vip });
+  for (const name of all) {
     for (const [key, addresses] of [[`tasks.${name}`, active] as const, [name, targets] as const]) {
       names.addService(key, addresses);
       names.addServers(key, servers);
@@ -245,9 +259,44 @@ function addGroup(names: NetworkNames, networkId: string, group: ServiceGroup, k
   if (vip !== undefined) names.call(vip, service.name);
 }
 
-/** Returns the tasks that get new connections. */
+/** The tasks of a service on one network. */
+interface ServiceOnNetwork {
+  readonly networkId: string;
+  readonly endpoints: readonly EndpointInfo[];
+  readonly vip: string | undefined;
+}
+
+function addOwnNames(names: NetworkNames, all: readonly string[], service: ServiceOnNetwork): void {
+  const keys = new Set(all.map((name) => name.toLowerCase()));
+  for (const task of service.endpoints)
+    for (const address of addressesOn(service.networkId, task.networks))
+      names.own.set(address, { names: keys, answer: (common) => ownAnswer(task, common, service) });
+}
+
+/**
+ * Returns the addresses that a task gets for the names of its own service. As in Compose, a service with one replica finds the
+ * task's address there, so a program can listen at it. While a task starts, its health check must not test the task that it
+ * replaces. Without a virtual address the other replicas stay in the answer, because programs find their peers by it.
+ */
+function ownAnswer(
+  task: EndpointInfo,
+  common: ReadonlySet<string>,
+  { networkId, endpoints, vip }: ServiceOnNetwork,
+): Iterable<string> {
+  const addressesOf = ({ networks }: EndpointInfo): string[] => addressesOn(networkId, networks);
+  const isPeer = (other: EndpointInfo): boolean => replicaOf(other) !== replicaOf(task);
+  const own = addressesOf(task);
+  if (task.startPhase !== undefined)
+    return vip === undefined
+      ? [...own, ...namedEndpoints(endpoints).filter(isPeer).flatMap(addressesOf)]
+      : own;
+  const isAlone = task.active && !balancedEndpoints(endpoints).some(isPeer);
+  return isAlone ? [...common].flatMap((address) => (address === vip ? own : address)) : common;
+}
+
+/** Returns the tasks to which the service's names lead. */
 function serversOn(networkId: string, endpoints: readonly EndpointInfo[]): NamedServers['servers'] {
-  return balancedEndpoints(endpoints).map((endpoint) => ({
+  return namedEndpoints(endpoints).map((endpoint) => ({
     name: endpoint.names[0] ?? endpoint.taskId,
     addresses: addressesOn(networkId, endpoint.networks),
   }));

@@ -164,6 +164,12 @@ const PUBLISHED = `ip daddr 127.0.0.11 return
     fib daddr type local meta l4proto . th dport vmap @ports`;
 
 /**
+ * A neighbour can send packets for 127.0.0.1 to this node. The kernel drops them when it routes them, which is after DNAT
+ * would have replaced that address. The node's own connections are translated in the hook `output`.
+ */
+const LOOPBACK_FROM_OUTSIDE = 'ip daddr 127.0.0.0/8 return';
+
+/**
  * Blocks forwarding between non-Shoal devices, which was off until Shoal enabled it. The low byte of the interface group
  * identifies the devices of all Shoal instances. Frames within a bridge are accepted: they pass this chain if
  * `bridge-nf-call-iptables` is on, and virtual machines need them.
@@ -233,6 +239,7 @@ ${SETS}  ${timeouts.object}
   }
   chain nat_pre { type nat hook prerouting priority dstnat; policy accept;
     ${resolverPort === 53 ? '' : resolverElsewhere(inside, resolverPort)}
+    ${LOOPBACK_FROM_OUTSIDE}
     ${PUBLISHED}
   }
   chain nat_out { type nat hook output priority -100; policy accept;

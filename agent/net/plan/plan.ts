@@ -6,6 +6,7 @@ import { type NodeFacts, type PlanContext, planContextOf } from './context.ts';
 import type { Fragment, Fragments } from './fragment.ts';
 import { hasIpv6, localFragment } from './local.ts';
 import { addressesFragment, meshFragment, nodeFragment, peerFragment, translatorFragment } from './node.ts';
+import { chooseLoopbackPorts, type LoopbackChoice, loopbackFragment } from './published/loopback.ts';
 import type { ProxyListeners } from './published/proxied.ts';
 import { routerFragment } from './router.ts';
 import { isUnspecifiedAddress, sandboxFragment } from './sandbox.ts';
@@ -30,6 +31,7 @@ export interface Plan {
   readonly inputs: ReadonlyMap<string, readonly unknown[]>;
   readonly groups: ServiceGroups;
   readonly services: ServicePlan;
+  readonly loopback: LoopbackChoice;
 }
 
 /** Returns the wanted data plane for these inputs. Reuses the unchanged fragments of `before`. */
@@ -63,11 +65,16 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
       sandboxFragment(context, locals, sandbox),
     );
   }
+  const busy = facts.busyLoopbackPorts ?? [];
+  const loopback = chooseLoopbackPorts({ context, cluster, groups: groups.byService, sandboxes, busy });
+  const chosen = loopback.published.flatMap(({ group, port }) => [group, port]);
+  if (chosen.length > 0)
+    cache.add('loopback', [context, ...chosen], () => loopbackFragment(context, loopback));
   const claimed = claimedPorts(sandboxes.values());
   const { listeners = {} } = input;
   const services = planServices({ context, groups: groups.byService, claimed, listeners }, before?.services);
   const fragments = allFragments({ context, services, own: cache.fragments }, before);
-  return { context, fragments, inputs: cache.inputs, groups, services };
+  return { context, fragments, inputs: cache.inputs, groups, services, loopback };
 }
 
 /** Merges the fragments of the node and of services. If only a few changed, the unchanged ones are not copied. */

@@ -3,7 +3,7 @@ import type { EndpointInfo, NetworkState, ServiceInfo } from '#proto/types/assig
 import { meshBucketAddress } from '#proto/types/mesh.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
-import { destinationsOf, targetsOf } from './balancing.ts';
+import { destinationsOf, namedEndpoints, targetsOf } from './balancing.ts';
 import type { MeshContext, PlanContext, RouterContext } from './context.ts';
 import {
   type Fragment,
@@ -67,7 +67,7 @@ export function serviceFragment(
 }
 
 /** Returns the group without its unreachable tasks: those on nodes that lost their address to another node (`displaced`). */
-function reachablePart({ displaced }: PlanContext, group: ServiceGroup): ServiceGroup {
+export function reachablePart({ displaced }: PlanContext, group: ServiceGroup): ServiceGroup {
   if (displaced.length === 0) return group;
   return { ...group, endpoints: group.endpoints.filter(({ nodeId }) => !displaced.includes(nodeId)) };
 }
@@ -77,7 +77,8 @@ function routerPart(context: PlanContext, router: RouterContext, group: ServiceG
   const routes = group.endpoints.flatMap((endpoint) => remoteRoutes(context, router, endpoint));
   if (vip === undefined || group.service === undefined) return fragmentPart({ items: routes });
   const name = `s_${group.service.id}`;
-  const targets = targetsOf(context.mesh, group, (endpoint) => addressesOn(router.id, endpoint.networks));
+  const addressesOf = ({ networks }: EndpointInfo): string[] => addressesOn(router.id, networks);
+  const targets = targetsOf(context.mesh, group, addressesOf, namedEndpoints);
   const targets6 = targets.flatMap((target) => {
     const address = ipv6For(router, target.address);
     return address === undefined ? [] : { ...target, address };
@@ -130,7 +131,6 @@ function publishedPart(
   group: ServiceGroup,
   ports: readonly ServicePort[],
 ): FragmentPart {
-  const bases = targetsOf(mesh, group, ({ meshAddr = '' }) => addressIn(meshAddr) ?? []);
   const chains: Chain[] = [];
   const elements: SetElement[] = [];
   for (const { port, families, listener } of ports) {
@@ -138,11 +138,7 @@ function publishedPart(
     const key = portKey(port.protocol, port.publishedPort);
     const proxied = isProxied(group.service, port);
     for (const family of proxied ? (['ip'] as const) : families) {
-      const targets = bases.map((base) => {
-        const address = meshTarget(mesh, port.protocol, base.address);
-        return { ...base, address: family === 'ip' ? address : translated(address) };
-      });
-      const to = destinationsOf(targets, group.service, port);
+      const { to } = portChain(mesh, group, { name, port, family });
       chains.push({ name, to: to && proxied ? { ...to, clientIsPort: true } : to, family });
       if (!proxied) elements.push({ set: 'ports', key, value: `goto ${name}`, family });
     }
@@ -150,6 +146,19 @@ function publishedPart(
     if (proxied) elements.push(...proxiedElements(names, way, { families, listener }));
   }
   return fragmentPart({ chains, elements });
+}
+
+/** Returns the chain that sends the connections of a published port to the mesh addresses of the service's tasks. */
+export function portChain(
+  mesh: MeshContext,
+  group: ServiceGroup,
+  { name, port, family }: { readonly name: string; readonly port: PortConfig; readonly family: Family },
+): Chain {
+  const targets = targetsOf(mesh, group, ({ meshAddr = '' }) => addressIn(meshAddr) ?? []).map((base) => {
+    const address = meshTarget(mesh, port.protocol, base.address);
+    return { ...base, address: family === 'ip' ? address : translated(address) };
+  });
+  return { name, to: destinationsOf(targets, group.service, port), family };
 }
 
 /** Returns the key of a port in the nftables map `ports`. */

@@ -2,7 +2,7 @@ import { changedRows } from '#proto/base/changed-rows.ts';
 import { addressNumber, formatAddress, isIpv4, isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo, NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
-import type { PortProtocol } from '#proto/types/specs.ts';
+import type { PortConfig, PortProtocol } from '#proto/types/specs.ts';
 import type { PlanContext } from './context.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
 import { bothFamilies } from './ipv6.ts';
@@ -49,10 +49,11 @@ export function staleFlows(
     );
   const inactive = put.flatMap(([id, now]) => {
     const old = before.endpoints.get(id);
-    return (old?.active || old?.standby) && !now.active ? [old] : [];
+    return old && mayGetConnections(old) && !now.active && now.startPhase !== 'starting' ? [old] : [];
   });
   for (const old of inactive) {
-    const published = before.services.get(old.serviceId)?.endpoint.ports.map(({ protocol }) => protocol);
+    const service = before.services.get(old.serviceId);
+    const published = service && portsOf(service).map(({ protocol }) => protocol);
     addFlows(found, context, old, ['udp', 'closed tcp'], published);
   }
   for (const old of [...removed.map(([, endpoint]) => endpoint), ...inactive])
@@ -73,7 +74,7 @@ export function isAddressReused(
 ): boolean {
   if (pending.length === 0 || context === undefined || after === undefined) return false;
   const { put } = changedRows(before?.endpoints ?? new Map(), after.endpoints);
-  const reached = put.flatMap(([, now]) => (now.active || now.standby ? reachedAt(now, 'all', context) : []));
+  const reached = put.flatMap(([, now]) => (mayGetConnections(now) ? reachedAt(now, 'all', context) : []));
   return reached.some(([namespace, address]) =>
     pending.some((flows) => flows.namespace === namespace && flows.addresses.has(address)),
   );
@@ -81,7 +82,15 @@ export function isAddressReused(
 
 /** Whether only HAProxy uses the mesh addresses of a service's tasks. Its flows are not translated, so none is stale. */
 function hasRoutesOnly(service: ServiceInfo | undefined): boolean {
-  return service?.routeLabels !== undefined && service.endpoint.ports.length === 0;
+  return service?.routeLabels !== undefined && portsOf(service).length === 0;
+}
+
+function portsOf({ endpoint, loopbackPorts = [] }: ServiceInfo): PortConfig[] {
+  return [...endpoint.ports, ...loopbackPorts];
+}
+
+function mayGetConnections({ active, standby = false, startPhase }: EndpointInfo): boolean {
+  return active || standby || startPhase === 'starting';
 }
 
 type Found = Map<string, StaleFlows & { addresses: Set<string> }>;

@@ -1,6 +1,9 @@
 import type { NamedJson } from '#manager/api/deployments/json.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { sharesNamespace } from './container.ts';
+import { isAwaitedToComplete } from './dependencies.ts';
 import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
 import {
   objectNameOf,
@@ -105,6 +108,17 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
       return { ...attachmentTo(context, networkNameOf(project, key), aliases), DriverOpts: driver_opts };
     })
     .sort((a, b) => compareText(a.Target, b.Target));
+}
+
+/**
+ * Returns the label by which the names of a service follow the rules of Compose, unless the file sets it. Jobs do not get it:
+ * they serve no requests, and a new label would stop a run in progress.
+ */
+export function nameLabelOf({ project, name, service }: ServiceContext): LabelMap {
+  const { label } = SERVICE_SETTINGS.nameRules;
+  const { mode = '', labels = {} } = service.deploy ?? {};
+  const isJob = mode.endsWith('-job') || isAwaitedToComplete(project.model, name);
+  return isJob || label in labels ? {} : { [label]: 'compose' };
 }
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {

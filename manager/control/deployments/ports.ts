@@ -1,5 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { bindingOf, type LoopbackPort } from '#proto/types/settings/loopback-ports.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { PortBook } from '../../allocator/ports.ts';
 import { checkIngress } from '../service-networks.ts';
@@ -35,6 +37,35 @@ export function checkPorts(
     findings.attempt(place, () => checkIngress(view, ports));
     record(spec);
   }
+  const warnings = loopbackWarnings(book, specs, [...staying.map(({ spec }) => spec), ...specs]);
+  findings.warnings.push(...warnings.slice(0, PORTS_NAMED_MAX));
+}
+
+/** Loopback ports are never refused: services may have the same one on different nodes, and each node decides. */
+function loopbackWarnings(
+  book: PortBook,
+  specs: readonly ServiceSpec[],
+  all: readonly ServiceSpec[],
+): string[] {
+  const claims = all.flatMap((spec) =>
+    (settingsOf(spec).loopbackPorts ?? []).map((port) => ({ spec, port })),
+  );
+  const byBinding = Map.groupBy(claims, ({ port }) => bindingOf(port));
+  const warningsOf = (spec: ServiceSpec, port: LoopbackPort): string[] => {
+    const subject = `service ${spec.name}: ${bindingOf(port)}`;
+    const holder = book.holderAgainst({ ...port, publishMode: 'host' }, port.publishedPort)?.service.spec;
+    if (holder !== undefined)
+      return [
+        `${subject} is not published, because service ${holder.name} has that port on all addresses: choose another port`,
+      ];
+    const other = byBinding.get(bindingOf(port))?.find((claim) => claim.spec !== spec)?.spec;
+    return other === undefined
+      ? []
+      : [
+          `${subject} is also a port of service ${other.name}, so each gets it only on the nodes of its own tasks, and the older one where both run`,
+        ];
+  };
+  return claims.flatMap(({ spec, port }) => (specs.includes(spec) ? warningsOf(spec, port) : []));
 }
 
 function conflictText({ publishedPort, protocol }: PortConfig, holder: ServiceSpec): string {

@@ -1,5 +1,6 @@
 import { memoize } from '../../base/memoize.ts';
-import type { LabelMap } from '../specs.ts';
+import type { Revision } from '../objects.ts';
+import type { LabelMap, PortConfig } from '../specs.ts';
 import { ROUTE_SETTINGS } from './http-table.ts';
 import type { Setting } from './setting.ts';
 import {
@@ -34,6 +35,12 @@ export const routeSettingsOf = readerOf(ROUTE_SETTINGS);
 /** Whether a service is the job of a one-off task (`shoal run`). */
 export function isOneOff(spec: { readonly labels?: LabelMap | undefined } | undefined): boolean {
   return settingsOf(spec).oneOffOf !== undefined;
+}
+
+/** Returns the ports at which a task of a revision gets requests: the published ones, and those of loopback addresses. */
+export function servedPortsOf(revision: Pick<Revision, 'ports' | 'serviceLabels'>): readonly PortConfig[] {
+  const { loopbackPorts = [] } = settingsOf({ labels: revision.serviceLabels });
+  return [...(revision.ports ?? []), ...loopbackPorts];
 }
 
 /** Returns the labels that are settings of a volume: its own, and those of the swarm as defaults. */

@@ -33,6 +33,7 @@ import type {
   UpdateStatus,
 } from '#proto/types/objects.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
+import { LOOPBACK_PORTS } from '#proto/types/settings/loopback-ports.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
 import type { BackupFailure, ManagersBackup, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
@@ -439,7 +440,13 @@ const endpointInfo = object<EndpointInfo>(
     networks: anyNetworkAttachments,
     names: texts,
   },
-  { meshAddr: text, slot: count, standby: flag, routeTarget },
+  {
+    meshAddr: text,
+    slot: count,
+    standby: flag,
+    routeTarget,
+    startPhase: fc.constantFrom('preparing', 'starting'),
+  },
 );
 
 export const anyAssignmentDiff = object<AssignmentDiff>(
@@ -466,6 +473,8 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
           clientAffinity: flag,
           preferLocal: flag,
           proxyProtocol: fc.constantFrom('v1', 'v2'),
+          hasComposeNames: flag,
+          loopbackPorts: fc.constant(LOOPBACK_PORTS.parse('127.0.0.1:8080:80,[::1]:53:53/udp/host') ?? []),
           routeLabels: textMap,
           createdAtMs: count,
         },
