@@ -174,10 +174,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   [`${SERVICE}.ports`]: [
     translated('target published protocol mode name'),
-    translated(
-      'host_ip',
-      'a port of a loopback address is not published, with a warning; other addresses are refused',
-    ),
+    translated('host_ip', 'a loopback address is that of each node; other addresses are refused'),
     warned('app_protocol', 'ports are balanced by connection, whatever their protocol'),
   ],
   [`${SERVICE}.ulimits.*`]: [translated('soft hard')],

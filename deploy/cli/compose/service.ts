@@ -9,8 +9,8 @@ import { dependencyLabelOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
 import { type MountJson, mountsOf } from './mounts.ts';
-import { type AttachmentJson, attachmentsOf } from './networks.ts';
-import { type PortJson, portsOf } from './ports.ts';
+import { type AttachmentJson, attachmentsOf, nameLabelOf } from './networks.ts';
+import { loopbackLabelOf, type PortJson, portsOf } from './ports.ts';
 import { type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
 import { resourcesOf } from './resources.ts';
 import { type DataUse, dataUsesOf } from './secrets-and-configs.ts';
@@ -40,6 +40,8 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
     ...service.deploy?.labels,
     ...routeLabelsOf(context),
     ...dependencyLabelOf(context),
+    ...nameLabelOf(context),
+    ...loopbackLabelOf(context),
     [IMAGE_LABEL]: Image,
   };
   const spec = {

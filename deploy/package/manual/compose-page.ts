@@ -48,8 +48,9 @@ everyone: it then keeps its owner. \`docker config inspect\` shows its content, 
 ## Ports
 
 A published port is open on all addresses of every node, or with \`mode: host\` of the task's node. A port that the file limits to one address never
-becomes public: \`127.0.0.1:5432:5432\` is not published, with a warning, and any other address is refused. Services of the same network need no
-published port to reach each other.
+becomes public: \`127.0.0.1:5432:5432\` is open [at that address of every node](networking.md#ports-of-loopback-addresses), and any address other than
+a loopback address is refused. Services of the same network need no published port to reach each other, and
+[their names](networking.md#names-of-starting-tasks) work while they start.
 
 ## Starts and updates
 

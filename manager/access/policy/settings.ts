@@ -15,6 +15,8 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   prefer: allowed,
   drainMs: allowed,
   proxyProtocol: allowed,
+  nameRules: allowed,
+  loopbackPorts: owned('ports'),
   strategy: allowed,
   placeWith: owned('services'),
   placeApartFrom: owned('services'),

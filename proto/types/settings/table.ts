@@ -2,6 +2,7 @@ import { LIMITS } from '../../base/limits.ts';
 import { REPOSITORY, RETENTION } from './backup-types.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
+import { NETWORK_SETTINGS } from './network-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
 import * as types from './value-types.ts';
@@ -240,6 +241,7 @@ export const SERVICE_SETTINGS = {
     since: '0.4.0',
     modes: ['replicated-job'],
   },
+  ...NETWORK_SETTINGS,
   ...SOCKET_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
