@@ -1,7 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
@@ -269,7 +269,7 @@ export class ContainerController implements TaskController {
   }
 
   #ports(): readonly PortConfig[] {
-    return this.#context.revision.ports ?? [];
+    return servedPortsOf(this.#context.revision);
   }
 
   #graceMs(): number {

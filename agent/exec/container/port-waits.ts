@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
+import { servedPortsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { Containers } from '../../core/engine.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
@@ -29,7 +30,7 @@ export interface PortWaitsModules {
 export interface PortWait {
   readonly taskId: string;
   readonly containerId: string;
-  readonly revision: Pick<TaskContext['revision'], 'serviceId' | 'specVersion' | 'ports'>;
+  readonly revision: Pick<TaskContext['revision'], 'serviceId' | 'specVersion' | 'ports' | 'serviceLabels'>;
   /** Called with the reason while the container does not listen. */
   readonly explain: (reason: string) => void;
 }
@@ -87,7 +88,7 @@ export class PortWaits {
 
   #missing({ containerId, revision }: PortWait): readonly PortConfig[] {
     const { Pid } = this.#modules.containers.summary(containerId).state;
-    return (revision.ports ?? []).filter((port) => !this.#modules.network.listens(Pid, [port]));
+    return servedPortsOf(revision).filter((port) => !this.#modules.network.listens(Pid, [port]));
   }
 
   #gaveUp(wait: PortWait): string {
@@ -107,7 +108,7 @@ export class PortWaits {
 }
 
 function portsOf({ revision }: PortWait): readonly PortConfig[] {
-  return revision.ports ?? [];
+  return servedPortsOf(revision);
 }
 
 function keyOf({ revision: { serviceId, specVersion } }: PortWait): string {
@@ -115,6 +116,6 @@ function keyOf({ revision: { serviceId, specVersion } }: PortWait): string {
 }
 
 function reasonOf(ports: readonly PortConfig[]): string {
-  const names = ports.map(({ protocol, targetPort }) => `${targetPort}/${protocol}`);
-  return `nothing listens on port ${names.join(', ')}`;
+  const names = new Set(ports.map(({ protocol, targetPort }) => `${targetPort}/${protocol}`));
+  return `nothing listens on port ${[...names].join(', ')}`;
 }

@@ -1,5 +1,6 @@
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -231,11 +232,14 @@ function endpointsOf({ networks, revision }: TaskContext): CreateRequest['endpoi
 
 function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
+  const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
   return {
     attachments: task.networks.flatMap((attachment) =>
       attachmentOf(attachment, byId.get(attachment.networkId), revision.task),
     ),
-    mesh: (revision.ports ?? []).some(({ publishMode }) => publishMode === 'ingress'),
+    mesh:
+      (revision.ports ?? []).some(({ publishMode }) => publishMode === 'ingress') ||
+      (loopbackPorts !== undefined && !networks.some(({ driver }) => driver === 'host' || driver === 'null')),
   };
 }
 
