@@ -2,6 +2,8 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { HOSTS } from '#proto/types/settings/http-types.ts';
+import { bindingOf, type LoopbackPort } from '#proto/types/settings/loopback-ports.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { DYNAMIC_PORTS } from '../../allocator/ports.ts';
 import { ROUTED_HOSTS_MAX } from '../../control/routes/checks.ts';
@@ -78,6 +80,7 @@ export class Addresses {
   readonly #project: string;
   readonly #own: readonly ServiceSpec[];
   readonly #others: readonly ServiceSpec[];
+  #taken: ReadonlySet<string> | undefined;
 
   constructor(view: StoreView, specs: readonly OwnedSpec[], project: string) {
     this.#view = view;
@@ -89,35 +92,52 @@ export class Addresses {
   /** Throws FORBIDDEN for a host or port that the project may not have, and CONFLICT for one that others use. */
   check(specs: readonly ServiceSpec[]): void {
     if (specs.some(({ endpoint }) => endpoint?.ports?.length)) this.#checkPorts(specs);
+    for (const spec of specs)
+      for (const port of settingsOf(spec).loopbackPorts ?? []) throwIf(this.loopbackRefusalOf(spec, port));
     if (specs.some((spec) => routesOf(spec).length > 0)) this.#checkRoutes(specs);
+  }
+
+  /** Returns why the project may not publish a port at a loopback address; undefined if it may. */
+  loopbackRefusalOf(spec: ServiceSpec, port: LoopbackPort): ShoalError | undefined {
+    const [name = ''] = portsOf([port]);
+    const isHeld = this.#own.some((own) =>
+      settingsOf(own).loopbackPorts?.some((each) => bindingOf(each) === bindingOf(port)),
+    );
+    return isHeld ? undefined : this.#refusalOf(spec, name, 'choose a port');
+  }
+
+  /** Returns why the project may not begin to publish a port, such as `80/tcp`; undefined if it may. */
+  #refusalOf(spec: ServiceSpec, port: string, choice: string): ShoalError | undefined {
+    const granted = this.#view.projects.get(this.#project)?.ports ?? [];
+    const number = Number.parseInt(port, 10);
+    const isDynamic = number >= DYNAMIC_PORTS.first && number <= DYNAMIC_PORTS.last;
+    const advice = `${choice} from ${DYNAMIC_PORTS.first} to ${DYNAMIC_PORTS.last}`;
+    if (!isDynamic && !granted.some((range) => portsOverlap(range, port)))
+      return this.#notGranted(spec, 'port', port, advice);
+    this.#taken ??= this.#portsOfOthers();
+    return this.#taken.has(port) ? inUse(spec, `port ${port}`) : undefined;
+  }
+
+  #portsOfOthers(): Set<string> {
+    const view = this.#view;
+    const allocated = [...view.services.all()].filter(
+      (each) => projectOf(view, 'service', each) !== this.#project,
+    );
+    const ofUsers = view.accessPorts.first();
+    return new Set([
+      ...[...this.#others, ...allocated].flatMap(({ endpoint }) => portsOf(endpoint?.ports)),
+      ...this.#others.flatMap((spec) => portsOf(settingsOf(spec).loopbackPorts)),
+      ...(ofUsers?.isEnabled ? [`${ofUsers.port}/tcp`] : []),
+    ]);
   }
 
   /** A project keeps the ports that its services publish, also those that an administrator has given them. */
   #checkPorts(specs: readonly ServiceSpec[]): void {
     const view = this.#view;
-    const granted = view.projects.get(this.#project)?.ports ?? [];
     const held = new Set(this.#own.flatMap(({ endpoint }) => portsOf(endpoint?.ports)));
-    const allocated = [...view.services.all()].filter(
-      (each) => projectOf(view, 'service', each) !== this.#project,
-    );
-    const taken = new Set(
-      [...this.#others, ...allocated].flatMap(({ endpoint }) => portsOf(endpoint?.ports)),
-    );
-    const ofUsers = view.accessPorts.first();
-    if (ofUsers?.isEnabled) taken.add(`${ofUsers.port}/tcp`);
     for (const spec of specs) {
-      for (const port of portsOf(spec.endpoint?.ports).filter((each) => !held.has(each))) {
-        const number = Number.parseInt(port, 10);
-        const isDynamic = number >= DYNAMIC_PORTS.first && number <= DYNAMIC_PORTS.last;
-        if (!isDynamic && !granted.some((range) => portsOverlap(range, port)))
-          throw this.#notGranted(
-            spec,
-            'port',
-            port,
-            `leave the published port out, or choose one from ${DYNAMIC_PORTS.first} to ${DYNAMIC_PORTS.last}`,
-          );
-        if (taken.has(port)) throw inUse(spec, `port ${port}`);
-      }
+      for (const port of portsOf(spec.endpoint?.ports).filter((each) => !held.has(each)))
+        throwIf(this.#refusalOf(spec, port, 'leave the published port out, or choose one'));
       const port = heldIngressPort(view.cluster?.spec, { spec })?.port;
       if (
         port !== undefined &&
@@ -167,6 +187,10 @@ export class Addresses {
       `service ${name}: the ${kind} ${value} is not allowed in project ${project}: ${advice}. An administrator can allow it: shoal project update ${project} --${kind === 'host' ? 'domain' : kind} '${value}'`,
     );
   }
+}
+
+function throwIf(refusal: ShoalError | undefined): void {
+  if (refusal !== undefined) throw refusal;
 }
 
 function inUse({ name }: ServiceSpec, what: string): ShoalError {

@@ -30,6 +30,17 @@ const NAMES_MAX = 10_000;
 /** Rows of removed objects that one transaction deletes. */
 const SWEPT_MAX = 100;
 
+/** Returns the projects that a caller's new objects could go to. The caller must choose unless there is exactly one. */
+export function projectsForNewObjects(caller: Caller): string[] {
+  if (caller.project !== undefined) return [caller.project];
+  const granted = caller.rights.grants
+    .map(({ project }) => project)
+    .filter((each) => mayTake(caller, 'deploy', each));
+  return caller.rights.isAdministrator || granted.includes(ALL_PROJECTS)
+    ? [DEFAULT_PROJECT]
+    : [...new Set(granted)];
+}
+
 /** Gives the new objects of one transaction to projects. */
 export class Claims {
   /** The changes of owners, which the draft already has. */
@@ -139,15 +150,8 @@ export class Claims {
   }
 
   #chosenProject(): string {
-    const { caller } = this;
-    const granted = caller.rights.grants
-      .map(({ project }) => project)
-      .filter((each) => mayTake(caller, 'deploy', each));
-    const choices =
-      caller.rights.isAdministrator || granted.includes(ALL_PROJECTS)
-        ? [DEFAULT_PROJECT]
-        : [...new Set(granted)];
-    const [project, other] = caller.project === undefined ? choices : [caller.project];
+    const choices = projectsForNewObjects(this.caller);
+    const [project, other] = choices;
     if (project === undefined || other !== undefined)
       throw invalid(
         `you may deploy in the projects ${choices.join(', ')}: choose that of new objects with "shoal login HOST --project NAME", or use a token for one project`,

@@ -5,6 +5,7 @@ import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import { imagePrefixFor } from '../../access/images/names.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
+import { withAllowedLoopbackPorts } from '../../access/projects/loopback-ports.ts';
 import { refuseProblems } from '../../control/deployments/deployments.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -98,7 +99,8 @@ async function planned(
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const pinned = await control.deployments.pinImages(wanted, {
+  const allowed = withAllowedLoopbackPorts(store.view(), caller, wanted);
+  const pinned = await control.deployments.pinImages(allowed, {
     signal,
     caller,
     ...(via !== undefined && { via }),
