@@ -127,6 +127,37 @@ test('labels for load balancing: a leaving task learns how long to wait, also wh
   t.is(n1.next()?.putTasks[0]?.drainMs, 1_500);
 });
 
+test('names of Compose: nodes learn how far a task has started only with the label', async (t) => {
+  const before = [createOverlay('net1'), labelled({}), allocationOf('s1', ['net1'])];
+  await using at = await cluster(nodeReady('n1'), ...before);
+  const task = await placeTask(at, { service: 's1', slot: 1, node: 'n1', networks: ['net1'] });
+  const n1 = new Listener(at, 'n1');
+  const phase = async (change: Change): Promise<string | undefined> => {
+    await at.store.update({ changes: [change] });
+    n1.next();
+    return n1.known.endpoints.get(task)?.startPhase;
+  };
+  t.is(await phase(labelled({ 'shoal.names': 'compose' })), 'preparing');
+  t.is(await phase(taskStatusIs(task, TaskState.Starting)), 'starting');
+  t.is(await phase(labelled({})), undefined);
+  t.is(await phase(labelled({ 'shoal.names': 'compose' })), 'starting');
+  t.is(await phase(taskStatusIs(task, TaskState.Running)), undefined);
+});
+
+test('loopback ports: every node gets them, and a task that is older than they are is drained', async (t) => {
+  const before = [createOverlay('net1'), labelled({}), allocationOf('s1', ['net1'])];
+  await using at = await cluster(nodeReady('n1'), nodeReady('n2'), ...before);
+  const task = await placeTask(at, { service: 's1', slot: 1, node: 'n1', networks: ['net1'] });
+  const [n1, n2] = [new Listener(at, 'n1'), new Listener(at, 'n2')];
+  await at.store.update({ changes: [labelled({ 'shoal.ports.loopback': '127.0.0.1:3000:80' })] });
+  t.like(n2.next(), {
+    putServices: [{ loopbackPorts: [{ publishedPort: 3000 }] }],
+    putEndpoints: [{ taskId: task }],
+  });
+  await at.store.update({ changes: [{ kind: 'setDesired', taskId: task, desired: TaskState.Shutdown }] });
+  t.is(n1.next()?.putTasks[0]?.drainMs, 5_000);
+});
+
 test('tasks: an ended task and its revision stay assigned until the task is reaped', async (t) => {
   await using at = await cluster(nodeReady('n1'), service('s1'));
   const task = await placeTask(at, { service: 's1', slot: 1, node: 'n1' });

@@ -3,6 +3,7 @@ import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import { autoscalingOf } from '#manager/orchestrator/autoscale/settings.ts';
 import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { editDistance } from '#proto/base/text.ts';
 import { serviceSpec } from '#proto/convert/service.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import {
@@ -110,7 +111,10 @@ test('warnings: a name that lacks one letter leads to its setting', (t) => {
   fc.assert(
     fc.property(fc.constantFrom(...SETTINGS), fc.nat(), ({ kind, label }, number) => {
       const at = 'shoal.'.length + (number % (label.length - 'shoal.'.length));
-      const [warning = ''] = labelWarnings(kind, { [label.slice(0, at) + label.slice(at + 1)]: '' });
+      const typed = label.slice(0, at) + label.slice(at + 1);
+      // `httpsport` is as near to `http-port` as to `https-port`.
+      fc.pre(SETTINGS.every((other) => other.label === label || editDistance(typed, other.label) > 1));
+      const [warning = ''] = labelWarnings(kind, { [typed]: '' });
       t.true(warning.endsWith(`is ${label}`), warning);
     }),
   );

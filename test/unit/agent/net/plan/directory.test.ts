@@ -2,7 +2,7 @@ import test from 'ava';
 import { Directory } from '#agent/net/plan/directory.ts';
 import { makePlan } from '#agent/net/plan/plan.ts';
 import type { SandboxRecord } from '#agent/net/plan/sandbox-record.ts';
-import type { NetworkState } from '#proto/types/assignments.ts';
+import type { EndpointInfo, NetworkState } from '#proto/types/assignments.ts';
 import { Cluster, NETWORK } from '#test/support/net/cluster.ts';
 import { BRIDGE, containerOnBridge, containerOnOverlay, planInputOf } from '#test/support/net/plan-input.ts';
 
@@ -153,4 +153,53 @@ test('isInternalOnly: true only if all networks of the container are internal', 
     directoryOf(undefined, []).isInternalOnly({ ...HERE, attachments: [] }),
     'the mesh alone leads out',
   );
+});
+
+/** Returns `webCluster` with the rules of Compose and the alias `www`. The first task is HERE, the second on node 2. */
+function composeState(tasks: readonly Partial<EndpointInfo>[], mode: 'vip' | 'dnsrr' = 'vip'): NetworkState {
+  const cluster = webCluster(mode);
+  for (const [id, service] of cluster.services)
+    cluster.services.set(id, { ...service, hasComposeNames: true });
+  for (const [at, endpoint] of [...cluster.endpoints.values()].entries()) {
+    const networks = endpoint.networks.map((on) => ({ ...on, aliases: ['WWW'] }));
+    cluster.endpoints.set(endpoint.taskId, { ...endpoint, networks, slot: 1, ...tasks[at] });
+  }
+  return cluster.stateFor(1);
+}
+
+const STARTING = { active: false, startPhase: 'starting' } as const;
+const PREPARING = { active: false, startPhase: 'preparing' } as const;
+
+test('names of Compose: a task finds itself while it starts or is the only replica', (t) => {
+  const answer = (...args: Parameters<typeof composeState>): string => {
+    const directory = directoryOf(composeState(...args));
+    const answers = ['web', 'www', `web.${NETWORK.name}`].map((name) => directory.addressesOf(HERE, name));
+    return [...new Set(answers.map(String))].join(' or ');
+  };
+  t.is(answer([STARTING, {}]), '10.0.1.11', 'beside the task that it replaces');
+  t.is(answer([PREPARING, { slot: 2 }]), '10.0.1.11', 'before the managers know of its start');
+  t.is(answer([{}, STARTING]), '10.0.1.11', 'the only replica');
+  t.is(answer([{}, { slot: 2 }]), '10.0.1.200', 'one of two replicas');
+  t.is(answer([{ active: false }, {}]), '10.0.1.200', 'a leaving task');
+  t.is(answer([STARTING, {}], 'dnsrr'), '10.0.1.11');
+  t.is(answer([STARTING, { slot: 2 }], 'dnsrr'), '10.0.1.11,10.0.1.21');
+});
+
+test('names of Compose: lead other containers to starting tasks only while none is healthy', (t) => {
+  const client = containerOnOverlay('c', '10.0.1.50', 2);
+  const reached = (...tasks: Partial<EndpointInfo>[]): unknown => {
+    const state = composeState(tasks);
+    const parts =
+      makePlan(planInputOf(state, [client]))
+        .fragments.get('service:Web')
+        ?.values() ?? [];
+    const balanced = [...parts].flatMap(({ chains }) => chains.flatMap(({ to }) => to?.addresses ?? []));
+    t.deepEqual(directoryOf(state, [client]).addressesOf(client, 'web'), ['10.0.1.200']);
+    t.deepEqual(directoryOf(state, [client]).addressesOf(client, 'tasks.web'), balanced);
+    return balanced;
+  };
+  t.deepEqual(reached(STARTING, STARTING), ['10.0.1.11', '10.0.1.21']);
+  t.deepEqual(reached(PREPARING, STARTING), ['10.0.1.21']);
+  t.deepEqual(reached(STARTING, {}), ['10.0.1.21']);
+  t.deepEqual(reached(STARTING, { active: false, standby: true }), ['10.0.1.21']);
 });

@@ -119,16 +119,25 @@ test('devices: paths and requests for GPUs become devices, GPUs by their CDI nam
   );
 });
 
-test('ports: one that is limited to an address is never published', (t) => {
-  for (const host_ip of ['127.0.0.1', '127.8.0.1', '::1', '192.0.2.7', 'fd00::1']) {
+test('ports: one that is limited to an address is never public', (t) => {
+  const outcomeOf = (port: object): unknown[] => {
     const { spec, problems, warnings } = translatedService({
-      ports: [{ host_ip, target: 80, published: '8080' }],
+      ports: [{ target: 80, published: '8080', ...port }],
     });
     t.is(spec.endpoint?.ports, undefined);
-    const isLoopback = /^(127|::1)/.test(host_ip);
-    t.deepEqual([problems.length, warnings.length], isLoopback ? [0, 1] : [1, 0]);
-    t.regex([...problems, ...warnings][0]?.Message ?? '', /write "8080:80"/);
-  }
+    return [spec.labels?.['shoal.ports.loopback'], problems.length, warnings.length];
+  };
+  t.deepEqual(outcomeOf({ host_ip: '127.8.0.1' }), ['127.8.0.1:8080:80', 0, 0]);
+  t.deepEqual(outcomeOf({ host_ip: '::1', protocol: 'udp', mode: 'host' }), ['[::1]:8080:80/udp/host', 0, 0]);
+  t.deepEqual(outcomeOf({ host_ip: '127.0.0.1', published: '' }), [undefined, 0, 1]);
+  t.like(outcomeOf({ host_ip: '127.0.0.1', published: '1000-2000' }).slice(1), [0, 1]);
+  for (const host_ip of ['192.0.2.7', 'fd00::1']) t.deepEqual(outcomeOf({ host_ip }), [undefined, 1, 0]);
+});
+
+test('names: follow the rules of Compose, except for jobs and if the file chooses', (t) => {
+  const rulesOf = (deploy: object): unknown => translatedService({ deploy }).spec.labels?.['shoal.names'];
+  const deploys = [{}, { mode: 'replicated-job' }, { labels: { 'shoal.names': 'swarm' } }];
+  t.deepEqual(deploys.map(rulesOf), ['compose', undefined, 'swarm']);
 });
 
 test('ports: the default address of a network limits those that name none', (t) => {
@@ -144,8 +153,7 @@ test('ports: the default address of a network limits those that name none', (t) 
     spec.endpoint?.ports?.map(({ publishedPort }) => publishedPort),
     [80],
   );
-  t.deepEqual(placesOf(warnings), ['web ports']);
-  t.regex(warnings[0]?.Message ?? '', /5432 is not published.*write "0\.0\.0\.0:5432:5432"/);
+  t.deepEqual([spec.labels?.['shoal.ports.loopback'], warnings], ['127.0.0.1:5432:5432', []]);
 });
 
 test('ports: those that internal networks keep closed on one machine are warned of', (t) => {

@@ -330,3 +330,25 @@ test("hosts and ports: those of the users' port are closed, whatever a project w
   ])
     t.regex(await lab.refusedService(ANN, each), /^40[09] .* in use (outside the project|by the managers)/);
 });
+
+test('loopback ports: need a grant, give no right to the public port, and a deployment leaves others out', async (t) => {
+  await using lab = await ProjectLab.open();
+  const label = 'shoal.ports.loopback';
+  const local = (name: string, ...ports: number[]): ReturnType<typeof spec> =>
+    spec(name, { labels: { [label]: ports.map((port) => `127.0.0.1:${port}:80`).join() } });
+  t.regex(await lab.refusedService(ANN, local('db', 5432)), /^403 .*--port '5432\/tcp'$/);
+  await lab.create(BOB, local('feed', 30_001));
+  for (const taking of [local('web', 30_001), spec('web', { port: 30_001 })])
+    t.regex(await lab.refusedService(ANN, taking), /^409 .*in use outside the project/);
+  await lab.create({ ...ADMINISTRATOR, project: 'shop' }, local('given', 6000));
+  t.regex(await lab.refusedService(ANN, spec('web', { port: 6000 })), /^403 /);
+  lab.api.caller = ANN;
+  const request = { Services: [local('cart_db', 5432, 6000, 30_001, 30_002)] };
+  const { Warnings = [] } = await lab.plan(request, 'cart');
+  t.deepEqual(
+    Warnings.flatMap((warning) => /^\S+ is not published/.exec(warning) ?? []),
+    ['127.0.0.1:5432/tcp is not published', '127.0.0.1:30001/tcp is not published'],
+  );
+  await lab.deploy(request, 'cart');
+  t.is(lab.view.services.byName('cart_db')?.spec.labels?.[label], '127.0.0.1:6000:80,127.0.0.1:30002:80');
+});

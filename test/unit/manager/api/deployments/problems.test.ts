@@ -285,3 +285,19 @@ test('placement: a limit above the processors of every node is refused, and no r
   const large = service('c', { task: { Resources: { Reservations: { MemoryBytes: 64 * GIB } } } });
   t.regex(JSON.stringify(await lab.problems({ Services: [large] })), /lower the memory reservation/);
 });
+
+test('loopback ports: replace no task, and a conflict is a warning', async (t) => {
+  await using lab = await StackLab.open();
+  const Labels = { 'shoal.names': 'compose', 'shoal.ports.loopback': '127.0.0.1:3000:80,127.0.0.1:8080:80' };
+  await lab.deploy({ Services: [service('blog_web', { Labels })] }, 'blog');
+  await lab.deploy({ Services: [service('web'), service('proxy', publishing(8080))] });
+  const tasks = (): string[] => [...lab.view.tasks.all()].map(({ id, desired }) => `${id} ${desired}`);
+  const before = tasks();
+  const request = { Services: [service('web', { Labels }), service('proxy', publishing(8080))] };
+  const [shared, taken] = (await lab.plan(request)).Warnings ?? [];
+  t.regex(shared ?? '', /shop_web: 127.0.0.1:3000\/tcp is also a port of service blog_web/);
+  t.regex(taken ?? '', /127.0.0.1:8080\/tcp is not published, because service shop_proxy/);
+  await lab.deploy(request);
+  t.like(lab.view.services.byName('shop_web')?.spec.labels, Labels);
+  t.deepEqual(tasks(), before);
+});
