@@ -17,6 +17,9 @@ import { eventually, waitFor } from '#test/support/wait-for.ts';
 const NO_ANSWER = 'no answer';
 const CURL = ['curl', '--noproxy', '*', '-sfg', '--connect-timeout', '2', '-m', '30'];
 
+/** httpd listens only at numeric addresses. */
+const OWN_ADDRESS = '`nslookup -type=a bound | sed -n "s/^Address: //p"`';
+
 /** Returns a service on one node that answers with `text`. It runs `before` first. */
 function server(node: string, text: string, more: object = {}, before = 'true'): object {
   return {
@@ -90,7 +93,7 @@ scenario(
         before,
       ),
       client: server('m1', 'client'),
-      bound: server('m1', 'bound', { command: ['sh', '-c', 'sleep 1; exec httpd -f -p bound:80'] }),
+      bound: server('m1', 'bound', { command: ['sh', '-c', `sleep 1; exec httpd -f -p ${OWN_ADDRESS}:80`] }),
     });
     await deploy(cluster, 'own', version('one'));
     const request = (): Promise<string> =>
