@@ -52,7 +52,14 @@ const MODULES: Readonly<Record<string, Module>> = {
   },
   'manager/store': { sees: ['proto', 'manager/store', 'manager/consensus'], packages: ['sorted-btree'] },
   'manager/orchestrator': {
-    sees: ['manager/orchestrator', 'manager/store', 'proto/types', 'proto/base', 'scheduler'],
+    sees: [
+      'manager/orchestrator',
+      'manager/access/policy/service.ts',
+      'manager/store',
+      'proto/types',
+      'proto/base',
+      'scheduler',
+    ],
     packages: [],
     pure: true,
   },

@@ -141,6 +141,26 @@ export interface TaskExtras {
   readonly resources?: readonly GenericResource[];
 }
 
+/** A command that runs once in a container. Empty values mean those of the container. */
+export interface SingleCommand {
+  /** Identifies the command within its container. */
+  readonly name: string;
+  /** After this time the command is killed with its children. */
+  readonly limitMs: number;
+  readonly cmd: readonly string[];
+  readonly user: string;
+  readonly privileged: boolean;
+  readonly workingDir: string;
+  readonly env: readonly string[];
+}
+
+/** `late`: the command has reached its time limit. `unstarted`: `output` is the reason. */
+export type CommandOutcome =
+  | { readonly kind: 'succeeded' }
+  | { readonly kind: 'failed'; readonly exitCode: number; readonly output: string }
+  | { readonly kind: 'late'; readonly output: string }
+  | { readonly kind: 'unstarted'; readonly output: string };
+
 export interface Containers {
   /**
    * Creates a container. Throws NOT_FOUND `No such image: …`, or CONFLICT if the name is in use; a failure leaves
@@ -168,6 +188,11 @@ export interface Containers {
   waitUntilHealthy(idOrName: string, signal: AbortSignal): Promise<void>;
   /** Resolves when the container becomes `unhealthy`; rejects when the signal aborts. */
   waitUntilUnhealthy(idOrName: string, signal: AbortSignal): Promise<void>;
+  /**
+   * Runs a command, unless one of its name has finished in this container, and returns the outcome, which outlives the daemon.
+   * Its background processes stay. If the signal aborts, kills it and rejects; it may then run again.
+   */
+  runOnce(idOrName: string, command: SingleCommand, signal: AbortSignal): Promise<CommandOutcome>;
   summary(idOrName: string): ContainerSummary;
   /** Returns the TCP ports that the container's image exposes; see `imagePortsOf`. */
   imagePorts(idOrName: string): Promise<readonly number[]>;

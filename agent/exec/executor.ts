@@ -38,7 +38,7 @@ export interface TaskController {
   /** Pulls the image and creates the container. Calls `explain` with the reason for a delay, and undefined when it ends. */
   prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void>;
   /**
-   * Starts the container. Resolves when it is healthy and listens on its service's ports, or has exited with code 0;
+   * Starts the container and runs its hooks. Resolves when it is healthy and listens on its service's ports, or has exited with code 0;
    * throws if it fails before. While it does not listen, `explain` is called with the reason. If it still does not
    * listen at the end of the waiting time, resolves with that reason.
    */
@@ -50,10 +50,12 @@ export interface TaskController {
    * change during the wait; without one, the limit is LIMITS.drainBusyMsMax.
    */
   drain(signal: AbortSignal, drainMs?: () => number | undefined): Promise<void>;
-  /** Stops the container: stop signal, grace period, SIGKILL. Resolves at once if it does not run. */
+  /** Stops the container: hooks, stop signal, grace period, SIGKILL. Resolves at once if it does not run. */
   shutdown(signal: AbortSignal): Promise<void>;
   /** Removes the container with its networks and anonymous volumes. */
   remove(signal: AbortSignal): Promise<void>;
+  /** Replaces the hooks of `shutdown`; see `AssignedTask.preStop`. Absent if the executor runs no commands. */
+  setPreStop?(label: string): void;
   phase(): TaskPhase;
   info(): RunInfo;
   /** Absent if the executor's tasks have no network. */

@@ -15,7 +15,7 @@ import { parseSchedule } from '../orchestrator/schedules/settings.ts';
  * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
 const STRICT_NAMES =
-  /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api)(\.|$))/;
+  /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api|join|hook)(\.|$))/;
 
 const NEED_REQUESTS = [
   'canaryPercent',
@@ -47,6 +47,7 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   checkAutoscaling(spec);
   checkSteering(spec);
   checkSocket(spec);
+  checkJoin(spec);
   parseSchedule(spec);
 }
 
@@ -149,6 +150,35 @@ function checkSocket(spec: ServiceSpec): void {
   const mount = spec.task.container.mounts?.find(({ target }) => SOCKET_LINKS.includes(target));
   if (mount !== undefined)
     throw refusal(spec, SERVICE_SETTINGS.apiRole, `provides ${mount.target} itself: remove that mount`);
+}
+
+/** Refuses settings of the namespaces that the tasks take from another service. */
+function checkJoin(spec: ServiceSpec): void {
+  const { joins, joinedNamespaces } = settingsOf(spec);
+  if (joins === undefined) return;
+  if (joins.fullNames.includes(spec.name))
+    throw refusal(spec, SERVICE_SETTINGS.joins, `${joins.service} is the service itself`);
+  const { networks, container } = spec.task;
+  const settings = {
+    network: {
+      networks: networks?.length,
+      'published ports': spec.endpoint?.ports?.length,
+      routes: routesOf(spec).length,
+      hostname: container.hostname,
+      'extra hosts': container.hosts?.length,
+      'DNS servers': container.dns?.nameservers?.length,
+    },
+    pid: { 'PID mode': container.pidMode },
+    ipc: { 'IPC mode': container.ipcMode },
+  };
+  const [own] =
+    joinedNamespaces.flatMap((each) => Object.entries(settings[each])).find(([, isSet]) => isSet) ?? [];
+  if (own !== undefined)
+    throw refusal(
+      spec,
+      SERVICE_SETTINGS.joins,
+      `the tasks have the ${own} of ${joins.service}: move that setting there`,
+    );
 }
 
 function refusal({ labels }: ServiceSpec, { label }: Setting, reason: string): ShoalError {

@@ -16,6 +16,7 @@ import {
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import type { DataPlaneRows, SharedTable } from './data-plane.ts';
+import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
@@ -147,7 +148,13 @@ function selfOf(view: StoreView, nodeId: NodeId): NodeSelf | undefined {
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
   const task = view.tasks.get(id);
   return task?.nodeId === nodeId && isAssigned(task)
-    ? { ...assignedTask(task), ...drainOf(view, task), ...routePortsOf(view, task), ...ownerOf(view, task) }
+    ? {
+        ...assignedTask(task),
+        ...drainOf(view, task),
+        ...routePortsOf(view, task),
+        ...ownerOf(view, task),
+        ...preStopOf(view, task),
+      }
     : undefined;
 }
 

@@ -58,6 +58,7 @@ export function assignedTask(task: Task): AssignedTask {
     networks: task.networks,
     released: task.released ?? false,
     ...(task.leavingVersion === undefined ? {} : { leavingVersion: task.leavingVersion }),
+    ...(task.joinedTaskId === undefined ? {} : { joinedTaskId: task.joinedTaskId }),
   };
 }
 

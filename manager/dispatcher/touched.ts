@@ -5,6 +5,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hasRoutes } from '../store/row-tables.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
+import { changesPreStop } from './hooks.ts';
 import { ingressChanges } from './ingress/changed.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';
 import { pacingFor } from './pacing.ts';
@@ -203,9 +204,9 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
   return [...ownTaskTouches(event, view), ...balancingTouches(event, view)];
 }
 
-/** Resends the tasks whose rows follow the service's current labels: all for its routes, stopping ones for its drain time. */
+/** Resends the tasks whose rows follow the service's current labels: all for its routes and hooks, stopping ones for its drain time. */
 function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  const concernsAll = mayChangeRoutePorts(previous, row);
+  const concernsAll = mayChangeRoutePorts(previous, row) || changesPreStop(previous, row);
   if (!concernsAll && settingsOf(previous?.spec).drainMs === settingsOf(row?.spec).drainMs) return [];
   const tasks = view.tasks.byService(id as ServiceId).filter((task) => concernsAll || isAskedToStop(task));
   return tasks.flatMap((task) =>

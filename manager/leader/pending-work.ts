@@ -7,6 +7,7 @@ import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
+import { neighboursOf } from '../orchestrator/dependencies/partners.ts';
 import { isUpdateHeld } from '../orchestrator/dependencies/waiting.ts';
 import { stackOf } from '../orchestrator/deployments/stack.ts';
 import { volumesInScope } from '../orchestrator/in-scope.ts';
@@ -44,8 +45,8 @@ export class PendingWork {
   readonly #volumeTimers = new RequeueTimers<string>();
   readonly #stackTimers = new RequeueTimers<string>();
   /**
-   * Services with tasks that have no address or node, or whose update waits for a dependency. Any change may end the wait, so
-   * each change requeues them.
+   * Services with tasks that have no address or node, whose update waits for a dependency, or that share namespaces. Any change
+   * may concern them, so each change requeues them.
    */
   readonly #unplaced = new Set<ServiceId>();
   /** Volumes that have to leave their node and wait for a target or for their turn, with their users. Also requeued by each change. */
@@ -149,7 +150,9 @@ export class PendingWork {
     for (const id of services) {
       const tasks = view.tasks.lazyByService(id);
       const isUnplaced = tasks.some((task) => task.state < TaskState.Assigned && !isAskedToStop(task));
-      this.#unplaced[isUnplaced || isUpdateHeld(view, id) ? 'add' : 'delete'](id);
+      const neighbours = neighboursOf(view, id);
+      this.#unplaced[isUnplaced || neighbours.length > 0 || isUpdateHeld(view, id) ? 'add' : 'delete'](id);
+      for (const neighbour of neighbours) this.#unplaced.add(neighbour.id);
       this.#stopping[tasksAwaitingRelease(view, id).length > 0 ? 'add' : 'delete'](id);
     }
   }

@@ -3,6 +3,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
+import { servesLeavingHost } from './dependencies/joins.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { hasCanariesBeside, type ServiceState } from './service-state.ts';
@@ -59,6 +60,8 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
   if (successor === undefined) return Number.POSITIVE_INFINITY;
   if (task.status.state !== TaskState.Running) return 0;
   if (staysBesideCanary(state, slot, task)) return Number.POSITIVE_INFINITY;
+  if (servesLeavingHost(state.view, task) && slotOrderOf(state, slot) === 'start-first')
+    return Number.POSITIVE_INFINITY;
   if (successor.status.state === TaskState.Running) return 0;
   if (slotOrderOf(state, slot) === 'start-first') {
     // The old task must leave an unsuitable node even if there is no other node for the successor.

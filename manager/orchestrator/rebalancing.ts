@@ -5,6 +5,7 @@ import { filterNodes } from '#scheduler/filter-nodes.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { crowdedNodes, taskSharesPerNode } from '#scheduler/rebalance.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
+import { partnersOf } from './dependencies/partners.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import type { Progress } from './update-progress.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
@@ -30,13 +31,15 @@ export function mayRebalanceAtMs({ state, config }: Progress): number {
   return Math.max(...state.slots.map(sinceMs)) + config.monitorNs / NS_PER_MS;
 }
 
-/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data. */
+/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
 export function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
   const { slots, view } = progress.state;
   const moving = new Set<Slot>();
   for (const nodeId of nodesToMoveFrom(progress, usage)) {
     const mayMove = (slot: Slot): boolean =>
-      newestOf(slot).nodeId === nodeId && boundVolumesOf(view, newestOf(slot)).length === 0;
+      newestOf(slot).nodeId === nodeId &&
+      boundVolumesOf(view, newestOf(slot)).length === 0 &&
+      partnersOf(view, newestOf(slot)).length === 0;
     const slot = slots.findLast((each) => !moving.has(each) && mayMove(each));
     if (slot !== undefined) moving.add(slot);
   }

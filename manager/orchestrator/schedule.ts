@@ -8,6 +8,8 @@ import { blockedTaskChange, type Change } from '../store/changes.ts';
 import { mayWriteTable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
+import { withJoins } from './dependencies/join-pins.ts';
+import { wantedHostOf } from './dependencies/joins.ts';
 import { EMPTY_PLAN, indivisible, joinPlans } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 import { nextGeneration } from './volumes/operations/operation.ts';
@@ -40,7 +42,7 @@ function awaitsRecords(view: StoreView, task: Task, nowMs: number): boolean {
   return !isRecorded && mayWriteTable('volume', view, nowMs);
 }
 
-/** Separates the tasks that their volumes make wait from those that may be placed. */
+/** Separates the tasks that their volumes or hosts make wait from those that may be placed. */
 function applyPins(
   view: StoreView,
   pending: readonly Task[],
@@ -48,7 +50,7 @@ function applyPins(
   const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
   const held: { task: Task; reason: string }[] = [];
   for (const task of pending) {
-    const pin = pinOf(view, task);
+    const pin = withJoins(view, task, pinOf(view, task));
     if (typeof pin === 'string') held.push({ task, reason: pin });
     else free.push(task);
     if (typeof pin === 'object') pins.set(task.id, pin);
@@ -60,7 +62,13 @@ function applyPins(
 function assignments(view: StoreView, placed: Placement['placed']): Plan {
   const chosen = new Map<string, NodeId>();
   const plans = placed.map(({ task, nodeId }): Plan => {
-    const assignment: Change = { kind: 'assignTask', taskId: task.id, nodeId };
+    const host = wantedHostOf(view, task);
+    const assignment: Change = {
+      kind: 'assignTask',
+      taskId: task.id,
+      nodeId,
+      ...(host && { joinedTaskId: host.id }),
+    };
     const volumes = boundVolumesOf(view, task);
     if (volumes.some(({ id }) => (chosen.get(id) ?? nodeId) !== nodeId)) return EMPTY_PLAN;
     const moved = volumes.filter(({ id, data }) => !chosen.has(id) && data?.nodeId !== nodeId);

@@ -1,5 +1,4 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { haveSameSockets } from '#proto/types/access/task-socket.ts';
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
@@ -7,6 +6,7 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
+import { startSameTasks } from '#proto/types/settings/task-labels.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
 import {
   isJob,
@@ -22,7 +22,9 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
+import { hasLostHost, settingsOfTask } from './dependencies/joins.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
+import { partnerVolumeOf } from './dependencies/partners.ts';
 import { type PlacementCheck, serviceCheckOf } from './placement.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
 import { Deadline } from './updates/deadline.ts';
@@ -30,7 +32,7 @@ import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
  * Why a task must be replaced. lost: its node is down or was removed. drained: its node is drained. unsuitable: its
- * node does not satisfy the placement. outdated: it runs an old spec.
+ * node does not satisfy the placement, or it is apart from a task whose namespaces it must share. outdated: it runs an old spec.
  */
 export type ReplaceReason = 'lost' | 'drained' | 'unsuitable' | 'outdated';
 
@@ -115,18 +117,28 @@ export class ServiceState {
    * Returns why a task must be replaced; undefined if it need not be. A task at its volume's data is not replaced to leave the
    * node, because the successor would run there, too: the move of the volume stops it.
    */
-  misfitOf(task: Placed): ReplaceReason | undefined {
+  misfitOf(task: Task | LazyTask): ReplaceReason | undefined {
     const node = task.nodeId === undefined ? undefined : this.view.nodes.get(task.nodeId);
     if (task.nodeId !== undefined && isGone(node)) return 'lost';
     if (node === undefined && this.#needsCurrentSpec(task)) return 'unsuitable';
     const isWaiting = this.#waitingSlots.has(slotKeyOf(task)) || this.awaitsMove(task.slot);
     // While a slot waits for dependencies, canaries or a move, it keeps the old spec, so that placement applies to it.
     const specVersion = isWaiting ? task.specVersion : undefined;
-    if (node !== undefined && !this.#hasDataOn(node, task.slot, specVersion)) {
-      if (node.spec.availability === 'drain') return 'drained';
-      if (!this.suits(node, specVersion)) return 'unsuitable';
-    }
-    return this.isOutdated(task) && !isWaiting ? 'outdated' : undefined;
+    const ofNode = node && this.#misfitOn(node, task, specVersion);
+    return ofNode ?? (this.isOutdated(task) && !isWaiting ? 'outdated' : undefined);
+  }
+
+  /** A task that joins another leaves a drained node with its host, and the host with the data of either. */
+  #misfitOn(node: Node, task: Task | LazyTask, specVersion: number | undefined): ReplaceReason | undefined {
+    const isOfSpec = task.specVersion === this.service.specVersion;
+    const { joins } = isOfSpec ? settingsOf(this.service.spec) : settingsOfTask(this.view, task);
+    if (joins && hasLostHost(this.view, 'task' in task ? task.task : task)) return 'unsuitable';
+    if (this.#hasDataOn(node, task.slot, specVersion)) return undefined;
+    const shared = joins ? undefined : partnerVolumeOf(this.view, task);
+    if (shared !== undefined && this.volumesOf(task.slot, specVersion).length === 0)
+      return shared.data?.nodeId === node.id ? undefined : 'unsuitable';
+    if (node.spec.availability === 'drain' && !joins) return 'drained';
+    return this.suits(node, specVersion) ? undefined : 'unsuitable';
   }
 
   get hasVolumes(): boolean {
@@ -333,7 +345,7 @@ export function haveSameTasks(a: Revision, b: Revision): boolean {
 
 function differenceOf(revision: Template, spec: Template): Difference {
   if (!sameValue(portsOf(revision.ports), portsOf(spec.ports))) return 'all';
-  if (!haveSameSockets(revision.serviceLabels, spec.serviceLabels)) return 'all';
+  if (!startSameTasks(revision.serviceLabels, spec.serviceLabels)) return 'all';
   if (sameValue(revision.task, spec.task)) return 'none';
   const { placement: was, ...before } = comparable(withPinnedImage(revision.task));
   const { placement: is, ...now } = comparable(withPinnedImage(spec.task));

@@ -1,11 +1,13 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import { preStopMsMax, RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { RestartPolicy } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
+import { settingsOfTask } from './dependencies/joins.ts';
 import { triesAnotherNode } from './rejections.ts';
 import { restartDelayMs } from './restart-delay.ts';
 import type { ServiceState } from './service-state.ts';
@@ -141,7 +143,12 @@ export function mayStartAtMs(state: ServiceState, slot: Slot, task: Task, startF
 /** How long a successor waits for a task that was asked to stop. */
 function stopWaitMs(state: ServiceState, task: Task): number {
   const container = state.view.revision(task.serviceId, task.specVersion)?.task.container;
-  return STOP_WAIT_MS + (container?.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS) / NS_PER_MS;
+  const preStop = settingsOf(state.service.spec).preStop ?? settingsOfTask(state.view, task).preStop;
+  return (
+    STOP_WAIT_MS +
+    (preStop ? preStopMsMax(container ?? {}) : 0) +
+    (container?.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS) / NS_PER_MS
+  );
 }
 
 /** Whether the restart policy must decide: the newest task of the slot ended by itself and no other is active. */

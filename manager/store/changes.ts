@@ -96,7 +96,12 @@ export type Change =
       readonly networks: readonly NetworkAttachment[];
     }
   /** Moves a task from Pending to Assigned, if the node still exists. */
-  | { readonly kind: 'assignTask'; readonly taskId: TaskId; readonly nodeId: NodeId }
+  | {
+      readonly kind: 'assignTask';
+      readonly taskId: TaskId;
+      readonly nodeId: NodeId;
+      readonly joinedTaskId?: TaskId;
+    }
   /** The desired state never decreases. A task that reaches Shutdown gets a leavingVersion. */
   | { readonly kind: 'setDesired'; readonly taskId: TaskId; readonly desired: DesiredState }
   /**

@@ -28,7 +28,7 @@ import {
   uint64,
   word,
 } from '#proto/convert/shape.ts';
-import { desiredState, networkAttachments, taskStatus } from '#proto/convert/task.ts';
+import { desiredState, joinedTaskId, networkAttachments, taskStatus } from '#proto/convert/task.ts';
 import type * as wire from '#proto/gen/shoal.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { DeploymentId } from '#proto/types/deployment.ts';
@@ -118,7 +118,7 @@ const bodies: Bodies<Kind> = {
     specVersion: optional(since(REVISIONS, uint64)),
   }),
   allocateTask: messageConverter('allocate task', { taskId, networks: networkAttachments }),
-  assignTask: messageConverter('assign task', { taskId, nodeId }),
+  assignTask: messageConverter('assign task', { taskId, nodeId, joinedTaskId }),
   setDesired: messageConverter('set desired state', { taskId, desired: desiredState }),
   setTaskStatus: messageConverter('set task status', { taskId, status: taskStatus }),
   releaseTask: messageConverter('release task', { taskId }),

@@ -3,6 +3,7 @@ import type { Deployment, DeploymentId } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { ContainerAttachment, Node, Revision, Service } from '#proto/types/objects.ts';
+import { TASK_SETTINGS } from '#proto/types/settings/task-table.ts';
 import { nodesOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { compareTexts, Tree } from './tree.ts';
@@ -125,9 +126,14 @@ export function hasRoutes(service: Service | undefined): boolean {
 
 const withRoutes: IndexKey<Service> = (service) => (hasRoutes(service) ? service.id : undefined);
 
+const joining: IndexKey<Service> = ({ id, spec }) =>
+  spec.labels?.[TASK_SETTINGS.joins.label] ? id : undefined;
+
 export class ServiceRows extends NamedRows<Service> {
   /** See `hasRoutes`. */
   readonly withRoutes: TableView<ServiceId, Service> = this.index(withRoutes);
+  /** The services whose tasks run in the namespaces of another. */
+  readonly joining: TableView<ServiceId, Service> = this.index(joining);
 
   /** Returns the services that have no endpoint yet, in order of id. Usually there is none. */
   withoutEndpoint(): Iterable<Service> {
@@ -135,7 +141,7 @@ export class ServiceRows extends NamedRows<Service> {
   }
 
   protected override indexKeys(): readonly IndexKey<Service>[] {
-    return [byName, withoutEndpoint, withRoutes];
+    return [byName, withoutEndpoint, withRoutes, joining];
   }
 }
 

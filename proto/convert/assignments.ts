@@ -76,6 +76,8 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   drainMs: optional(uint32),
   routePorts: optional(optionalList(routePort)),
   project: optional(text),
+  joinedTaskId: optional(id<TaskId>()),
+  preStop: optional(text),
   released: flag,
 });
 

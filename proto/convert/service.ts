@@ -46,6 +46,7 @@ import {
   uint64,
   word,
 } from './shape.ts';
+import { JOINS } from './task.ts';
 import { networkConfigs, taskSpec } from './task-spec.ts';
 
 const endpointMode = word<EndpointMode>('endpoint mode', { vip: true, dnsrr: true });
@@ -108,7 +109,17 @@ const routeLabels = since(ROUTES, textMap, (labels) =>
 );
 
 const TASK_SOCKETS: Need = { release: '0.4.0', what: 'sockets for tasks' };
-const nodeLabels = since(TASK_SOCKETS, routeLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
+/** `pre_stop` is not among them: 0.4.0 deployed files with that key and left it out, which older nodes go on doing. */
+const taskLabels = since(
+  JOINS,
+  since(
+    { release: '0.5.0', what: 'post_start hooks' },
+    routeLabels,
+    (labels) => SERVICE_SETTINGS.postStart.label in labels,
+  ),
+  (labels) => SERVICE_SETTINGS.joins.label in labels,
+);
+const nodeLabels = since(TASK_SOCKETS, taskLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
 
 /**
  * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,

@@ -13,6 +13,7 @@ import {
   optional,
   optionalList,
   optionalTextList,
+  since,
   text,
   uint32,
   uint64,
@@ -56,6 +57,9 @@ export const networkAttachments = list(
   }),
 );
 
+export const JOINS = { release: '0.5.0', what: 'services that share namespaces' };
+export const joinedTaskId = optional(since(JOINS, id<TaskId>()));
+
 export const task = rowConverter<Task, wire.Task>('task', {
   id: id<TaskId>(),
   serviceId: id<ServiceId>(),
@@ -69,4 +73,5 @@ export const task = rowConverter<Task, wire.Task>('task', {
   leavingVersion: optional(uint64),
   released: optional(flag),
   attempt: optional(uint32),
+  joinedTaskId,
 });

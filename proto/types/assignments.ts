@@ -39,6 +39,13 @@ export interface AssignedTask {
   readonly routePorts?: readonly RoutePort[];
   /** The project of the task's service; absent for the default project. */
   readonly project?: string;
+  /** The task in whose namespaces this one runs. */
+  readonly joinedTaskId?: TaskId;
+  /**
+   * The label `shoal.hook.pre-stop` as it applies to the task now. If absent, as after the removal of the service, the last
+   * value stays; at first that of the task's revision.
+   */
+  readonly preStop?: string;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
 }

@@ -24,3 +24,8 @@ export const RESTART_DEFAULTS: Required<RestartPolicy> = {
 };
 
 export const STOP_GRACE_DEFAULT_NS = 10 * SECOND_NS;
+
+/** Returns how long the `pre_stop` hooks of a task may take together: its grace period, and at least the default one. */
+export function preStopMsMax({ stopGracePeriodNs = 0 }: { readonly stopGracePeriodNs?: number }): number {
+  return Math.max(stopGracePeriodNs, STOP_GRACE_DEFAULT_NS) / 1_000_000;
+}

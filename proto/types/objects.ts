@@ -310,6 +310,8 @@ export interface Task extends Stored {
   readonly leavingVersion?: number;
   /** No node balances to the task any more: its node may send the stop signal. */
   readonly released?: boolean;
+  /** The task in whose namespaces this one runs (label `shoal.join`). Set together with the node. */
+  readonly joinedTaskId?: TaskId;
 }
 
 export interface TaskStatus {

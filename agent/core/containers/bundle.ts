@@ -24,7 +24,7 @@ import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '
 import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
-import { containerToJoin, namespacesOf, userNamespaceOf } from './namespaces.ts';
+import { containerToJoin, namespacesOf, networkOwnerOf, userNamespaceOf } from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
 
 type Modules = Pick<
@@ -167,9 +167,9 @@ export class BundleWriter {
 
   #etcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): OciMount[] {
     const { containers, runtime } = this.#modules;
-    const other = containerToJoin(spec.hostConfig.NetworkMode, containers);
-    const folder = runtime.bundle(other?.id ?? spec.id);
-    if (!other) this.writeEtcFiles(spec, sandbox);
+    const owner = networkOwnerOf(spec, containers);
+    const folder = runtime.bundle(owner.id);
+    if (owner === spec) this.writeEtcFiles(spec, sandbox);
     const options = ['rbind', 'rprivate'];
     return ['hosts', 'hostname', 'resolv.conf']
       .filter((file) => existsSync(join(folder, file)))

@@ -2,6 +2,7 @@ import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { imagePortsOf } from '#proto/types/ingress/task-target.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type {
+  CommandOutcome,
   ContainerCounters,
   ContainerExit,
   ContainerSummary,
@@ -9,11 +10,13 @@ import type {
   LogOpts,
   LogRecord,
   MemoryInputs,
+  SingleCommand,
   TaskExtras,
   WaitCondition,
 } from '../engine.ts';
 import type { Execs } from '../execs/execs.ts';
 import type { Attachment } from '../execs/io.ts';
+import { runOnce } from '../execs/run-once.ts';
 import { countersOf } from '../execs/usage.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
 import { requestedSignal, signalNumber } from '../linux/processes/signals.ts';
@@ -308,6 +311,13 @@ export class ContainerEngine implements Containers {
   waitUntilUnhealthy(idOrName: string, signal: AbortSignal): Promise<void> {
     const container = this.find(idOrName);
     return container.waitUntil(() => container.run.health?.Status === 'unhealthy', signal);
+  }
+
+  runOnce(idOrName: string, command: SingleCommand, signal: AbortSignal): Promise<CommandOutcome> {
+    return runOnce(this.find(idOrName), command, signal, {
+      clock: this.#core.clock,
+      execs: this.#modules.execs,
+    });
   }
 
   summary(idOrName: string): ContainerSummary {

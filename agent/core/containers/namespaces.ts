@@ -15,6 +15,14 @@ export function containerToJoin(mode: string | undefined, containers: ContainerS
   return name === undefined ? undefined : containers.find(name);
 }
 
+/** Returns the container that has created the network namespace of a container, which may be that container itself. */
+export function networkOwnerOf(spec: ContainerSpec, containers: ContainerSet): ContainerSpec {
+  const chain = new Set([spec]);
+  // The loop also visits the entries that it adds.
+  for (const each of chain) chain.add(containerToJoin(each.hostConfig.NetworkMode, containers)?.spec ?? each);
+  return [...chain].at(-1) as ContainerSpec;
+}
+
 /**
  * Replaces the name in modes such as `container:NAME` by the id, so that they survive a rename. As in Docker, only the
  * container of the PID mode must exist already: throws INVALID_ARGUMENT otherwise.

@@ -1,5 +1,5 @@
 import type { Sandbox } from '../../net/node-network.ts';
-import type { TaskExtras } from '../engine.ts';
+import type { CommandOutcome, TaskExtras } from '../engine.ts';
 import type { Descriptor } from '../image/oci.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
 import type {
@@ -103,6 +103,8 @@ export interface ContainerRun {
   /** True if a user stopped the container: the restart policy does not start it again. */
   readonly stoppedByUser: boolean;
   readonly health?: HealthState;
+  /** By the name of the command; see `Containers.runOnce`. */
+  readonly outcomes?: Readonly<Record<string, CommandOutcome>>;
 }
 
 export const NEW_RUN: ContainerRun = {

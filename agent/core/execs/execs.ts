@@ -54,6 +54,16 @@ export interface Exec {
   earlySignal?: number;
 }
 
+interface RunOpts {
+  /** An earlier command of this name, which may have outlived a killed daemon, is killed first. */
+  readonly name?: string;
+  /** Called once the command runs. */
+  readonly onStart?: () => void;
+  readonly settings?: Pick<ExecConfig, 'user' | 'privileged' | 'env' | 'workingDir'>;
+  /** Children stay after a normal exit. */
+  readonly keepsChildren?: boolean;
+}
+
 const SIGKILL = 9;
 /** Timeout for starting a command; the same as Docker's for a health check. */
 const START_MS_MAX = 30_000;
@@ -177,21 +187,21 @@ export class Execs {
   /**
    * Runs a command to completion and returns at most `outputBytesMax` bytes of its output, with the values of secret
    * variables masked. If the signal aborts, kills the command and its children. After a normal exit, kills any children that
-   * remain. A command with a `name` first kills an earlier one of that name, which may have outlived a killed daemon.
-   * `onStart` is called once the command runs.
+   * remain.
    */
   async runToEnd(
     container: Container,
     cmd: readonly string[],
     outputBytesMax: number,
     signal: AbortSignal,
-    { name, onStart }: { readonly name?: string; readonly onStart?: () => void } = {},
+    { name, onStart, settings, keepsChildren }: RunOpts = {},
   ): Promise<{ exitCode: number; output: string }> {
     const { clock, random } = this.#core;
     const family = new ProcessFamily({ group: cgroupOf(this.#core, container), clock, random }, name);
     if (name !== undefined) await family.killPredecessors();
     const secrets = this.#secretVariables(container).map((entry) => entry.slice(entry.indexOf('=') + 1));
     const exec = this.create(container.id, {
+      ...settings,
       cmd,
       attachStdout: true,
       attachStderr: true,
@@ -203,7 +213,7 @@ export class Execs {
       const output = collect([process.stdout, process.stderr], outputBytesMax, signal);
       const exitCode = await exitOrAbort(process, signal);
       if (exitCode === undefined) await this.#kill(process, family, output);
-      else if (process.pid !== undefined) await family.killLeftovers(process.pid);
+      else if (process.pid !== undefined && !keepsChildren) await family.killLeftovers(process.pid);
       return { exitCode: exitCode ?? KILLED, output: maskSecrets(await output, secrets) };
     } finally {
       container.execs.delete(exec.id);

@@ -17,9 +17,11 @@ import {
   type TaskPhase,
   TemporaryError,
 } from '../executor.ts';
+import { ContainerHooks } from './container-hooks.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
+import { awaitJoined } from './joined-container.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { containerOf, originOf, TASK_LABEL } from './spec.ts';
@@ -48,12 +50,14 @@ export interface ContainerControllerModules {
  */
 export class ContainerController implements TaskController {
   readonly routes: ContainerRoutes;
+  readonly #hooks: ContainerHooks;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
     this.#modules = modules;
+    this.#hooks = new ContainerHooks(context, modules);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
 
@@ -67,6 +71,7 @@ export class ContainerController implements TaskController {
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
     for (const source of mountedImages(containerOf(this.#context).request))
       await imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+    const joined = await awaitJoined(this.#context, this.#modules, signal, explain);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {
         resources,
@@ -74,7 +79,8 @@ export class ContainerController implements TaskController {
       });
       const routed = this.routes.hasRoutes && { routedService: this.#context.task.serviceId };
       const all = { ...extras, ...routed, origin: originOf(this.#context) };
-      const create = (): Promise<unknown> => containers.create(name, request, all);
+      const hostConfig = { ...request.hostConfig, ...joined };
+      const create = (): Promise<unknown> => containers.create(name, { ...request, hostConfig }, all);
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
     if (this.routes.hasRoutes) await this.#checkRoutes(signal);
@@ -90,14 +96,22 @@ export class ContainerController implements TaskController {
     }
   }
 
-  async start(signal: AbortSignal, explain?: (reason: string) => void): Promise<string | undefined> {
+  async start(
+    signal: AbortSignal,
+    explain?: (reason: string | undefined) => void,
+  ): Promise<string | undefined> {
     const { id, state } = this.#mustHave();
     const { containers, portWaits } = this.#modules;
-    if (state.Status === 'created') await this.#startContainer(id);
+    if (state.Status === 'created') {
+      await awaitJoined(this.#context, this.#modules, signal, explain);
+      await this.#startContainer(id);
+    }
+    const hookFailure = await this.#hooks.postStart(id, signal, explain);
+    if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, signal);
     await containers.waitUntilHealthy(id, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'FAILED_PRECONDITION') throw error;
     });
-    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id));
+    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id, signal));
     const { task, revision } = this.#context;
     const wait = { taskId: task.id, containerId: id, revision, explain: explain ?? (() => undefined) };
     const reason = await portWaits.listening(wait, signal);
@@ -124,6 +138,16 @@ export class ContainerController implements TaskController {
     }
   }
 
+  /** Stops the container and returns the task's failure. If the program has failed by itself, that has ended the hook. */
+  async #failAfterHook(id: string, reason: string, signal: AbortSignal): Promise<Error> {
+    const { containers } = this.#modules;
+    const { Running, ExitCode } = containers.summary(id).state;
+    if (!Running && ExitCode !== 0)
+      return new Error(`${failure(await this.#exit(id, signal)).message}; ${reason}`);
+    await ignoring('NOT_MODIFIED', containers.stop(id, { graceMs: this.#graceMs() }));
+    return new Error(reason);
+  }
+
   #memoryInputs(): MemoryInputs {
     const { files, sockets } = this.#modules;
     const { task, revision } = this.#context;
@@ -142,7 +166,7 @@ export class ContainerController implements TaskController {
     const unhealthy = this.#modules.containers.waitUntilUnhealthy(id, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
-    return exit ?? (await this.#stopUnhealthy(id));
+    return exit ?? (await this.#stopUnhealthy(id, signal));
   }
 
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
@@ -157,9 +181,10 @@ export class ContainerController implements TaskController {
     return Running && Health?.Status === 'unhealthy';
   }
 
-  async #stopUnhealthy(id: string): Promise<TaskExit> {
+  async #stopUnhealthy(id: string, signal: AbortSignal): Promise<TaskExit> {
     // Read the reason first: health checks that fail during the stop are not its cause.
     const error = unhealthyReason(this.#modules.containers.summary(id).state.Health);
+    await this.#hooks.preStop(id, signal);
     await ignoring('NOT_MODIFIED', this.#modules.containers.stop(id, { graceMs: this.#graceMs() }));
     return { code: this.#modules.containers.summary(id).state.ExitCode, error };
   }
@@ -211,6 +236,7 @@ export class ContainerController implements TaskController {
     if (container === undefined) return;
     // Remove a container that will never start, so that another task can claim its generic resources.
     if (container.resources && container.state.Status === 'created') return await this.remove(signal);
+    if (container.state.Running) await this.#hooks.preStop(container.id, signal);
     const stopped = this.#modules.containers.stop(container.id, { graceMs: this.#graceMs() });
     await ignoring('NOT_MODIFIED', ignoring('NOT_FOUND', stopped));
     await this.#modules.network.forgetFlows(container.id, 'all');
@@ -222,6 +248,10 @@ export class ContainerController implements TaskController {
     if (container !== undefined)
       await ignoring('NOT_FOUND', containers.remove(container.id, { force: true, volumes: true }));
     if (this.#needsInstances()) await instances.removeUnused();
+  }
+
+  setPreStop(label: string): void {
+    this.#hooks.setPreStop(label);
   }
 
   phase(): TaskPhase {
@@ -249,6 +279,7 @@ export class ContainerController implements TaskController {
       ...this.#hostPorts(container),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
       ...(state.Running && warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
+      ...(this.#hooks.preStopFailure && { error: `WARNING: ${this.#hooks.preStopFailure}` }),
     };
   }
 

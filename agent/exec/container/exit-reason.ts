@@ -14,7 +14,7 @@ const CODES: Readonly<Record<number, string>> = {
   [KILLED]: 'ended by SIGKILL, or by a restart of its node',
 };
 
-/** Health check output is shortened, as all managers store the task's error. The cause is usually at its start or end. */
+/** The output of health checks and hooks is shortened, as all managers store the task's error. The cause is usually at its start or end. */
 const OUTPUT_HEAD_CHARS = 100;
 const OUTPUT_TAIL_CHARS = 200;
 
@@ -40,13 +40,13 @@ export function unhealthyReason(health: HealthState | undefined): string {
 }
 
 /** Removes control characters, line breaks and invalid UTF-8, which would disturb a terminal or a table. */
-function oneLine(text: string): string {
+export function oneLine(text: string): string {
   return stripVTControlCharacters(text)
     .replace(/[\s\p{C}\uFFFD]+/gu, ' ')
     .trim();
 }
 
-function shortened(text: string): string {
+export function shortened(text: string): string {
   const chars = [...text];
   if (chars.length <= OUTPUT_HEAD_CHARS + OUTPUT_TAIL_CHARS) return text;
   return `${chars.slice(0, OUTPUT_HEAD_CHARS).join('')} … ${chars.slice(-OUTPUT_TAIL_CHARS).join('')}`;

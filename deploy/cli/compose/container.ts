@@ -2,10 +2,12 @@ import { resolve } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { splitSecurityOption } from '#proto/types/container-rules.ts';
+import { TASK_SETTINGS } from '#proto/types/settings/task-table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { expandTemplate } from '#proto/types/task-template.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { withoutRouteLabels } from '../route/compose-labels.ts';
-import type { ComposeHealthcheck, ComposeService } from './model.ts';
+import type { ComposeHealthcheck, ComposeHook, ComposeService } from './model.ts';
 import { type ServiceContext, withStackLabel } from './project.ts';
 import { readFile } from './secrets-and-configs.ts';
 import { compareText, readBytes, readInteger, readNanoseconds, splitOnce } from './values.ts';
@@ -48,8 +50,8 @@ function privilegesOf(context: ServiceContext): Json {
     ...capabilitiesOf(service),
     Privileged: service.privileged,
     DeviceCgroupRules: service.device_cgroup_rules,
-    PidMode: namespaceOf(context, 'pid'),
-    IpcMode: namespaceOf(context, 'ipc'),
+    PidMode: ownMode(service.pid),
+    IpcMode: ownMode(service.ipc),
     CgroupnsMode: service.cgroup,
     SecurityOpt: service.security_opt?.map((option) => securityOptionOf(context, option)),
   };
@@ -158,14 +160,30 @@ export function sharesNamespace(mode: string): boolean {
   return /^(service|container):/.test(mode);
 }
 
-function namespaceOf({ service, refuse }: ServiceContext, key: 'pid' | 'ipc'): string | undefined {
-  const mode = service[key];
-  if (mode === undefined || !sharesNamespace(mode)) return mode;
-  refuse(
-    key,
-    `tasks cannot share the namespace of ${mode}: use \`host\`, or run both programs in one service`,
+/** The namespaces of another service are given by labels. */
+function ownMode(mode: string | undefined): string | undefined {
+  return mode !== undefined && sharesNamespace(mode) ? undefined : mode;
+}
+
+const HOOK_SETTINGS = { post_start: TASK_SETTINGS.postStart, pre_stop: TASK_SETTINGS.preStop };
+
+/** Returns the labels for `post_start` and `pre_stop`. */
+export function hookLabelsOf(context: ServiceContext): LabelMap {
+  const labels = (['post_start', 'pre_stop'] as const).flatMap((key) => {
+    const hooks = (context.service[key] ?? []).flatMap((hook) => hookOf(context, key, hook) ?? []);
+    return hooks.length === 0 ? [] : [[HOOK_SETTINGS[key].label, JSON.stringify(hooks)]];
+  });
+  return Object.fromEntries(labels) as LabelMap;
+}
+
+/** A variable without a value is removed from the hook's environment, as by `docker exec`. */
+function hookOf({ refuse }: ServiceContext, key: string, hook: ComposeHook): Json | undefined {
+  const { command, user, privileged, working_dir, environment = {} } = hook;
+  if (!command?.length) return void refuse(key, 'a hook needs a `command`: add one, or remove the hook');
+  const variables = Object.entries(environment).map(([name, value]) =>
+    value === null ? name : `${name}=${value}`,
   );
-  return undefined;
+  return { command, user, privileged, working_dir, environment: filled(variables.sort(compareText)) };
 }
 
 /** Returns the absolute path of the seccomp profile that an item of `security_opt` names, if it names one. */

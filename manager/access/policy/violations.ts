@@ -2,9 +2,12 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { shellLine } from '#proto/base/text.ts';
 import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
-import type { Node } from '#proto/types/objects.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import type { NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { hostServiceOf } from '../../orchestrator/dependencies/joins.ts';
+import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
 import { NETWORK } from './networks.ts';
 import type { Subject, Violation } from './rules.ts';
@@ -18,7 +21,22 @@ export function serviceViolations(subject: Subject, spec: ServiceSpec): Violatio
   return [
     ...SERVICE.check(spec, '', subject),
     ...volumesOf(subject, spec).flatMap((volume) => privilegedUse(subject, volume, spec.name)),
+    ...privilegedSharing(subject, spec),
   ];
+}
+
+/** Tasks in shared namespaces reach each other's networks and local ports, so a service with more rights must not be among them. */
+function privilegedSharing(subject: Subject, spec: ServiceSpec): Violation[] {
+  const { view, project } = subject;
+  const known = [view.services.byName(spec.name), hostServiceOf(view, settingsOf(spec))];
+  const hasMoreRights = (other: Service): boolean =>
+    projectOf(view, 'service', other) !== project || SERVICE.check(other.spec, '', subject).length > 0;
+  const others = sharingGroupOf(
+    view,
+    known.filter((each) => each !== undefined),
+  ).filter((other) => other.spec.name !== spec.name);
+  const found = 'namespaces that it shares with a service whose rights the project lacks';
+  return others.some(hasMoreRights) ? [{ field: 'labels', found }] : [];
 }
 
 /** Returns why the project may not run commands in a task of this spec on this node, nor use its files. */

@@ -3,7 +3,8 @@ import { withoutNamesInConditions } from '#proto/types/conditions.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Cluster, Revision, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
-import type { TaskSpec } from '#proto/types/specs.ts';
+import { HOOK_LABELS, HOOKS } from '#proto/types/settings/task-table.ts';
+import type { LabelMap, TaskSpec } from '#proto/types/specs.ts';
 
 /** Rows as a viewer sees them. */
 export const REDACTED = {
@@ -38,9 +39,29 @@ function once<Row extends object>(redact: (row: Row) => Row): (row: Row) => Row 
   return memoize(new WeakMap<Row, Row>(), redact);
 }
 
-function withoutEnv<Holder extends { readonly task: TaskSpec }>(holder: Holder): Holder {
-  const { env, ...container } = holder.task.container;
-  return env === undefined ? holder : { ...holder, task: { ...holder.task, container } };
+interface Template {
+  readonly task: TaskSpec;
+  readonly labels?: LabelMap;
+  readonly serviceLabels?: LabelMap;
+}
+
+function withoutEnv<Holder extends Template>(holder: Holder): Holder {
+  const { env: _, ...container } = holder.task.container;
+  const { labels, serviceLabels } = holder;
+  return {
+    ...holder,
+    task: { ...holder.task, container },
+    ...(labels && { labels: withoutHookEnv(labels) }),
+    ...(serviceLabels && { serviceLabels: withoutHookEnv(serviceLabels) }),
+  };
+}
+
+function withoutHookEnv(labels: LabelMap): LabelMap {
+  const shown = (text: string): string =>
+    JSON.stringify(HOOKS.parse(text)?.map(({ environment: _, ...hook }) => hook) ?? []);
+  return Object.fromEntries(
+    Object.entries(labels).map(([name, text]) => [name, HOOK_LABELS.includes(name) ? shown(text) : text]),
+  );
 }
 
 /** Returns the cluster without what lets a node join it, sign certificates or unlock a manager. */

@@ -29,7 +29,7 @@ const BACKUP_SECRETS = [
 ];
 
 export function namedReferencesOf(spec: ServiceSpec): NamedReference[] {
-  const { dependsOn = [], placeWith = [], placeApartFrom = [], oneOffOf } = settingsOf(spec);
+  const { dependsOn = [], placeWith = [], placeApartFrom = [], oneOffOf, joins } = settingsOf(spec);
   const named = (kind: RowKind, name: string | undefined, labels: LabelMap = {}): NamedReference[] =>
     name ? [{ kind, name, fullNames: fullNamesOf(name, labels) }] : [];
   return [
@@ -37,6 +37,7 @@ export function namedReferencesOf(spec: ServiceSpec): NamedReference[] {
       named('service', service, spec.labels),
     ),
     ...named('service', oneOffOf),
+    ...named('service', joins?.service, spec.labels),
     ...routesOf(spec).flatMap((route) => [
       ...named('service', route.forwardAuth?.service, spec.labels),
       ...filesOfRoute(route).flatMap(({ kind, name }) => named(kind, name, spec.labels)),

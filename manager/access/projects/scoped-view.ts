@@ -63,6 +63,7 @@ function ownedTables(view: StoreView, scope: Scope): Pick<ReadonlyTables, OwnedT
   return {
     services: namedRowsOf(services, service, {
       withRoutes: rowsOf(services.withRoutes, service),
+      joining: rowsOf(services.joining, service),
       withoutEndpoint: () => listOf(services.withoutEndpoint(), service),
     }),
     revisions: rowsOf(revisions, revision, {

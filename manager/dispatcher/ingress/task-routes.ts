@@ -54,7 +54,7 @@ function routesToTasks(service: { readonly spec: { readonly labels?: LabelMap } 
 }
 
 /** Returns the labels of the newest revision that has the task's container. A change of labels replaces no task. */
-function newestLabelsFor(view: StoreView, { serviceId, specVersion }: Task): LabelMap | undefined {
+export function newestLabelsFor(view: StoreView, { serviceId, specVersion }: Task): LabelMap | undefined {
   const own = view.revision(serviceId, specVersion);
   if (own === undefined) return undefined;
   return view.revisionsOf(serviceId).findLast(({ task }) => haveSameContainer(task, own.task))?.serviceLabels;

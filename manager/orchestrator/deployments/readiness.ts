@@ -1,8 +1,10 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { keepsHost } from '../dependencies/joins.ts';
 import { resultOfRun } from '../jobs.ts';
 import { tasksAwaitingRelease } from '../release.ts';
 import type { ServiceState } from '../service-state.ts';
@@ -82,6 +84,8 @@ function stateOfSlot(state: ServiceState, tasks: readonly LazyTask[]): 'ready' |
     return isCurrent(state, last) && hasSucceeded(state.service, last) ? 'ready' : 'other';
   }
   if (!active.every((task) => isCurrent(state, task))) return 'other';
+  if (settingsOf(state.service.spec).joins && active.some(({ task }) => !keepsHost(state.view, task)))
+    return 'other';
   const has = (wanted: TaskState): boolean =>
     active.some((task) => task.state === wanted && !isUnconfirmed(task, nodes));
   if (has(TaskState.Running)) return isJob(state.service.spec.mode) ? 'started' : 'ready';

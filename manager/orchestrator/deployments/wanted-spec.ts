@@ -1,7 +1,7 @@
 import { memoize } from '#proto/base/memoize.ts';
-import { haveSameSockets } from '#proto/types/access/task-socket.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { startSameTasks } from '#proto/types/settings/task-labels.ts';
 import { type ServiceSpec, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { withAllowedScale } from '../autoscale/allowed-scale.ts';
 import { idleMsOf } from '../autoscale/settings.ts';
@@ -34,7 +34,7 @@ export function changesTasks({ spec }: Existing, wanted: ServiceSpec): boolean {
   return (
     !haveSameContainers(spec.task, wanted.task) ||
     !haveSamePorts(spec, wanted) ||
-    !haveSameSockets(spec.labels, wanted.labels)
+    !startSameTasks(spec.labels, wanted.labels)
   );
 }
 

@@ -3,6 +3,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
+import { hasLostHost } from '../dependencies/joins.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
 import {
   activeOf,
@@ -76,12 +77,14 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   if (status.state < TaskState.Running) return startReason(slot, task);
   const misfit = isJob(state.service.spec.mode) ? undefined : misfitReason(state, task);
   if (misfit !== undefined) return misfit;
+  if (task.joinedTaskId !== undefined) return `it shares the namespaces of task ${task.joinedTaskId}`;
   if (state.isGlobal) return 'a global service has a task on each node that fits';
   return pin ?? placementReason(state.service, load, found.fitting);
 }
 
 /** Why a running task is to be replaced. */
 function misfitReason(state: ServiceState, task: Task): string | undefined {
+  if (hasLostHost(state.view, task)) return 'waits to be replaced: so is the task whose namespaces it shares';
   const misfit = state.misfitOf(task);
   if (misfit === 'drained') return 'waits to be moved: its node is drained';
   if (misfit === 'unsuitable') return 'waits to be moved: its node no longer satisfies the placement';

@@ -1,7 +1,9 @@
 import type { Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type {
   ContainerSpec,
+  LabelMap,
   Mount,
   ResourceRequirements,
   ServiceSpec,
@@ -9,6 +11,7 @@ import type {
 } from '#proto/types/specs.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../store/view.ts';
+import { hostServiceOf } from '../dependencies/joins.ts';
 import { hasWriter } from '../volumes/writers.ts';
 
 /* A one-off task is a job of its own, whose spec is derived from that of a service. */
@@ -44,7 +47,7 @@ export function oneOffOf(view: StoreView, service: Service, command: OneOffComma
   return {
     spec: {
       name: `${name.slice(0, BASE_NAME_CHARS_MAX)}-run-${suffix}`,
-      labels: { [SERVICE_SETTINGS.oneOffOf.label]: name },
+      labels: { [SERVICE_SETTINGS.oneOffOf.label]: name, ...joinLabelsOf(view, service) },
       task: taskOf(task, { ...container, ...(mounts && { mounts }) }),
       mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 },
       endpoint: { mode: 'dnsrr' },
@@ -53,6 +56,16 @@ export function oneOffOf(view: StoreView, service: Service, command: OneOffComma
       (volume) =>
         `volume ${volume} is read-only for this command, because a task writes to it. To write, stop that task first, as with "shoal service scale ${name}=0"; or, if both may write, give the volume the label shoal.volume.overlap=true`,
     ),
+  };
+}
+
+/** The job belongs to no stack, so it needs the full name of the service that it joins. */
+function joinLabelsOf(view: StoreView, { spec }: Service): LabelMap {
+  const settings = settingsOf(spec);
+  if (settings.joins === undefined) return {};
+  return {
+    [SERVICE_SETTINGS.joins.label]: hostServiceOf(view, settings)?.spec.name ?? settings.joins.service,
+    [SERVICE_SETTINGS.joinedNamespaces.label]: settings.joinedNamespaces.join(),
   };
 }
 

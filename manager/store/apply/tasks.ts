@@ -51,11 +51,11 @@ export function allocateTask(writer: Writer, { taskId, networks }: ChangeOf<'all
   writer.putTask(task, { networks, status });
 }
 
-export function assignTask(writer: Writer, { taskId, nodeId }: ChangeOf<'assignTask'>): void {
+export function assignTask(writer: Writer, { taskId, nodeId, joinedTaskId }: ChangeOf<'assignTask'>): void {
   const task = writer.get('task', taskId);
   if (task?.status.state !== TaskState.Pending || writer.get('node', nodeId) === undefined) return;
   const status = statusOf(writer, TaskState.Assigned, 'scheduler assigned task to node');
-  writer.putTask(task, { nodeId, status });
+  writer.putTask(task, joinedTaskId === undefined ? { nodeId, status } : { nodeId, status, joinedTaskId });
 }
 
 export function setDesired(writer: Writer, { taskId, desired }: ChangeOf<'setDesired'>): void {

@@ -28,7 +28,7 @@ type OptionalAtCreation = 'nodeId' | 'attempt' | 'startAfterMs';
 
 /** The fields of a task that change during its life. */
 type TaskChange = Partial<
-  Pick<Task, 'nodeId' | 'desired' | 'status' | 'networks' | 'leavingVersion' | 'released'>
+  Pick<Task, 'nodeId' | 'desired' | 'status' | 'networks' | 'leavingVersion' | 'released' | 'joinedTaskId'>
 >;
 
 /**
@@ -102,6 +102,7 @@ export class Writer {
     if (task.startAfterMs !== undefined) row.startAfterMs = task.startAfterMs;
     if (task.leavingVersion !== undefined) row.leavingVersion = task.leavingVersion;
     if (task.released !== undefined) row.released = task.released;
+    if (task.joinedTaskId !== undefined) row.joinedTaskId = task.joinedTaskId;
     return row;
   }
 

@@ -1,4 +1,4 @@
-import type { NetworkId } from '#proto/types/ids.ts';
+import type { NetworkId, TaskId } from '#proto/types/ids.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
@@ -30,6 +30,7 @@ const ALL_PLACED: AllPlaced<
   | 'startAfterMs'
   | 'leavingVersion'
   | 'released'
+  | 'joinedTaskId'
 > &
   AllPlaced<
     TaskStatus,
@@ -56,6 +57,7 @@ const FLAGS = {
   /** `released` is present and false. */
   unreleased: 4096,
   imagePorts: 8192,
+  joinedTask: 16_384,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -85,10 +87,11 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   if (task.leavingVersion !== undefined) writer.count(task.leavingVersion);
   writeNetworks(task.networks, strings);
   if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
+  if (task.joinedTaskId !== undefined) writer.text(task.joinedTaskId);
   return writer;
 }
 
-function flagsOf({ status, attempt, startAfterMs, leavingVersion, released }: Task): number {
+function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, joinedTaskId }: Task): number {
   const { error, startedAtMs, container, meshAddr, ports, imagePorts } = status;
   return (
     (error === undefined ? 0 : FLAGS.error) +
@@ -100,6 +103,7 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released }: Ta
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
+    (joinedTaskId === undefined ? 0 : FLAGS.joinedTask) +
     (released === undefined ? 0 : released ? FLAGS.released : FLAGS.unreleased)
   );
 }
@@ -200,6 +204,7 @@ export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: S
   if (flags >= FLAGS.attempt) readRare(task, flags);
   task.networks = readNetworks(strings);
   if (flags & FLAGS.imagePorts) status.imagePorts = readCounts();
+  if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
   Object.freeze(status);
   return Object.freeze(task);
 }

@@ -176,6 +176,7 @@ export const anyTask = object<Task>(
     startAfterMs: count,
     leavingVersion: count,
     released: flag,
+    joinedTaskId: anyId<'task'>(),
   },
 );
 
@@ -366,6 +367,8 @@ const assignedTask = object<AssignedTask>(
   },
   {
     leavingVersion: count,
+    joinedTaskId: anyId<'task'>(),
+    preStop: fc.string(),
     drainMs: uint32,
     project: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),

@@ -292,7 +292,7 @@ test('security_opt: a seccomp profile is read from its file', (t) => {
 test('problems: all are reported at once, each with service and key', (t) => {
   const { problems } = translated({
     services: {
-      a: { image: 'a', network_mode: 'service:b', pid: 'container:x', runtime: 'runsc', post_start: [{}] },
+      a: { image: 'a', network_mode: 'container:y', pid: 'container:x', runtime: 'runsc', post_start: [{}] },
       b: {
         image: 'b',
         volumes_from: ['container:x'],

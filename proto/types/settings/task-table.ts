@@ -1,0 +1,95 @@
+import { isJsonObject } from '../../base/json.ts';
+import { fullNamesOf } from '../stacks.ts';
+import type { Setting } from './setting.ts';
+import type { ValueType } from './value-types.ts';
+
+/* The settings that run commands in the tasks of a service, or put them into the namespaces of another service. */
+
+/** A command that runs in a task's container. The keys are those of Compose files. */
+export interface Hook {
+  readonly command: readonly string[];
+  readonly user?: string;
+  readonly privileged?: boolean;
+  readonly working_dir?: string;
+  /** `NAME=value`, in addition to the variables of the container. */
+  readonly environment?: readonly string[];
+}
+
+const HOOKS_MAX = 100;
+
+const isText = (value: unknown): boolean => typeof value === 'string';
+const isTextList = (value: unknown): value is string[] => Array.isArray(value) && value.every(isText);
+
+const HOOK_KEYS = new Map<string, (value: unknown) => boolean>([
+  ['command', (value) => isTextList(value) && value.length > 0],
+  ['user', isText],
+  ['privileged', (value) => typeof value === 'boolean'],
+  ['working_dir', isText],
+  ['environment', isTextList],
+]);
+
+function isHook(value: unknown): value is Hook {
+  if (!isJsonObject(value) || !('command' in value)) return false;
+  return Object.entries(value).every(([key, field]) => HOOK_KEYS.get(key)?.(field));
+}
+
+export const HOOKS: ValueType<readonly Hook[]> = {
+  expected: `up to ${HOOKS_MAX} hooks in JSON, such as [{"command":["touch","/up"]}], optionally with user, privileged, working_dir and environment`,
+  parse(text) {
+    try {
+      const hooks: unknown = JSON.parse(text);
+      return Array.isArray(hooks) && hooks.length <= HOOKS_MAX && hooks.every(isHook) ? hooks : undefined;
+    } catch {
+      return undefined;
+    }
+  },
+};
+
+export const NAMESPACES = ['network', 'pid', 'ipc'] as const;
+export type Namespace = (typeof NAMESPACES)[number];
+
+const NAMESPACE_LIST: ValueType<readonly Namespace[]> = {
+  expected: `some of ${NAMESPACES.join(', ')}, separated by commas`,
+  parse(text) {
+    const given = new Set(text.split(',').map((name) => name.trim()));
+    const known = NAMESPACES.filter((name) => given.has(name));
+    return known.length === given.size ? known : undefined;
+  },
+};
+
+const SERVICE: ValueType<{ readonly service: string; readonly fullNames: readonly string[] }> = {
+  expected: 'the name of a service',
+  parse: (service, labels) =>
+    /^[a-zA-Z0-9][\w.-]*$/.test(service) ? { service, fullNames: fullNamesOf(service, labels) } : undefined,
+};
+
+export const TASK_SETTINGS = {
+  postStart: {
+    label: 'shoal.hook.post-start',
+    type: HOOKS,
+    help: 'These commands run in each task after its start. If one fails, the task has failed.',
+    since: '0.5.0',
+  },
+  preStop: {
+    label: 'shoal.hook.pre-stop',
+    type: HOOKS,
+    help: 'These commands run in each task before it gets its stop signal.',
+    since: '0.5.0',
+  },
+  joins: {
+    label: 'shoal.join',
+    type: SERVICE,
+    help: "The tasks run in the namespaces of this service's first task, and are replaced with it.",
+    since: '0.5.0',
+  },
+  joinedNamespaces: {
+    label: 'shoal.join.namespaces',
+    type: NAMESPACE_LIST,
+    fallback: 'network',
+    help: 'The tasks share these namespaces with the other service.',
+    since: '0.5.0',
+    needs: 'shoal.join',
+  },
+} as const satisfies Record<string, Setting>;
+
+export const HOOK_LABELS: readonly string[] = [TASK_SETTINGS.postStart.label, TASK_SETTINGS.preStop.label];
