@@ -58,9 +58,9 @@ const SERVICE_KEYS: readonly Row[] = [
   ),
   translated(
     'network_mode',
-    '`host`, `none`, `bridge` or a network; `service:` and `container:` are refused',
+    '`host`, `none`, `bridge`, a network, or [another service of the file](services.md#sharing-the-network-of-another-service)',
   ),
-  translated('pid ipc', '`service:` and `container:` are refused'),
+  translated('pid ipc', 'also those of another service of the file'),
   translated('security_opt', 'a seccomp profile is read from its file'),
   translated('tmpfs', 'with the options `size`, `mode`, `ro` and `exec`; others are warned of'),
   translated('volumes_from', "the other service's `volumes`, but not those that only its image declares"),
@@ -87,11 +87,6 @@ const SERVICE_KEYS: readonly Row[] = [
   warned('userns_mode', "tasks always run in the node's user namespace"),
   warned('mac_address', FIXED_ADDRESS),
   warned('external_links', 'services of a shared network are reached by their own names'),
-  warned('pre_stop', 'hooks are not implemented: let the program handle its `stop_signal`'),
-  refused(
-    'post_start',
-    'hooks are not implemented: run the command in the entrypoint, or as a job in `depends_on`',
-  ),
   refused(
     'use_api_socket',
     'tasks get no credentials of the client: set the label shoal.api, and use a secret',
@@ -109,6 +104,10 @@ const UPDATE_KEYS: readonly Row[] = [
 const GPU_KEYS: readonly Row[] = [
   translated('driver count device_ids capabilities', 'devices of CDI, such as `nvidia.com/gpu=all`'),
   warned('options', 'devices of CDI have no options'),
+];
+
+const HOOK_KEYS: readonly Row[] = [
+  translated('command user privileged working_dir environment', 'see [hooks](services.md#hooks)'),
 ];
 
 /** Compose replaces the old form `external.name` by `name`. */
@@ -180,6 +179,8 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
     ),
     warned('app_protocol', 'ports are balanced by connection, whatever their protocol'),
   ],
+  [`${SERVICE}.post_start`]: HOOK_KEYS,
+  [`${SERVICE}.pre_stop`]: HOOK_KEYS,
   [`${SERVICE}.ulimits.*`]: [translated('soft hard')],
   [`${SERVICE}.volumes`]: [
     translated('source', 'a relative path becomes a config or is refused'),

@@ -61,6 +61,8 @@ export interface ComposeService {
   readonly pids_limit?: string;
   readonly platform?: string;
   readonly ports?: readonly ComposePort[];
+  readonly post_start?: readonly ComposeHook[];
+  readonly pre_stop?: readonly ComposeHook[];
   readonly privileged?: boolean;
   readonly pull_policy?: string;
   readonly read_only?: boolean;
@@ -165,6 +167,14 @@ export interface ComposeDeviceRequest {
   /** -1 for all. */
   readonly count?: string;
   readonly device_ids?: Texts;
+}
+
+export interface ComposeHook {
+  readonly command?: Texts | null;
+  readonly user?: string;
+  readonly privileged?: boolean;
+  readonly working_dir?: string;
+  readonly environment?: Named<string | null>;
 }
 
 export interface ComposeHealthcheck {

@@ -4,8 +4,8 @@ import { messageOf } from '#proto/base/errors.ts';
 import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
 import { routeLabelsOf } from '../route/compose-labels.ts';
-import { containerOf } from './container.ts';
-import { dependencyLabelOf } from './dependencies.ts';
+import { containerOf, hookLabelsOf } from './container.ts';
+import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
 import { type MountJson, mountsOf } from './mounts.ts';
@@ -40,6 +40,8 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
     ...service.deploy?.labels,
     ...routeLabelsOf(context),
     ...dependencyLabelOf(context),
+    ...joinLabelsOf(context),
+    ...hookLabelsOf(context),
     [IMAGE_LABEL]: Image,
   };
   const spec = {

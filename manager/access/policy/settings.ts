@@ -5,6 +5,7 @@ import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { allowed, exceptionsOf, needs, owned, type Rule, rule } from './rules.ts';
+import { TASK_RULES } from './task-settings.ts';
 
 /* The `shoal.*` labels that a project may set. Those of nodes and of the swarm need the administrator's routes. */
 
@@ -52,6 +53,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   }),
   apiProjects: rule('never', () => [{ found: 'a socket for other projects' }]),
   isApiReadOnly: allowed,
+  ...TASK_RULES,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */

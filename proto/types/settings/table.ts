@@ -4,6 +4,7 @@ import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
+import { TASK_SETTINGS } from './task-table.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
@@ -241,6 +242,7 @@ export const SERVICE_SETTINGS = {
     modes: ['replicated-job'],
   },
   ...SOCKET_SETTINGS,
+  ...TASK_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
