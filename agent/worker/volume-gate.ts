@@ -52,6 +52,7 @@ export class VolumeGate {
       drain: (signal, drainMs) => controller.drain(signal, drainMs),
       shutdown: (signal) => controller.shutdown(signal).finally(notify),
       remove: (signal) => controller.remove(signal).then(() => void this.#tasks.delete(task.id)),
+      setPreStop: (label) => controller.setPreStop?.(label),
       phase: () => controller.phase(),
       info: () => controller.info(),
       routes: controller.routes,

@@ -108,12 +108,7 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
 }
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {
-  if (!sharesNamespace(mode)) return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
-  context.refuse(
-    'network_mode',
-    `tasks cannot share the network namespace of ${mode}: remove the key and reach it by its name instead of localhost, or run both programs in one service`,
-  );
-  return [];
+  return sharesNamespace(mode) ? [] : [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
 }
 
 function attachmentTo(context: ServiceContext, Target: string, aliases: readonly string[]): AttachmentJson {

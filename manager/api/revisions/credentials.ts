@@ -1,3 +1,5 @@
+import { HOOK_LABELS, HOOKS } from '#proto/types/settings/task-table.ts';
+
 /* Hides what looks like a credential in the differences of specs. */
 
 export const HIDDEN = '(hidden)';
@@ -11,8 +13,17 @@ export function withoutUrlPasswords(text: string): string {
 
 /** Returns the value of a field. A variable loses its value if its name suggests a credential. */
 export function shownValue(field: string, value: string): string {
+  if (HOOK_LABELS.some((label) => field.endsWith(label))) return shownHooks(value);
   const [name = ''] = value.split('=', 1);
   const isHidden =
     field.endsWith('.Env') && value !== name && CREDENTIAL_NAME.test(name) && !name.endsWith('_FILE');
   return isHidden ? `${name}=${HIDDEN}` : value;
+}
+
+function shownHooks(label: string): string {
+  const hooks = HOOKS.parse(label)?.map((hook) => ({
+    ...hook,
+    environment: hook.environment?.map((variable) => shownValue('.Env', variable)),
+  }));
+  return hooks === undefined ? label : JSON.stringify(hooks);
 }

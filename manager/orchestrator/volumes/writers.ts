@@ -6,14 +6,18 @@ import { TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
+import { keepsHost } from '../dependencies/joins.ts';
 import { type ServiceState, updateOrderOf } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, type MountingTask, mountOf } from './bindings.ts';
 
 /* A task and its successor never run at the same time on one followed volume, if one of them can write to it. */
 
-/** Returns the update order of a slot, which is stop-first if its tasks write to a volume that allows no overlap. */
-export function slotOrderOf({ view, service }: ServiceState, { key, tasks }: Slot): UpdateOrder {
+/** Returns the update order of a slot: stop-first if its tasks write to a volume that allows no overlap, or would share a host. */
+export function slotOrderOf(state: ServiceState, { key, tasks }: Slot): UpdateOrder {
+  const { view, service } = state;
+  if (tasks.some((task) => !isDead(task) && keepsHost(view, task) && state.isOutdated(task)))
+    return 'stop-first';
   const order = updateOrderOf(service);
   if (order === 'stop-first' || view.volumes.size === 0 || typeof key !== 'number') return order;
   const next = { serviceId: service.id, specVersion: service.specVersion, slot: key };

@@ -6,6 +6,7 @@ import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { partnersOf } from '../../dependencies/partners.ts';
 import { boundTasksOf, boundVolumesOf, type MountingTask, mountOf, tasksByVolume } from '../bindings.ts';
 
 /* Finds the volumes that must be on one node, and the tasks that will run there. */
@@ -22,12 +23,14 @@ export function groupOf(view: StoreView, volume: Volume): Volume[] {
 
 /**
  * Returns one task with the current spec for each slot that is bound to one of the volumes. A service that is scaled to 0
- * counts, so that it can run again where the data is; a job counts only while it has a task.
+ * counts, so that it can run again where the data is; a job counts only while it has a task. Tasks that share namespaces with
+ * these count, too.
  */
 export function nextTasksOf(view: StoreView, volumes: readonly Volume[]): MountingTask[] {
   const tasks = volumes.flatMap((volume) =>
     volume.users.flatMap((user) => nextTaskOf(view, volume, user) ?? []),
   );
+  tasks.push(...tasks.flatMap((task) => partnersOf(view, task)));
   return [...new Map(tasks.map((task) => [`${task.serviceId} ${task.slot}`, task])).values()];
 }
 
