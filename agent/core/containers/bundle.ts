@@ -24,7 +24,13 @@ import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '
 import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
-import { containerToJoin, namespacesOf, networkOwnerOf, userNamespaceOf } from './namespaces.ts';
+import {
+  containerToJoin,
+  existingToJoin,
+  namespacesOf,
+  networkOwnerOf,
+  userNamespaceOf,
+} from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
 
 type Modules = Pick<
@@ -129,10 +135,13 @@ export class BundleWriter {
     return withReadOnlyAfterHooks(edits.reduce(withCdiEdits, ociConfig(plan)));
   }
 
-  /** Returns the hostname. A container that joins another container's network namespace inherits its hostname. */
+  /**
+   * Returns the hostname. A container that joins another container's network namespace inherits its hostname. Commands can
+   * still run in it after the other was removed.
+   */
   hostnameOf({ config, hostConfig }: ContainerSpec): string {
     const { machine, containers } = this.#modules;
-    const other = containerToJoin(hostConfig.NetworkMode, containers);
+    const other = existingToJoin(hostConfig.NetworkMode, containers);
     return config.Hostname || (other ? this.hostnameOf(other.spec) : machine.hostname);
   }
 

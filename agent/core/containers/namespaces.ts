@@ -15,6 +15,16 @@ export function containerToJoin(mode: string | undefined, containers: ContainerS
   return name === undefined ? undefined : containers.find(name);
 }
 
+/** Like `containerToJoin`, but undefined if that container does not exist. */
+export function existingToJoin(mode: string | undefined, containers: ContainerSet): Container | undefined {
+  try {
+    return containerToJoin(mode, containers);
+  } catch (error) {
+    if (codeOf(error) === 'NOT_FOUND') return undefined;
+    throw error;
+  }
+}
+
 /** Returns the container that has created the network namespace of a container, which may be that container itself. */
 export function networkOwnerOf(spec: ContainerSpec, containers: ContainerSet): ContainerSpec {
   const chain = new Set([spec]);

@@ -5,7 +5,7 @@ import type { DockerAnswer } from '#test/support/docker-cli.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
-import { waitFor } from '#test/support/wait-for.ts';
+import { eventually, waitFor } from '#test/support/wait-for.ts';
 
 /* `post_start`, `pre_stop` and shared namespaces under `shoal deploy`. Programs write what they see to a folder of the test. */
 
@@ -70,7 +70,7 @@ test.serial('hooks: run with their settings, once across a killed daemon, and be
         { command: sh('touch /out/log; chmod 666 /out/log; sleep 999 > /dev/null 2>&1 &') },
         { command: logs('$(id -u) $PWD $A $B'), user: '7', working_dir: '/bin', environment: ['B=hook'] },
         {
-          command: sh('mount -t tmpfs none /www && ps | grep -q "[s]leep 999" && echo kept >> /out/log'),
+          command: sh('ip link set lo mtu 1500 && ps | grep -q "[s]leep 999" && echo kept >> /out/log'),
           privileged: true,
         },
         { command: sh('echo waits >> /out/log; until test -e /out/go; do sleep 0.1; done') },
@@ -129,16 +129,19 @@ test.serial(
         third: { image: 'web:1', network_mode: 'service:app', init: true, command: 'sleep 999' },
         probe: { image: 'web:1', pid: 'service:vpn', ipc: 'service:vpn', command: UNTIL_TERM },
       });
-      const run = async (service: string, script: string): Promise<string> =>
-        (await cluster.tryShoal('m1', ['exec', `pair_${service}`, 'sh', '-c', script])).out.trim();
-      const sees = async (version: string): Promise<boolean> =>
-        (await run('third', 'wget -qO- 127.0.0.1:81/version vpn')) === `${version}\nversion 1` &&
-        (await run('probe', 'ps | grep -q "[h]ttpd" && cat /dev/shm/version')) === version;
+      const run = (service: string, script: string): Promise<string> =>
+        cluster.shoal('m1', ['service', 'exec', `pair_${service}`, 'sh', '-c', script]);
+      const seen = async (): Promise<string[]> => [
+        await run('third', 'wget -qO- http://127.0.0.1:81/version'),
+        await run('third', 'wget -qO- http://vpn/'),
+        await run('probe', 'ps | grep -q "[h]ttpd" && cat /dev/shm/version'),
+      ];
+      const sees = (version: string) => eventually(t, seen, [version, 'version 1', version]);
       const deploy = (version: string) => project.deploy(servicesOf(version), { volumes: { data: {} } });
       await deploy('one');
-      await waitFor('the namespaces are shared', () => sees('one'));
+      await sees('one');
       await deploy('two');
-      await waitFor('the new namespaces are shared', () => sees('two'));
+      await sees('two');
       t.is(await cluster.shoal('m1', ['run', 'pair_app', 'wget', '-qO-', '127.0.0.1:81/version']), 'two');
       const nodeOf = async (service: string) =>
         (await project.tasks(service)).map((task) => task.split(' ')[1]).join();
@@ -146,10 +149,7 @@ test.serial(
       await cluster.docker('m1', 'node', 'update', '--availability', 'drain', from);
       for (const service of ['vpn', 'app', 'third', 'probe'])
         await waitFor(`${service} has moved`, async () => (await nodeOf(service)) === to);
-      await waitFor('the namespaces are shared on the other node', () => sees('two'));
-      await waitFor(
-        'the published port answers',
-        async () => (await run('probe', `wget -qO- ${cluster.node('m1').address}:8080`)) === 'version 1',
-      );
+      await sees('two');
+      await eventually(t, () => cluster.ask('m1', 8080), 'version 1');
     }),
 );
