@@ -135,6 +135,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'agent/session/assigned.ts': { sees: ['proto/types', 'proto/base'], packages: [], pure: true },
   'manager/access/policy': {
     sees: [
+      'manager/orchestrator/dependencies',
       'manager/access/policy',
       'manager/orchestrator/deployments/versions.ts',
       'manager/orchestrator/placement.ts',

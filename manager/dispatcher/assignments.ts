@@ -16,7 +16,6 @@ import {
 import { isTerminal } from '#proto/types/states.ts';
 import type { StoreView } from '../store/view.ts';
 import type { DataPlaneRows, SharedTable } from './data-plane.ts';
-import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
@@ -31,6 +30,7 @@ import {
   ownerOf,
   revisionForNodes,
 } from './rows.ts';
+import { preStopOf } from './tasks/hooks.ts';
 import type { RowKind } from './touched.ts';
 import { assignedVolume, volumesOfNode } from './volumes/assigned.ts';
 

@@ -5,7 +5,6 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hasRoutes } from '../store/row-tables.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
-import { changesPreStop } from './hooks.ts';
 import { ingressChanges } from './ingress/changed.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';
 import { pacingFor } from './pacing.ts';
@@ -23,6 +22,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
+import { changesPreStop } from './tasks/hooks.ts';
 import { changedVolumes } from './volumes/changed.ts';
 
 /*

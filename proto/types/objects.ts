@@ -310,7 +310,7 @@ export interface Task extends Stored {
   readonly leavingVersion?: number;
   /** No node balances to the task any more: its node may send the stop signal. */
   readonly released?: boolean;
-  /** The task in whose namespaces this one runs (label `shoal.join`). Set together with the node. */
+  /** The task in whose namespaces this one runs (label `shoal.join.service`). Set together with the node. */
   readonly joinedTaskId?: TaskId;
 }
 

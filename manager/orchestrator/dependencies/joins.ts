@@ -11,7 +11,7 @@ import type { StoreView } from '../../store/view.ts';
 import { groupBySlot, isLost } from '../slots.ts';
 
 /*
- * The label `shoal.join`. A task gets its node together with a task of the other service, its host, in whose namespaces it runs.
+ * The label `shoal.join.service`. A task gets its node together with a task of the other service, its host, in whose namespaces it runs.
  * It is replaced when that slot has another task.
  */
 
@@ -28,7 +28,7 @@ export function hostServiceOf({ services }: StoreView, { joins }: ServiceSetting
 }
 
 /** In order of the slots. */
-export const tasksBySlot = memoize(
+const tasksBySlot = memoize(
   new WeakMap<readonly LazyTask[], ReadonlyMap<SlotKey, readonly LazyTask[]>>(),
   (tasks) => new Map(groupBySlot(tasks).map((group) => [slotKeyOf(group[0] as LazyTask), group])),
 );

@@ -20,17 +20,19 @@ const HOOKS_MAX = 100;
 const isText = (value: unknown): boolean => typeof value === 'string';
 const isTextList = (value: unknown): value is string[] => Array.isArray(value) && value.every(isText);
 
-const HOOK_KEYS = new Map<string, (value: unknown) => boolean>([
-  ['command', (value) => isTextList(value) && value.length > 0],
-  ['user', isText],
-  ['privileged', (value) => typeof value === 'boolean'],
-  ['working_dir', isText],
-  ['environment', isTextList],
-]);
+const HOOK_KEYS: Readonly<Record<keyof Hook, (value: unknown) => boolean>> = {
+  command: (value) => isTextList(value) && value.length > 0,
+  user: isText,
+  privileged: (value) => typeof value === 'boolean',
+  working_dir: isText,
+  environment: isTextList,
+};
 
 function isHook(value: unknown): value is Hook {
   if (!isJsonObject(value) || !('command' in value)) return false;
-  return Object.entries(value).every(([key, field]) => HOOK_KEYS.get(key)?.(field));
+  return Object.entries(value).every(
+    ([key, field]) => Object.hasOwn(HOOK_KEYS, key) && HOOK_KEYS[key as keyof Hook](field),
+  );
 }
 
 export const HOOKS: ValueType<readonly Hook[]> = {
@@ -77,7 +79,7 @@ export const TASK_SETTINGS = {
     since: '0.5.0',
   },
   joins: {
-    label: 'shoal.join',
+    label: 'shoal.join.service',
     type: SERVICE,
     help: "The tasks run in the namespaces of this service's first task, and are replaced with it.",
     since: '0.5.0',
@@ -88,7 +90,7 @@ export const TASK_SETTINGS = {
     fallback: 'network',
     help: 'The tasks share these namespaces with the other service.',
     since: '0.5.0',
-    needs: 'shoal.join',
+    needs: 'shoal.join.service',
   },
 } as const satisfies Record<string, Setting>;
 

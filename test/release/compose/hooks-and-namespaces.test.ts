@@ -130,7 +130,7 @@ test.serial(
         probe: { image: 'web:1', pid: 'service:vpn', ipc: 'service:vpn', command: UNTIL_TERM },
       });
       const run = (service: string, script: string): Promise<string> =>
-        cluster.shoal('m1', ['service', 'exec', `pair_${service}`, 'sh', '-c', script]);
+        cluster.shoal('m1', ['service', 'exec', `pair_${service}`, '--', 'sh', '-c', script]);
       const seen = async (): Promise<string[]> => [
         await run('third', 'wget -qO- http://127.0.0.1:81/version'),
         await run('third', 'wget -qO- http://vpn/'),
@@ -142,7 +142,10 @@ test.serial(
       await sees('one');
       await deploy('two');
       await sees('two');
-      t.is(await cluster.shoal('m1', ['run', 'pair_app', 'wget', '-qO-', '127.0.0.1:81/version']), 'two');
+      t.is(
+        await cluster.shoal('m1', ['run', 'pair_app', '--', 'wget', '-qO-', '127.0.0.1:81/version']),
+        'two',
+      );
       const nodeOf = async (service: string) =>
         (await project.tasks(service)).map((task) => task.split(' ')[1]).join();
       const [from, to] = (await nodeOf('vpn')) === 'm1' ? ['m1', 'w1'] : ['w1', 'm1'];

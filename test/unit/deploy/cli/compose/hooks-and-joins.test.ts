@@ -39,7 +39,7 @@ test('namespaces: a service or its container name is joined and waited for', (t)
   const spec = specOf(stack, 'side');
   t.deepEqual(problems, []);
   t.like(spec.labels, {
-    'shoal.join': 'web',
+    'shoal.join.service': 'web',
     'shoal.join.namespaces': 'network,pid,ipc',
     'shoal.depends-on': 'web:started',
   });

@@ -15,7 +15,7 @@ test('hooks and namespaces: privileged hooks and shared processes need the excep
   for (const labels of [
     { 'shoal.hook.post-start': hook },
     { 'shoal.hook.pre-stop': hook },
-    { 'shoal.join': 'web', 'shoal.join.namespaces': 'network,pid' },
+    { 'shoal.join.service': 'web', 'shoal.join.namespaces': 'network,pid' },
   ]) {
     t.like(serviceViolations(new ShopCluster().subject(), side(labels)), [{ exception: 'privileged' }]);
     t.deepEqual(serviceViolations(new ShopCluster('privileged').subject(), side(labels)), []);
@@ -24,7 +24,7 @@ test('hooks and namespaces: privileged hooks and shared processes need the excep
 
 test('namespaces: a service is closed to members if one that shares its namespaces has more rights', (t) => {
   const sim = new ShopCluster();
-  const [web, joining] = [specOf('shop_web'), side({ 'shoal.join': 'web' })];
+  const [web, joining] = [specOf('shop_web'), side({ 'shoal.join.service': 'web' })];
   const counts = (): number[] => [web, joining].map((spec) => serviceViolations(sim.subject(), spec).length);
   for (const spec of [web, joining]) sim.service(spec.name, spec);
   t.deepEqual(counts(), [0, 0]);
@@ -34,7 +34,7 @@ test('namespaces: a service is closed to members if one that shares its namespac
   sim.service(joining.name, { task: specOf(joining.name, { privileged: true }).task });
   t.deepEqual(counts(), [1, 0]);
   sim.service('blog_web', specOf('blog_web'));
-  t.is(serviceViolations(sim.subject(), side({ 'shoal.join': 'blog_web' })).length, 1);
+  t.is(serviceViolations(sim.subject(), side({ 'shoal.join.service': 'blog_web' })).length, 1);
 });
 
 test('hooks: viewers do not see their variables, and plans hide their passwords', (t) => {

@@ -7,7 +7,7 @@ import type { SimulatedCluster } from '../../leader/simulated-cluster.ts';
 import { deployed, JOB, START_FIRST, spec } from '../deployments/simulated-stack.ts';
 import { mount, ReportingCluster } from '../volumes/reporting-cluster.ts';
 
-const labels = { 'shoal.join': 'web' };
+const labels = { 'shoal.join.service': 'web' };
 const SIDE = { labels, after: 'web', ...START_FIRST };
 
 /** Returns the node on which all running tasks of `side` have joined the first running task of `web`. */

@@ -1,8 +1,8 @@
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { TASK_SETTINGS } from '#proto/types/settings/task-table.ts';
-import type { StoreView } from '../store/view.ts';
-import { newestLabelsFor } from './ingress/task-routes.ts';
+import type { StoreView } from '../../store/view.ts';
+import { newestLabelsFor } from '../ingress/task-routes.ts';
 
 /* The `pre_stop` hooks of a task follow the labels of its service while it runs. Pure. */
 
