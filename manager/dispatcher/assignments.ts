@@ -30,6 +30,7 @@ import {
   ownerOf,
   revisionForNodes,
 } from './rows.ts';
+import { preStopOf } from './tasks/hooks.ts';
 import type { RowKind } from './touched.ts';
 import { assignedVolume, volumesOfNode } from './volumes/assigned.ts';
 
@@ -147,7 +148,13 @@ function selfOf(view: StoreView, nodeId: NodeId): NodeSelf | undefined {
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
   const task = view.tasks.get(id);
   return task?.nodeId === nodeId && isAssigned(task)
-    ? { ...assignedTask(task), ...drainOf(view, task), ...routePortsOf(view, task), ...ownerOf(view, task) }
+    ? {
+        ...assignedTask(task),
+        ...drainOf(view, task),
+        ...routePortsOf(view, task),
+        ...ownerOf(view, task),
+        ...preStopOf(view, task),
+      }
     : undefined;
 }
 

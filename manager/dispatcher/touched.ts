@@ -23,6 +23,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
+import { changesPreStop } from './tasks/hooks.ts';
 import { changedVolumes } from './volumes/changed.ts';
 
 /*
@@ -204,9 +205,9 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
   return [...ownTaskTouches(event, view), ...balancingTouches(event, view)];
 }
 
-/** Resends the tasks whose rows follow the service's current labels: all for its routes, stopping ones for its drain time. */
+/** Resends the tasks whose rows follow the service's current labels: all for its routes and hooks, stopping ones for its drain time. */
 function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  const concernsAll = mayChangeRoutePorts(previous, row);
+  const concernsAll = mayChangeRoutePorts(previous, row) || changesPreStop(previous, row);
   if (!concernsAll && sameValue(drainFactsOf(previous), drainFactsOf(row))) return [];
   const tasks = view.tasks.byService(id as ServiceId).filter((task) => concernsAll || isAskedToStop(task));
   return tasks.flatMap((task) =>

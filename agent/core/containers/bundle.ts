@@ -24,7 +24,13 @@ import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '
 import { appArmorProfile, seccompChoice } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
-import { containerToJoin, namespacesOf, userNamespaceOf } from './namespaces.ts';
+import {
+  containerToJoin,
+  existingToJoin,
+  namespacesOf,
+  networkOwnerOf,
+  userNamespaceOf,
+} from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
 
 type Modules = Pick<
@@ -129,10 +135,13 @@ export class BundleWriter {
     return withReadOnlyAfterHooks(edits.reduce(withCdiEdits, ociConfig(plan)));
   }
 
-  /** Returns the hostname. A container that joins another container's network namespace inherits its hostname. */
+  /**
+   * Returns the hostname. A container that joins another container's network namespace inherits its hostname. Commands can
+   * still run in it after the other was removed.
+   */
   hostnameOf({ config, hostConfig }: ContainerSpec): string {
     const { machine, containers } = this.#modules;
-    const other = containerToJoin(hostConfig.NetworkMode, containers);
+    const other = existingToJoin(hostConfig.NetworkMode, containers);
     return config.Hostname || (other ? this.hostnameOf(other.spec) : machine.hostname);
   }
 
@@ -167,9 +176,9 @@ export class BundleWriter {
 
   #etcFiles(spec: ContainerSpec, sandbox: Sandbox | undefined): OciMount[] {
     const { containers, runtime } = this.#modules;
-    const other = containerToJoin(spec.hostConfig.NetworkMode, containers);
-    const folder = runtime.bundle(other?.id ?? spec.id);
-    if (!other) this.writeEtcFiles(spec, sandbox);
+    const owner = networkOwnerOf(spec, containers);
+    const folder = runtime.bundle(owner.id);
+    if (owner === spec) this.writeEtcFiles(spec, sandbox);
     const options = ['rbind', 'rprivate'];
     return ['hosts', 'hostname', 'resolv.conf']
       .filter((file) => existsSync(join(folder, file)))

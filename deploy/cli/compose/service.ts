@@ -4,8 +4,8 @@ import { messageOf } from '#proto/base/errors.ts';
 import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
 import { routeLabelsOf } from '../route/compose-labels.ts';
-import { containerOf } from './container.ts';
-import { dependencyLabelOf } from './dependencies.ts';
+import { containerOf, hookLabelsOf } from './container.ts';
+import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
 import { mountsOf } from './mounts.ts';
@@ -42,6 +42,8 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
     ...dependencyLabelOf(context),
     ...nameLabelOf(context),
     ...loopbackLabelOf(context),
+    ...joinLabelsOf(context),
+    ...hookLabelsOf(context),
     [IMAGE_LABEL]: Image,
   };
   const spec = {

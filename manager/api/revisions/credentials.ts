@@ -1,4 +1,5 @@
 import { percentDecoded } from '#proto/base/text.ts';
+import { HOOK_LABELS } from '#proto/types/settings/task-table.ts';
 
 /* Hides what looks like a credential in the differences of specs. Plans end up in the logs of CI systems. */
 
@@ -61,7 +62,7 @@ export function credentialHider(specs: readonly unknown[], secrets: readonly str
     // Neither is a copy of a password, even if that is `postgres` or `1000`.
     if (!isText && (field.endsWith('.Image') || /^-?\d+$/.test(value))) return value;
     const json = isText ? undefined : parsed(value);
-    return json === undefined ? hide(value, { field }) : JSON.stringify(mapTexts(json, field, hide));
+    return json === undefined ? String(mapTexts(value, field, hide)) : JSON.stringify(mapTexts(json, field, hide));
   };
 }
 
@@ -77,7 +78,10 @@ function mapTexts(
   change: (text: string, place: Place) => string,
   previous?: unknown,
 ): unknown {
-  if (typeof value === 'string') return change(value, { field, previous });
+  if (typeof value === 'string') {
+    const hooks = HOOK_LABELS.some((label) => field.endsWith(label)) ? parsed(value) : undefined;
+    return hooks ? JSON.stringify(mapTexts(hooks, 'Hook', change)) : change(value, { field, previous });
+  }
   if (Array.isArray(value)) return value.map((item, at) => mapTexts(item, field, change, value[at - 1]));
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).map(([key, inner]) => [
@@ -111,7 +115,7 @@ function startOfCredential(text: string, { field, previous }: Place): number | u
       : undefined;
   const [, name] = ASSIGNMENT.exec(text) ?? [];
   if (name === undefined) return undefined;
-  const isCredential = field.endsWith('.Env')
+  const isCredential = /\.(Env|environment)$/.test(field)
     ? CREDENTIAL_NAME.test(name) && !name.endsWith('_FILE')
     : OPTION_WORD.test(name);
   return isCredential ? name.length + 1 : undefined;

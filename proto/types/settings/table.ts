@@ -6,6 +6,7 @@ import { HEADER_MATCH } from './http-types.ts';
 import { NETWORK_SETTINGS } from './network-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
+import { TASK_SETTINGS } from './task-table.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
@@ -244,6 +245,7 @@ export const SERVICE_SETTINGS = {
   },
   ...NETWORK_SETTINGS,
   ...SOCKET_SETTINGS,
+  ...TASK_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
