@@ -1,10 +1,10 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { imagePrefixOf, nameBelow, projectOfImage } from '#proto/types/access/image-names.ts';
+import { projectOfImage } from '#proto/types/access/image-names.ts';
+import { nameInProject } from '../image/cluster/build-bases.ts';
 import { notInRegistry } from '../image/cluster/project-images.ts';
 import { isDigest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
-import { findName } from '../image/lookup.ts';
 import { parseReference, withDefaultTag, withoutTagIfDigest } from '../image/reference.ts';
 import { imageForPlatform, type PlatformImageOpts, registryImage } from './platform-images.ts';
 
@@ -21,8 +21,7 @@ export async function projectImage(
   opts: PlatformImageOpts,
 ): Promise<StoredImage> {
   const { signal, progress } = opts;
-  const own = nameBelow(imagePrefixOf(project), written);
-  const name = findName(images.store.table, own) ? own : written;
+  const name = nameInProject(images.store.table, project, written);
   const reference = withoutTagIfDigest(withDefaultTag(parseReference(name)));
   if (projectOfImage(reference) === undefined && !isDigest(name))
     return await registryImage(images, name, reference, opts).catch((error: unknown) => {

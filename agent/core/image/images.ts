@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { projectOfImage } from '#proto/types/access/image-names.ts';
 import type { PortableStep } from '../build/cache/cache-document.ts';
 import type {
   ContentPeers,
@@ -7,8 +8,10 @@ import type {
   RegistryAuth,
   ResolvedImage,
 } from '../engine.ts';
+import { namingRefusedLogin } from '../registry/errors.ts';
 import type { HttpClient } from '../registry/http.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
+import { type BaseOpts, hasTriggers, nameInProject, readConfig } from './cluster/build-bases.ts';
 import { KeptImages } from './cluster/kept-images.ts';
 import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
 import { workerThatSetTag } from './cluster/tag-choice.ts';
@@ -63,6 +66,8 @@ interface Origin {
   readonly copiedFrom?: string | undefined;
   readonly source: ContentSource;
 }
+
+const PUBLIC_MS_MAX = 10_000;
 
 /** The origin of images that only other nodes can provide. */
 const NO_REGISTRY: ContentSource = { document: onNoNode, blob: onNoNode };
@@ -135,6 +140,50 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.workerWarning(reference, digest, { purpose: 'pin', auth, signal });
   }
 
+  /** Whether this node or another one that answers has an image (`name@digest`). No registry is asked. */
+  async isOnNode(reference: string, signal: AbortSignal): Promise<boolean> {
+    if (this.#isHere(reference)) return true;
+    const name = familiarName(withoutTagIfDigest(parseReference(reference)));
+    for (const role of ['manager', 'worker'] as const)
+      if ((await this.#modules.peers?.findTags(name, role, signal))?.tags.length) return true;
+    return false;
+  }
+
+  /**
+   * Returns the digest that a build on this node would get for a name in FROM, by the rules of `build/sources.ts`. Returns
+   * undefined if that does not tell what the build reads. Throws if the build would not get the image.
+   */
+  async baseDigest(written: string, opts: BaseOpts): Promise<Digest | undefined> {
+    const { project, auth, signal } = opts;
+    const name = project === undefined ? written : nameInProject(this.store.table, project, written);
+    const wanted = withoutTagIfDigest(withDefaultTag(parseReference(name)));
+    if (project !== undefined && projectOfImage(wanted) === undefined) {
+      const found = await this.registries.resolve(wanted, auth, signal, { stored: this.store.blobs });
+      return await this.#digestWithoutTriggers(this.#inRegistry(found), signal);
+    }
+    if (project !== undefined) await this.checkUse(name, { isOwn: (each) => each === project, signal });
+    const pull = opts.pull && project === undefined && wanted.digest === undefined;
+    const own = this.resolveLocal(name);
+    if (own && !pull) return hasTriggers(this.store.find(name).config) ? undefined : own.digest;
+    // Whether `pull` replaces an image that was built here depends on the platform of the build.
+    if (own && !own.mayHaveMoved) return undefined;
+    const origin = await this.#originOf(wanted, pull ? 'pull' : 'build', {
+      auth,
+      signal,
+      progress: noProgress,
+    });
+    return await this.#digestWithoutTriggers(origin, signal);
+  }
+
+  async #digestWithoutTriggers({ target, source }: Origin, signal: AbortSignal): Promise<Digest | undefined> {
+    using lease = this.store.lease();
+    const config = await readConfig(target, (digest, isManifest) => {
+      lease.add(digest);
+      return this.#fetcher.readDocument({ digest }, isManifest, { source, progress: noProgress, signal });
+    });
+    return hasTriggers(config) ? undefined : target.digest;
+  }
+
   /** Fetches the image if it is missing. Without `progress` no user can be warned, so workers' tags are not used. */
   async ensure(
     reference: string,
@@ -149,27 +198,46 @@ export class Images implements ImagesOfEngine {
       for (const [watch, watched] of this.#watches) if (watched === reference) watch.note(message);
     };
     const findLocal = (): true | undefined => this.#isHere(reference) || undefined;
-    await this.#ensuring.run(reference, signal, findLocal, async () => {
-      const parsed = withDefaultTag(parseReference(reference));
-      const opts = { auth, signal, progress: report };
-      using lease = this.store.lease();
-      const origin = await this.#originToEnsure(parsed, lease, progress ? 'build' : 'task', opts);
-      await this.#fetchAndName(parsed, origin, opts);
-      return true;
-    });
+    await this.#ensuring
+      .run(reference, signal, findLocal, async () => {
+        const parsed = withDefaultTag(parseReference(reference));
+        const opts = { auth, signal, progress: report };
+        using lease = this.store.lease();
+        const origin = await this.#originToEnsure(parsed, lease, progress ? 'build' : 'task', opts);
+        await this.#fetchAndName(parsed, origin, opts);
+        return true;
+      })
+      .catch((error: unknown) => {
+        throw progress ? error : namingRefusedLogin(error, auth);
+      });
     const image = maybeFindImage(this.store.table, reference);
     if (image !== undefined) this.store.noteUse(image.id);
   }
 
-  /** Fetches an image (`name@digest`) from other nodes, with the images of its other platforms, and keeps it. */
-  async keepCopy(reference: string, signal?: AbortSignal): Promise<void> {
+  /** Whether the registry gives an image without a login. False if it does not answer in time. */
+  async isPublic(reference: string, signal: AbortSignal): Promise<boolean> {
+    const wanted = withoutTagIfDigest(parseReference(reference));
+    const stop = AbortSignal.any([signal, AbortSignal.timeout(PUBLIC_MS_MAX)]);
+    const answer = this.registries.resolve(wanted, undefined, stop, { stored: this.store.blobs });
+    return await answer.then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /**
+   * Fetches an image (`name@digest`) from other nodes, with the images of its other platforms, and keeps it. With `auth`, its
+   * registry gives what no node has of the image for this node's platform.
+   */
+  async keepCopy(reference: string, signal?: AbortSignal, auth?: RegistryAuth): Promise<void> {
     const wanted = parseReference(reference);
     if (wanted.digest === undefined) throw invalid(`cannot copy image ${reference}: expected NAME@DIGEST`);
     using lease = this.store.lease(wanted.digest);
     const opts = { source: this.#peersThen(NO_REGISTRY), progress: noProgress, signal };
-    const target = await this.#fetcher.descriptorOf(wanted.digest, opts);
+    const source = auth ? this.#peersThen(this.#lazyRegistry(wanted, { ...opts, auth })) : opts.source;
+    const target = await this.#fetcher.descriptorOf(wanted.digest, { ...opts, source });
     if (!this.#isHere(reference))
-      await this.#fetchAndName(wanted, { target, isRegistered: false, source: opts.source }, opts);
+      await this.#fetchAndName(wanted, { target, isRegistered: false, source }, opts);
     lease.add(this.store.resolve(reference));
     for (const { descriptor, content } of await indexEntries(this.store.blobs, target)) {
       // An index may list manifests that no node has, or that are no images, such as attestations.

@@ -2,11 +2,13 @@ import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import type { RollbackPlanView, StackRollbackView } from '#manager/api/revisions/stack-history.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { followProgress } from '../progress/service.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { printStackPlan } from './plan-text.ts';
+import { credentialsFor } from './registry-credentials.ts';
 import { StackClient, tooOld } from './stack-client.ts';
 import {
   EXIT,
@@ -43,23 +45,24 @@ export function rollBackStack(
       });
       return followServices(client, Services, opts);
     }
-    const { Restores: target, Unchanged } = await showPlan(number, modules);
-    if (opts.dryRun || Unchanged) return EXIT.deployed;
-    const done = await restore(target, opts, modules);
+    const plan = await showPlan(number, modules);
+    if (opts.dryRun || plan.Unchanged) return EXIT.deployed;
+    const done = await restore(plan, opts, modules);
     return 'exitCode' in done ? done.exitCode : followServices(client, done.Services, opts);
   });
 }
 
-/** Returns the outcome of the deployment that restores `target`, or the reply if the managers have stored none. */
+/** Returns the outcome of the deployment that carries out the plan, or the reply if the managers have stored none. */
 async function restore(
-  target: number,
+  { Restores: target, Pulls = {} }: RollbackPlanView,
   opts: RollbackOpts,
   modules: WatchModules,
 ): Promise<Outcome | StackRollbackView> {
+  const body = { RegistryAuth: await loginsFor(Pulls, modules) };
   using interrupt = catchInterrupt();
-  const query = { ...deploymentQuery(target), 'request-id': randomUUID() };
+  const query = { ...deploymentQuery(target), 'request-id': randomUUID(), logins: '1' };
   const sent = await submitChange(
-    (wait) => modules.stack.submit<StackRollbackView>('rollback', { query }, wait),
+    (wait) => modules.stack.submit<StackRollbackView>('rollback', { query, body }, wait),
     modules,
     interrupt.signal,
   );
@@ -74,6 +77,19 @@ async function restore(
   return Deployment === undefined
     ? sent.reply
     : await followDeployment(Deployment, opts, modules, interrupt.signal);
+}
+
+/** Returns the client's logins for these images, by the name of the service. */
+async function loginsFor(
+  images: Readonly<Record<string, string>>,
+  { errors }: WatchModules,
+): Promise<Record<string, RegistryAuth | undefined>> {
+  const { byImage, warnings } = await credentialsFor(Object.values(images));
+  errors.print(
+    warnings.map((text) => `Warning: ${text}`),
+    'yellow',
+  );
+  return Object.fromEntries(Object.entries(images).map(([service, image]) => [service, byImage.get(image)]));
 }
 
 /** While a manager runs release 0.3.0, a rollback is an ordinary update of each service. */

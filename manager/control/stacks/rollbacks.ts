@@ -3,7 +3,7 @@ import { type DeploymentSpec, OBSERVE_DEFAULT_MS } from '#proto/types/deployment
 import { deriveId, newId, type ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { changesToBegin } from '../../orchestrator/deployments/controller.ts';
 import { writesServices } from '../../orchestrator/deployments/members.ts';
@@ -22,6 +22,7 @@ import { versionsOfDeployment } from '../routes/change.ts';
 import { stackRouteProblems } from '../routes/checks.ts';
 import { checkClusterState, type ServicesModules } from '../services.ts';
 import type { HistoryEntry } from './history.ts';
+import { withNewestLogins } from './rollback-logins.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
 
 interface StackRollbacksModules extends Pick<ServicesModules, 'store' | 'mutex' | 'clock' | 'random'> {
@@ -45,6 +46,9 @@ export interface StartedRollback extends Pick<PreparedRollback, 'restores' | 'wa
   readonly deployment?: number;
 }
 
+/** The client's registry logins, by the name of the service. */
+type Logins = ReadonlyMap<string, RegistryAuth>;
+
 /** Restores an earlier deployment of a stack. */
 export class StackRollbacks {
   readonly #modules: StackRollbacksModules;
@@ -57,14 +61,15 @@ export class StackRollbacks {
    * Returns what `start` would store now. Works on every manager. Throws the errors of `rollbackTargetOf`, and those of
    * Services.update if a spec is no longer possible.
    */
-  prepare(stack: string, number?: number): PreparedRollback {
+  prepare(stack: string, number?: number, logins?: Logins): PreparedRollback {
     const { store, clock, random } = this.#modules;
     const [view, nowMs] = [store.view(), clock.wallMs()];
     const target = rollbackTargetOf(view, stack, nowMs, number);
+    const specs = withNewestLogins(view, stack, target.specs, logins);
     const isDeployment = mayWriteTable('deployment', view, nowMs);
     const restored = withNetworksRestored(
       store.draft(),
-      { stack, spec: restoringSpec(view, stack, target) },
+      { stack, spec: restoringSpec(view, stack, { ...target, specs }) },
       { random, nowMs },
     );
     refuseProblems(stack, restored.problems);
@@ -79,14 +84,19 @@ export class StackRollbacks {
    * Stores a rollback as a deployment that replaces the unfinished ones, and writes all specs in the same transaction. A request
    * that is repeated with the same id stores nothing. Throws as `prepare` does; on an error nothing is changed.
    */
-  async start(stack: string, number?: number, requestId?: string): Promise<StartedRollback> {
+  async start(stack: string, number?: number, requestId?: string, logins?: Logins): Promise<StartedRollback> {
     const { store, mutex, clock } = this.#modules;
     if (!mayWriteTable('deployment', store.view(), clock.wallMs()))
-      return await this.#update(this.prepare(stack, number));
-    return await mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, number, requestId)));
+      return await this.#update(this.prepare(stack, number, logins));
+    return await mutex.run(() => retryOutOfSequence(() => this.#deploy(stack, number, requestId, logins)));
   }
 
-  async #deploy(stack: string, number?: number, requestId?: string): Promise<StartedRollback> {
+  async #deploy(
+    stack: string,
+    number?: number,
+    requestId?: string,
+    logins?: Logins,
+  ): Promise<StartedRollback> {
     const { store, clock, random } = this.#modules;
     const view = store.view();
     const id =
@@ -98,7 +108,7 @@ export class StackRollbacks {
       const services = earlier.status.changed.map(({ serviceId }) => serviceId);
       return { deployment: earlier.number, restores: earlier.spec.restores, services, warnings: [] };
     }
-    const prepared = this.prepare(stack, number);
+    const prepared = this.prepare(stack, number, logins);
     const { restores, warnings } = prepared;
     if (runsAlready(view, prepared)) return { restores, warnings, services: [] };
     const put = newDeployment(view, prepared, id, clock.wallMs());

@@ -3,10 +3,18 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { registryAuth } from '#proto/convert/container-spec.ts';
 import type { KeepImagesReply } from '#proto/gen/shoal.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { type KeptReport, planCopies, type TrackedImage } from '../../orchestrator/images/copies.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import {
+  type Copy,
+  type KeptReport,
+  planCopies,
+  type TrackedImage,
+} from '../../orchestrator/images/copies.ts';
+import { type ImageLogin, imageLogins } from '../../orchestrator/images/logins.ts';
 import { takesImageCalls } from '../../orchestrator/images/reachable.ts';
 import { usedImages } from '../../orchestrator/images/uses.ts';
 import type { EventBatch, Store, StoreEvent } from '../../store/view.ts';
@@ -28,8 +36,8 @@ export interface ImageKeeperModules extends NodeCallsModules {
 }
 
 /**
- * Keeps every image in use that no registry has on two nodes. Its state is in memory only: the nodes store what they keep,
- * and the next leader asks them.
+ * Keeps every image in use on two nodes, unless a registry gives it without a login. Its state is in memory only: the nodes
+ * store what they keep, and the next leader asks them.
  */
 export class ImageKeeper {
   readonly #modules: ImageKeeperModules;
@@ -84,7 +92,7 @@ export class ImageKeeper {
     const [images, reports, asking, copying] = [this.#images, this.#reports, this.#asking, this.#copying];
     const { ask, copy } = planCopies({ nowMs, nodes, images, reports, asking, copying });
     for (const node of ask) void this.#ask(node, signal);
-    for (const { digest, node } of copy) void this.#copy(digest, node, signal);
+    for (const each of copy) void this.#copy(each, signal);
     const times = [
       ...reports.values().map(({ expiresAtMs }) => expiresAtMs),
       ...images.values().map(({ retryAtMs }) => retryAtMs),
@@ -100,9 +108,12 @@ export class ImageKeeper {
     const known = this.#images;
     this.#haveUsesChanged = false;
     this.#images = new Map();
-    for (const [digest, { references }] of usedImages(this.#modules.store.view())) {
+    const view = this.#modules.store.view();
+    const logins = imageLogins(view);
+    for (const [digest, { references }] of usedImages(view)) {
       const [reference = ''] = references;
-      this.#images.set(digest, known.get(digest) ?? { reference, sinceMs: nowMs, failures: 0, retryAtMs: 0 });
+      const image = known.get(digest) ?? { reference, sinceMs: nowMs, failures: 0, retryAtMs: 0 };
+      this.#images.set(digest, withLogin(image, logins.get(digest)));
     }
   }
 
@@ -125,19 +136,23 @@ export class ImageKeeper {
   }
 
   /** Has a node fetch an image from other nodes, and keep it. Never rejects. */
-  async #copy(digest: string, node: Node, signal: AbortSignal): Promise<void> {
+  async #copy({ digest, node, auth }: Copy, signal: AbortSignal): Promise<void> {
     const { clock, random, log } = this.#modules;
     const { reference, failures } = this.#images.get(digest) as TrackedImage;
     const fields = { image: reference, node: node.id };
     this.#copying.add(digest);
     try {
-      const { kept } = await this.#keep(node, { copy: reference, timeoutMs: COPY_MS_MAX }, signal);
+      const { kept, needsNoCopy } = await this.#keep(
+        node,
+        { copy: reference, auth, timeoutMs: COPY_MS_MAX },
+        signal,
+      );
+      if (auth && needsNoCopy) return this.#change(digest, { origin: 'registry' });
       if (!kept.includes(digest)) throw new Error('the node found the image unused');
-      log.info('a node keeps a copy of an image that no registry has', fields);
+      log.info('a node keeps a copy of an image', fields);
       this.#change(digest, { failures: 0 });
     } catch (err) {
-      if (!signal.aborted)
-        log.warn('cannot copy an image that no registry has to a second node, retrying', { ...fields, err });
+      if (!signal.aborted) log.warn('cannot copy an image to a second node, retrying', { ...fields, err });
       const retryAtMs = clock.monotonicMs() + backoffMs(BACKOFF, failures, random);
       this.#change(digest, { failures: failures + 1, retryAtMs });
     } finally {
@@ -149,13 +164,17 @@ export class ImageKeeper {
   /** Calls `Keep` on a node, and records its reply. */
   async #keep(
     node: Node,
-    { copy, timeoutMs }: { readonly copy: string; readonly timeoutMs: number },
+    {
+      copy,
+      auth,
+      timeoutMs,
+    }: { readonly copy: string; readonly auth?: Copy['auth']; readonly timeoutMs: number },
     stop: AbortSignal,
   ): Promise<KeepImagesReply> {
     const { clock } = this.#modules;
     const startedAtMs = clock.monotonicMs();
     const reply = await this.#calls.call(node, stop, (client, signal) =>
-      client.keep({ copy }, { signal, timeoutMs }),
+      client.keep({ copy, ...(auth && { auth: registryAuth.toWire(auth) }) }, { signal, timeoutMs }),
     );
     // A reply after a long copy is newer than the replies to requests that were sent meanwhile.
     const requestedAtMs = Math.max(startedAtMs, this.#reports.get(node.id)?.requestedAtMs ?? startedAtMs);
@@ -164,8 +183,10 @@ export class ImageKeeper {
     this.#reports.set(node.id, { requestedAtMs, expiresAtMs, kept, failures: 0 });
     for (const digest of kept) this.#change(digest, { origin: 'nodes' });
     // A worker could prevent the copies of an image by claiming that a registry has it.
-    for (const digest of node.role === 'manager' ? reply.inRegistry : [])
-      if (this.#images.get(digest)?.origin === undefined) this.#change(digest, { origin: 'registry' });
+    for (const digest of node.role === 'manager' ? reply.inRegistry : []) {
+      const { origin, auth: login } = this.#images.get(digest) ?? {};
+      if (origin === undefined && login === undefined) this.#change(digest, { origin: 'registry' });
+    }
     return reply;
   }
 
@@ -173,6 +194,13 @@ export class ImageKeeper {
     const image = this.#images.get(digest);
     if (image !== undefined) this.#images.set(digest, { ...image, ...fields });
   }
+}
+
+/** With another login, a copy that has failed is tried at once, and the registry is asked again whether it needs one. */
+function withLogin(image: TrackedImage, login: ImageLogin | undefined): TrackedImage {
+  if (login === undefined || sameValue(image.auth, login.auth)) return image;
+  const { origin, ...rest } = image;
+  return { ...rest, ...login, ...(origin === 'nodes' && { origin }), failures: 0, retryAtMs: 0 };
 }
 
 function mayChangeUses(event: StoreEvent): boolean {

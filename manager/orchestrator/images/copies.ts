@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
+import type { RegistryAuth } from '#proto/types/specs.ts';
 import { avoidedConditions, barringConditions } from '#scheduler/conditions.ts';
 
 /*
@@ -7,7 +8,7 @@ import { avoidedConditions, barringConditions } from '#scheduler/conditions.ts';
  * that comes into use. Workers are asked only if no manager has built the image or got it from a registry.
  */
 
-/** The number of nodes that keep an image which no registry has. */
+/** The number of nodes that keep an image which no registry has, or gives only to a login: that may expire. */
 const COPIES = 2;
 /** Limits the connections that the leader opens at a time in a large cluster. */
 const ASKS_MAX = 8;
@@ -19,7 +20,9 @@ export interface TrackedImage {
   readonly reference: string;
   /** When this leader first saw the use. Reports that were requested earlier say nothing about the image. */
   readonly sinceMs: number;
-  /** `nodes`: a node has built or loaded it. Absent while no node has told. */
+  /** The newest login of the specs that use it. */
+  readonly auth?: RegistryAuth;
+  /** `nodes`: a node keeps it. `registry`: a registry gives it, and needs no login for that. Absent while no node has told. */
   readonly origin?: 'nodes' | 'registry';
   /** Failed copies in a row. Each moves the next attempt to another node. */
   readonly failures: number;
@@ -48,7 +51,14 @@ export interface CopyFacts {
 
 export interface CopyPlan {
   readonly ask: readonly Node[];
-  readonly copy: readonly { readonly digest: string; readonly node: Node }[];
+  readonly copy: readonly Copy[];
+}
+
+export interface Copy {
+  readonly digest: string;
+  readonly node: Node;
+  /** Only for the first copy, and only for a manager, which has all logins in its store anyway. */
+  readonly auth?: RegistryAuth;
 }
 
 /** Returns the calls to begin now. */
@@ -60,15 +70,20 @@ export function planCopies(facts: CopyFacts): CopyPlan {
     .map(([digest, image]) => ({ digest, image, holders: holders.get(digest) ?? [] }))
     .filter(({ image, holders }) => image.origin !== 'registry' && holders.length < COPIES)
     .filter(({ image }) => managers.every((node) => hasReportedSince(facts, node, image.sinceMs)));
-  const unfound = lacking.filter(({ holders }) => holders.length === 0).map(({ image }) => image);
+  const unfound = lacking
+    .filter(({ holders, image }) => holders.length === 0 && (!image.auth || image.failures > 0))
+    .map(({ image }) => image);
   const due = lacking.filter(
-    ({ digest, image }) => image.origin === 'nodes' && image.retryAtMs <= nowMs && !copying.has(digest),
+    ({ digest, image }) =>
+      (image.origin === 'nodes' || image.auth) && image.retryAtMs <= nowMs && !copying.has(digest),
   );
   const ranked = due.length === 0 ? [] : byPreference(nodes);
   const copy = due.flatMap(({ digest, image, holders }) => {
     const others = ranked.filter(({ id }) => !holders.includes(id));
     const node = others[image.failures % others.length];
-    return node === undefined ? [] : { digest, node };
+    if (node === undefined) return [];
+    const auth = holders.length === 0 && isManager(node) ? image.auth : undefined;
+    return { digest, node, ...(auth && { auth }) };
   });
   return { ask: nodesToAsk(facts, unfound), copy: copy.slice(0, COPYING_MAX - copying.size) };
 }

@@ -23,7 +23,7 @@ const PAUSE_MS = 10_000;
 
 /**
  * Protects the images on this node that the cluster uses and no registry has: those that were built or loaded here, and the
- * copies that the leader has asked for. Everything that removes images calls `tryRefresh` first, so a use counts from the
+ * copies that the leader has asked for, also of images that need a login. Everything that removes images calls `tryRefresh` first, so a use counts from the
  * moment it was written and ends with it. The image table stores the last answer, which holds while no manager answers.
  */
 export class KeptImages {

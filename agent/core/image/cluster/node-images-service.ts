@@ -23,10 +23,13 @@ export function nodeImagesService(opts: NodeImagesOpts, images: Images): Impleme
       }
     },
 
-    async keep({ copy }, { signal }) {
-      if (copy !== '') await images.keepCopy(copy, signal);
+    async keep({ copy, auth }, { signal }) {
+      const login = auth ? registryAuth.fromWire(auth) : undefined;
+      const needsNoCopy =
+        login !== undefined && (!opts.runsContainers || (await images.isPublic(copy, signal)));
+      if (copy !== '' && !needsNoCopy) await images.keepCopy(copy, signal, login);
       await images.kept.refresh();
-      return { kept: images.kept.digests(), inRegistry: images.registries.recentDigests() };
+      return { kept: images.kept.digests(), inRegistry: images.registries.recentDigests(), needsNoCopy };
     },
   };
 }

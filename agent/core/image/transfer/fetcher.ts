@@ -63,9 +63,9 @@ export class Fetcher {
     using lease = this.#store.lease(target.digest);
     const manifest = isIndexType(target.mediaType) ? await this.#chooseManifest(target, lease, opts) : target;
     lease.add(manifest.digest);
-    const content = parseManifest(await this.#readDocument(manifest, true, opts));
+    const content = parseManifest(await this.readDocument(manifest, true, opts));
     lease.add(content.config.digest, ...content.layers.map(({ digest }) => digest));
-    const config = parseImageConfig(await this.#readDocument(content.config, false, opts));
+    const config = parseImageConfig(await this.readDocument(content.config, false, opts));
     checkShape(manifest.digest, content, config);
     const chain = chainIds(config.rootfs.diff_ids);
     lease.add(...chain);
@@ -78,12 +78,12 @@ export class Fetcher {
    * content lease on the digest.
    */
   async descriptorOf(digest: Digest, opts: FetchOpts): Promise<Descriptor> {
-    const bytes = await this.#readDocument({ digest }, true, { ...opts, retries: false });
+    const bytes = await this.readDocument({ digest }, true, { ...opts, retries: false });
     return { mediaType: manifestTypeOf(bytes, undefined), digest, size: bytes.length };
   }
 
   async #chooseManifest(target: Descriptor, lease: ContentLease, opts: FetchOpts): Promise<Descriptor> {
-    const index = parseIndex(await this.#readDocument(target, true, opts));
+    const index = parseIndex(await this.readDocument(target, true, opts));
     const wanted = opts.platform ?? HOST_PLATFORM;
     const chosen = choosePlatform(index.manifests, wanted);
     if (!chosen) {
@@ -97,8 +97,8 @@ export class Fetcher {
     throw invalid(`index ${target.digest} contains another index, which is not supported`);
   }
 
-  /** Returns a manifest, index or config from the store, after fetching it if necessary. */
-  async #readDocument(
+  /** Returns a manifest, index or config from the store, after fetching it if necessary. The caller must hold a lease. */
+  async readDocument(
     { digest, size }: Pick<Descriptor, 'digest'> & Partial<Descriptor>,
     isManifest: boolean,
     opts: FetchOpts & { readonly retries?: boolean },

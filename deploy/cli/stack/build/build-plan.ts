@@ -15,7 +15,7 @@ interface BuildPlan {
 }
 
 /** Orders the builds of a stack, and finds what would fail them before any of them starts. */
-export function planBuilds(builds: readonly StackBuild[]): BuildPlan {
+export function planBuilds(builds: readonly StackBuild[], rebuild: readonly string[] = []): BuildPlan {
   const order = buildOrder(recipesOf(builds), dockerfileText);
   const cyclic = buildsInCycles(order).flatMap(({ services }) => services.map(({ service }) => service));
   const Message = `the builds of ${cyclic.join(', ')} need each other's images: one of them must do without`;
@@ -30,8 +30,17 @@ export function planBuilds(builds: readonly StackBuild[]): BuildPlan {
       ),
     ),
     ...cyclic.map((Service) => ({ Service, Key: 'build', Message })),
+    ...unknownToRebuild(rebuild, builds),
   ];
   return { order, problems };
+}
+
+function unknownToRebuild(names: readonly string[], builds: readonly StackBuild[]): Problem[] {
+  const known = builds.map(({ service }) => service);
+  const expected = known.length === 0 ? 'no service has one' : `expected one of ${known.join(', ')}`;
+  return names
+    .filter((name) => !known.includes(name))
+    .map((name) => ({ Key: '--rebuild', Message: `${name} is no service with "build": ${expected}` }));
 }
 
 function dockerfileText(build: ComposeBuild): string {

@@ -115,12 +115,18 @@ export function imageOf(service: ServiceJson): string {
   return service.TaskTemplate?.ContainerSpec?.Image ?? '';
 }
 
+/** Returns the images that a service mounts, by their targets. */
+export function imageMountsOf(service: ServiceJson): Record<string, string> {
+  const mounts = (service.TaskTemplate?.ContainerSpec?.Mounts ?? []).filter(({ Type }) => Type === 'image');
+  return Object.fromEntries(mounts.map(({ Target = '', Source = '' }) => [Target, Source]));
+}
+
 /** Returns the build that makes a service's image: its own, or that of another service with the same image. */
 export function buildFor(service: NamedJson, builds: readonly StackBuild[]): StackBuild | undefined {
   return builds.find(({ fullName }) => fullName === service.Name) ?? buildNamed(imageOf(service), builds);
 }
 
-function buildNamed(name: string, builds: readonly StackBuild[]): StackBuild | undefined {
+export function buildNamed(name: string, builds: readonly StackBuild[]): StackBuild | undefined {
   const wanted = canonicalName(name);
   return builds.find(({ image }) => canonicalName(image) === wanted);
 }
@@ -143,18 +149,29 @@ export function withBuiltImages(
   images: ReadonlyMap<string, string>,
 ): StackJson {
   const resultOf = (build: StackBuild | undefined): string | undefined => build && images.get(build.service);
+  const Services = stack.Services.map((service) =>
+    withImages(service, resultOf(buildFor(service, builds)), ({ Source = '' }) =>
+      resultOf(buildNamed(Source, builds)),
+    ),
+  );
+  return { ...stack, Services };
+}
+
+/** Returns the service with another image, and other sources for its mounts of images. Undefined changes nothing. */
+export function withImages(
+  service: ServiceJson,
+  image: string | undefined,
+  sourceOf: (mount: MountJson) => string | undefined,
+): ServiceJson {
   const mountOf = (mount: MountJson): MountJson => {
-    const Source = mount.Type === 'image' && resultOf(buildNamed(mount.Source ?? '', builds));
+    const Source = mount.Type === 'image' && sourceOf(mount);
     return Source ? { ...mount, Source } : mount;
   };
-  const Services = stack.Services.map((service: ServiceJson) => {
-    const container = service.TaskTemplate?.ContainerSpec;
-    const ContainerSpec = {
-      ...container,
-      Image: resultOf(buildFor(service, builds)) ?? imageOf(service),
-      ...(container?.Mounts && { Mounts: container.Mounts.map(mountOf) }),
-    };
-    return { ...service, TaskTemplate: { ...service.TaskTemplate, ContainerSpec } };
-  });
-  return { ...stack, Services };
+  const container = service.TaskTemplate?.ContainerSpec;
+  const ContainerSpec = {
+    ...container,
+    Image: image ?? imageOf(service),
+    ...(container?.Mounts && { Mounts: container.Mounts.map(mountOf) }),
+  };
+  return { ...service, TaskTemplate: { ...service.TaskTemplate, ContainerSpec } };
 }

@@ -1,0 +1,111 @@
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { ignorePatternsIn } from '#agent/core/build/tree/ignore.ts';
+import type { BaseJson } from '#manager/api/deployments/builds.ts';
+import type { ComposeBuild } from '../../compose/model.ts';
+import { readIfPresent } from '../../endpoint.ts';
+import { type BuildOrder, canonicalName } from './build-order.ts';
+import { localDockerfile } from './buildx-arguments.ts';
+import { hashContext } from './context-hash.ts';
+import { dockerfileInputs } from './dockerfile-inputs.ts';
+import { type Recipe, SERVICE_CONTEXT, tagsOf } from './recipe.ts';
+
+/** All that decides what a build makes, with the builds that it needs. */
+export interface Sources {
+  /** Of the files and settings. It does not depend on where the files are, or on who builds. */
+  readonly hash: string;
+  /** The images that the steps read, other than those of the stack's builds. */
+  readonly bases: readonly BaseJson[];
+}
+
+/** Variables of the client that change what buildx builds. */
+const VARIABLES = ['DOCKER_DEFAULT_PLATFORM', 'SOURCE_DATE_EPOCH'];
+const IMAGE_CONTEXT = 'docker-image://';
+
+/**
+ * Returns a function that reads the sources of each build once. It returns undefined for a build that has to run in every
+ * deployment: its file asks for that, or only the build can tell what it reads. `order` must have no cycle.
+ */
+export function sourcesReader(
+  order: BuildOrder,
+  env: NodeJS.ProcessEnv = process.env,
+): (recipe: Recipe) => Sources | undefined {
+  const known = new Map<Recipe, Sources | undefined>();
+  const read = (recipe: Recipe): Sources | undefined => {
+    if (known.has(recipe)) return known.get(recipe);
+    const needs = order.get(recipe) ?? [];
+    const parts = [tryOwnSources(recipe, needs, env), ...needs.map(read)];
+    return known.set(recipe, joined(parts)).get(recipe);
+  };
+  return read;
+}
+
+/** Returns the sources of several builds as one value; undefined if one of them is unknown. */
+export function joined(parts: readonly (Sources | undefined)[]): Sources | undefined {
+  if (!parts.every((part) => part !== undefined)) return undefined;
+  const bases = new Map(parts.flatMap((part) => part.bases).map((base) => [JSON.stringify(base), base]));
+  return { hash: hashOf(parts.map(({ hash }) => hash)), bases: [...bases.values()] };
+}
+
+/** The order of an object's keys does not count. */
+export function hashOf(value: unknown): string {
+  const sorted = (_key: string, each: unknown): unknown =>
+    typeof each === 'object' && each !== null && !Array.isArray(each)
+      ? Object.fromEntries(Object.entries(each).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : each;
+  return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 32);
+}
+
+function tryOwnSources(...args: Parameters<typeof ownSources>): Sources | undefined {
+  try {
+    return ownSources(...args);
+  } catch {
+    // The build reports an invalid Dockerfile or a file that cannot be read, with its own words.
+    return undefined;
+  }
+}
+
+function ownSources(recipe: Recipe, needs: readonly Recipe[], env: NodeJS.ProcessEnv): Sources | undefined {
+  const { build, platform, secrets } = recipe;
+  const { context: folder = '.', additional_contexts: contexts = {}, pull: Pull = false } = build;
+  if (build.no_cache || build.no_cache_filter?.length || !isAbsolute(folder)) return undefined;
+  const file = localDockerfile(build);
+  const text = file === undefined ? (build.dockerfile_inline ?? '') : readFileSync(file, 'utf8');
+  const inputs = dockerfileInputs(text, build);
+  const named = Object.entries(contexts).map(([name, source]) => [name, namedContextKey(source)] as const);
+  if (inputs === undefined || named.some(([, key]) => key === undefined)) return undefined;
+  const files = hashContext({ folder, exclude: excludedIn(folder, file), paths: inputs.paths });
+  const settings = [
+    settingsOf(build),
+    platform,
+    secrets.map(({ id }) => id),
+    VARIABLES.map((name) => env[name]),
+  ];
+  const built = new Set(needs.flatMap(tagsOf).map(canonicalName));
+  const images = [
+    ...inputs.names.filter((name) => !Object.hasOwn(contexts, name)),
+    ...Object.values(contexts).flatMap((source) => source.split(IMAGE_CONTEXT)[1] ?? []),
+  ].filter((name) => !built.has(canonicalName(name)));
+  const bases = images.sort().map((Image) => ({ Image, Pull }));
+  return { hash: hashOf([text, files, Object.fromEntries(named), settings]), bases };
+}
+
+/** Leaves out paths of this machine, and the keys that change only how the result is obtained. All others count. */
+function settingsOf(build: ComposeBuild): object {
+  const { context: _, dockerfile: _file, additional_contexts: _contexts, secrets: _secrets, ...rest } = build;
+  const { ssh: _ssh, cache_from: _from, cache_to: _to, pull: _pull, ...settings } = rest;
+  return settings;
+}
+
+/** Returns undefined for a context that the daemon fetches. */
+function namedContextKey(source: string): string | undefined {
+  if (isAbsolute(source)) return hashContext({ folder: source, exclude: excludedIn(source) });
+  return source.startsWith(SERVICE_CONTEXT) || source.startsWith(IMAGE_CONTEXT) ? source : undefined;
+}
+
+/** The ignore file of a Dockerfile replaces that of the context. */
+function excludedIn(folder: string, dockerfile?: string): string[] {
+  const own = dockerfile === undefined ? undefined : readIfPresent(`${dockerfile}.dockerignore`);
+  return ignorePatternsIn(own ?? readIfPresent(join(folder, '.dockerignore')) ?? '');
+}
