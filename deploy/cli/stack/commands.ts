@@ -24,6 +24,11 @@ export function deployCommand(): Command {
     .option('--json', 'print the plan and the result as JSON, and all text to standard error', false)
     .option('-d, --detach', 'do not wait until the deployment has ended', false)
     .option('--replace', 'take the place of an unfinished deployment instead of waiting for it', false)
+    .option(
+      '--rebuild <service>',
+      'build its image anew and without the cache, although its sources are unchanged',
+      collectValues,
+    )
     .option('-m, --message <text>', 'a note for "shoal stack history"')
     .option(
       '--observe <duration>',

@@ -15,7 +15,8 @@ import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { BuildError, runBuildx } from './build/buildx.ts';
-import { buildFor, imageOf, runBuilds, withBuiltImages, withPlannedImages } from './build/run-builds.ts';
+import { buildFor, imageOf, runBuilds } from './build/run-builds.ts';
+import { StackImages } from './build/stack-images.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
@@ -44,6 +45,7 @@ export interface DeployOpts {
   readonly dryRun?: boolean;
   readonly detach?: boolean;
   readonly replace?: boolean;
+  readonly rebuild?: readonly string[];
   readonly message?: string;
   /** Nanoseconds. */
   readonly observe?: number;
@@ -61,6 +63,8 @@ interface Run extends WatchModules {
 interface RunOutcome extends Outcome {
   readonly plan?: StackPlanView;
   readonly problems?: readonly Problem[];
+  /** The services that a dry run has not built. */
+  readonly unbuilt?: readonly string[];
 }
 
 /** `shoal deploy`: reads the files, checks, builds, shows the plan, asks, submits and watches. Sets the exit status. */
@@ -110,8 +114,8 @@ function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> 
 }
 
 function reportOf(
-  { loaded, warnings, opts }: Run,
-  { plan, problems = [], number, status }: RunOutcome,
+  { loaded, warnings }: Run,
+  { plan, problems = [], unbuilt = [], number, status }: RunOutcome,
 ): object {
   const Builds = loaded.builds.map(({ fullName }) => fullName);
   return {
@@ -119,7 +123,7 @@ function reportOf(
     Builds,
     ...plan,
     // Without a build it is unknown whether an image changes.
-    ...(opts.dryRun && Builds.length > 0 && { Unchanged: false }),
+    ...(unbuilt.length > 0 && { Unchanged: false }),
     Problems: problems,
     Warnings: [...warnings],
     Deployment: number,
@@ -130,24 +134,26 @@ function reportOf(
 
 async function carryOut(run: Run): Promise<RunOutcome> {
   const { loaded, opts, stack } = run;
-  const { builds } = loaded;
+  const { rebuild = [] } = opts;
   warn(run, loaded.warnings.map(formatProblem));
-  const { order, problems: buildProblems } = planBuilds(builds);
+  const { order, problems: buildProblems } = planBuilds(loaded.builds, rebuild);
   const request = await requestOf(run);
-  const Unbuilt = request.Services.filter((service) => buildFor(service, builds)).map(({ Name }) => Name);
   const known = [...loaded.problems, ...buildProblems];
   const prefix = known.length > 0 ? '' : await imagePrefixOf(run);
-  const plan = await stack
-    .plan({ ...request, ...withPlannedImages(request, builds, prefix), Unbuilt })
-    .catch((error: unknown) => {
-      // The problems of the files are worth more than the reason why there is no plan.
-      if (known.length === 0) throw error;
-    });
+  const images = new StackImages({ order, prefix, rebuild });
+  if (known.length === 0) await images.compare(request, stack);
+  const plan = await stack.plan(images.planned(request)).catch((error: unknown) => {
+    // The problems of the files are worth more than the reason why there is no plan.
+    if (known.length === 0) throw error;
+  });
   if (plan === undefined || known.length > 0) return refuse(run, [...known, ...(plan?.Problems ?? [])]);
-  if (builds.length === 0 || opts.dryRun || plan.Problems.length > 0) return offer(run, request, plan);
-  const images = await build(run, order, prefix);
-  if (!(images instanceof Map)) return images;
-  const built = { ...request, ...withBuiltImages(request, builds, images) };
+  images.distrust(plan);
+  const { unbuilt } = images;
+  if (unbuilt.length === 0 || opts.dryRun || plan.Problems.length > 0)
+    return offer(run, images.planned(request), plan, unbuilt);
+  const results = await build(run, images.order, prefix);
+  if (!(results instanceof Map)) return results;
+  const built = images.built(request, results);
   return offer(run, built, await stack.plan(built));
 }
 
@@ -226,22 +232,27 @@ async function build(
 }
 
 /** Shows the plan, and submits the request if the user agrees. */
-async function offer(run: Run, request: DeploymentRequest, plan: StackPlanView): Promise<RunOutcome> {
+async function offer(
+  run: Run,
+  request: DeploymentRequest,
+  plan: StackPlanView,
+  unbuilt: readonly string[] = [],
+): Promise<RunOutcome> {
   const { opts, stack, out, errors } = run;
   warn(run, plan.Warnings ?? []);
   if (plan.Problems.length > 0) return refuse(run, plan.Problems);
-  if (opts.dryRun) showDryRun(run, plan);
+  if (opts.dryRun) showDryRun(run, plan, unbuilt);
   else if (plan.Unchanged) out.print([`${stack.name} is up to date. Nothing changes.`]);
-  if (opts.dryRun || plan.Unchanged) return { exitCode: EXIT.deployed, plan };
+  if (opts.dryRun || plan.Unchanged) return { exitCode: EXIT.deployed, plan, unbuilt };
   printStackPlan(out, `Plan for ${stack.name}`, plan);
   if (opts.yes || (await agrees(`Deploy ${stack.name}?`))) return { ...(await submit(run, request)), plan };
   errors.print(['Nothing was deployed.']);
   return { exitCode: EXIT.notDeployed, plan };
 }
 
-function showDryRun({ out, stack, loaded, opts }: Run, plan: StackPlanView): void {
+function showDryRun({ out, stack, opts }: Run, plan: StackPlanView, unbuilt: readonly string[]): void {
   if (opts.json) return;
-  const built = loaded.builds.map(({ service }) => service).join(', ');
+  const built = unbuilt.join(', ');
   if (!plan.Unchanged) printStackPlan(out, `Plan for ${stack.name}`, plan);
   else out.print([built === '' ? `${stack.name} is up to date. Nothing changes.` : 'No setting changes.']);
   if (built !== '')

@@ -118,7 +118,7 @@ async function checkFirstDeployment(
     Unchanged: true,
     Builds: ['shop_migrate', 'shop_web'],
   });
-  t.regex(succeeded(t, await deploy('--dry-run')), /^No setting changes\.\nNot built: migrate, web\./);
+  t.regex(succeeded(t, await deploy('--dry-run')), /^shop is up to date\./);
   t.deepEqual(await tasks('shop'), before);
 }
 
