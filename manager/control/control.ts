@@ -21,6 +21,7 @@ import { Nodes, type NodesModules } from './nodes.ts';
 import { Rollouts } from './rollouts.ts';
 import { SecretsAndConfigs } from './secrets-and-configs.ts';
 import { Services, type ServicesModules, type ServicesOpts } from './services.ts';
+import { BuiltImages } from './stacks/built-images.ts';
 import { DeploymentNumbering } from './stacks/numbering.ts';
 import { StackRollbacks } from './stacks/rollbacks.ts';
 import { Volumes } from './volumes/volumes.ts';
@@ -46,6 +47,7 @@ export interface Control {
   readonly rollouts: Rollouts;
   readonly stackRollbacks: StackRollbacks;
   readonly deployments: Deployments;
+  readonly builtImages: BuiltImages;
   readonly networks: Networks;
   readonly attachments: Attachments;
   readonly volumes: Volumes;
@@ -81,6 +83,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
   const logins = new Logins(modules);
   const control: Control = {
     ...controlOfObjects(opts, shared),
+    builtImages: new BuiltImages(shared),
     volumes: new Volumes(shared),
     attachments: new Attachments(shared),
     nodes: new Nodes(shared),

@@ -31,6 +31,18 @@ export interface ImageResolver {
     auth?: RegistryAuth,
     signal?: AbortSignal,
   ): Promise<string | undefined>;
+  /** Whether a node that answers has this `name@digest`. */
+  isOnNode?(reference: string, signal: AbortSignal): Promise<boolean>;
+  /** Returns the digest that a build on this node would get for a name in FROM; undefined if only the build can tell. */
+  baseDigest?(
+    name: string,
+    opts: {
+      readonly project: string | undefined;
+      readonly pull: boolean;
+      readonly auth: RegistryAuth | undefined;
+      readonly signal: AbortSignal;
+    },
+  ): Promise<string | undefined>;
   /** Throws FORBIDDEN unless the image is of a project that `isOwn` accepts, is shared, or its registry gives it to `auth`. */
   checkUse?(
     reference: string,

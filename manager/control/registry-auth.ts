@@ -29,6 +29,6 @@ export function keptAuth(
 }
 
 /** Returns one spelling for all images of a repository. */
-function repositoryOf(image: string): string {
+export function repositoryOf(image: string): string {
   return pinnedName({ name: parseImageName(image)?.name ?? image }, '');
 }

@@ -6,6 +6,7 @@ export const PROBLEM_KINDS = [
   'disk-nearly-full',
   'too-few-tasks',
   'crash-loop',
+  'login-refused',
   'server-errors',
   'rolled-back',
   'job-failed',

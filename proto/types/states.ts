@@ -59,6 +59,9 @@ export const UNHEALTHY_ERROR = 'dockerexec: unhealthy container';
 /** The words in the error of a task in which the kernel has killed a process for lack of memory. */
 export const OUT_OF_MEMORY_ERROR = ': out of memory';
 
+/** The words in the error of a task whose image its registry has not given to the service's login. */
+export const LOGIN_REFUSED_ERROR = ': the registry has refused the stored login';
+
 export type NodeState = 'unknown' | 'down' | 'ready' | 'disconnected';
 export type NodeRole = 'worker' | 'manager';
 export type NodeAvailability = 'active' | 'pause' | 'drain';

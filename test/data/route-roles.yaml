@@ -110,6 +110,7 @@ deployer:
   - POST /shoal/services/{id}/rollback
   - POST /shoal/services/{id}/run
   - POST /shoal/stacks/{name}/abort
+  - POST /shoal/stacks/{name}/builds
   - POST /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /shoal/stacks/{name}/images

@@ -1,5 +1,6 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
+import { LOGIN_REFUSED_ERROR } from '#proto/types/states.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { RegistryFailure } from '../image/cluster/tag-choice.ts';
 import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '../image/reference.ts';
@@ -134,12 +135,28 @@ export function classifyRegistryError(
   { domain }: Reference,
   auth: RegistryAuth | undefined,
 ): RegistryFailure {
-  const answer = [error, (error as Error | undefined)?.cause].find((each) => each instanceof RegistryError);
+  const answer = answerIn(error);
   if (answer === undefined) return codeOf(error) === 'UNAVAILABLE' ? 'unreachable' : 'refused';
   const isDenied = (answer.status === 401 || answer.status === 403) && codeOf(error) === 'NOT_FOUND';
-  const hasCredentials = Boolean(auth?.username || auth?.identitytoken || auth?.registrytoken);
-  const isAbsent = answer.status === 404 || (isDenied && (domain === DEFAULT_DOMAIN || !hasCredentials));
+  const isAbsent =
+    answer.status === 404 || (isDenied && (domain === DEFAULT_DOMAIN || !hasCredentials(auth)));
   return isAbsent ? 'absent' : 'refused';
+}
+
+/** Adds the cause to the error of a task's pull if the registry has answered the login with 401 or 403. */
+export function namingRefusedLogin(error: unknown, auth: RegistryAuth | undefined): unknown {
+  const status = answerIn(error)?.status;
+  if (!hasCredentials(auth) || (status !== 401 && status !== 403)) return error;
+  const message = `${messageOf(error)}${LOGIN_REFUSED_ERROR}, which may have expired`;
+  return new ShoalError(codeOf(error), message, { cause: error });
+}
+
+function answerIn(error: unknown): RegistryError | undefined {
+  return [error, (error as Error | undefined)?.cause].find((each) => each instanceof RegistryError);
+}
+
+function hasCredentials(auth: RegistryAuth | undefined): boolean {
+  return Boolean(auth?.username || auth?.identitytoken || auth?.registrytoken);
 }
 
 function deniedWords(error: RegistryError): string {

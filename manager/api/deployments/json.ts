@@ -52,6 +52,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Problems: readonly Problem[];
   /** The fields that change, by the full name of the service. */
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
+  /** The full names of the services whose containers would get other settings. Absent if there is none. */
+  readonly NewContainers?: readonly string[];
   /** The full names of the jobs that would run. */
   readonly Jobs: readonly string[];
   /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */

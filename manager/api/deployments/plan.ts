@@ -2,8 +2,10 @@ import { certificateWarnings } from '../../certificates/status.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { Findings, type Problem } from '../../control/deployments/problems.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
+import { withSourcesOf } from '../../control/stacks/built-images.ts';
 import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
 import { newObstacles } from '../../leader/volume-forecast.ts';
+import { changesTasks } from '../../orchestrator/deployments/wanted-spec.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
@@ -13,7 +15,7 @@ import { dangersOf } from './dangers.ts';
 import { fieldChanges, secretHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import type { StackPlanView } from './json.ts';
-import { type Outline, outlineOf, putOf } from './outline.ts';
+import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems'>;
 
@@ -33,17 +35,23 @@ export async function planStack(
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
   const Routes = routePlans(before, prepared);
+  const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
   return {
     ...effects,
     Objects: objects,
     Problems: [...problems, ...(isIdle ? [] : releaseProblems(before, outline, nowMs)), ...effects.Problems],
     Fields,
+    ...(NewContainers.length > 0 && { NewContainers }),
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
     Dangers: [...dangersOf(before, stack, outline), ...routeDangers(before, prepared)],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
   };
+}
+
+function changesContainers({ before, spec }: Pick<ServiceWrite, 'before' | 'spec'>): boolean {
+  return before !== undefined && changesTasks(before, spec);
 }
 
 function fieldsOf(
@@ -58,7 +66,8 @@ function fieldsOf(
     ...spec.services,
     ...writes.flatMap(({ before }) => before?.spec ?? []),
   ]);
-  const entries = writes.flatMap(({ before, spec: after }) => {
+  const entries = writes.flatMap(({ before, spec: wanted }) => {
+    const after = before && changesTasks(before, wanted) ? withSourcesOf(before.spec, wanted) : wanted;
     const fields = before === undefined ? [] : fieldChanges(view, before.spec, after, hide);
     return fields.length === 0 ? [] : [[after.name, fields] as const];
   });

@@ -11,6 +11,7 @@ import type { StoreView } from '../../store/view.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
+import { buildsRoute } from './builds.ts';
 import type { AbortedView, StackImagesView, StackPlanView, SubmittedView } from './json.ts';
 import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
@@ -31,6 +32,7 @@ export function deploymentRoutes(
       'Lists the stacks with their newest deployments.',
     ),
     imagesRoute({ reads }),
+    buildsRoute({ reads }),
     route(
       'POST /shoal/stacks/{name}/plan',
       'deploy',

@@ -3,6 +3,7 @@ import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import { findService } from '../../control/lookup.ts';
 import { revisionsOf, type ServiceRevision, specOfRevision } from '../../control/revisions.ts';
+import { withLoginOf } from '../../control/stacks/rollback-logins.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
@@ -70,6 +71,7 @@ async function rollBackService(manager: ManagerApiModules, request: ApiRequest):
   const service = findService(view, request.ref);
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
-  await manager.control.rollouts.restore([{ service, spec: specOfRevision(view, service, number) }]);
+  const spec = withLoginOf(specOfRevision(view, service, number), [service.spec]);
+  await manager.control.rollouts.restore([{ service, spec }]);
   return json({ Services: [service.id] } satisfies RestoredView);
 }

@@ -6,8 +6,10 @@ import { isScheduled } from '#proto/types/job-schedule.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
 import { type HistoryEntry, historyOf } from '../../control/stacks/history.ts';
+import { imagesWithLogins } from '../../control/stacks/rollback-logins.ts';
 import { timestamp } from '../convert/time.ts';
 import type { StackPlanView } from '../deployments/json.ts';
+import { loginsIn } from '../deployments/logins.ts';
 import { planStack } from '../deployments/plan.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
@@ -47,6 +49,8 @@ export interface StackRollbackView {
 /** The reply of POST /shoal/stacks/{name}/rollback?dry-run=1. */
 export interface RollbackPlanView extends StackPlanView {
   readonly Restores: number;
+  /** The images that nodes may have to pull with a login, by the name of the service. Absent if there is none. */
+  readonly Pulls?: Readonly<Record<string, string>>;
 }
 
 /** Returns the routes that list and restore the deployments of a stack. */
@@ -69,7 +73,7 @@ export function stackHistoryRoutes(
       'POST /shoal/stacks/{name}/rollback',
       'deploy',
       (request) => (boolQuery(request.query, 'dry-run') ? plan : start)(request),
-      'Restores `?deployment=N`, by default the last good one. With `?dry-run=1`, returns only the plan.',
+      'Restores `?deployment=N`, by default the last good one. With `?dry-run=1`, returns only the plan. With `?logins=1`, the body has `RegistryAuth` by service.',
     ),
   ];
 }
@@ -100,9 +104,11 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
 async function planRollback({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
   const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
   control.checkDeployment(prepared);
+  const Pulls = imagesWithLogins(store.view(), prepared.spec.services);
   const plan = {
     ...(await planStack(store.copy(), asStoredFor(request.caller, prepared), request.signal)),
     Restores: prepared.restores,
+    ...(Object.keys(Pulls).length > 0 && { Pulls }),
   };
   if (prepared.isDeployment) return json(plan satisfies RollbackPlanView);
   // Ordinary updates need no newer release, and run the jobs that they change.
@@ -116,6 +122,7 @@ async function rollBack({ control }: ManagerApiModules, request: ApiRequest): Pr
     request.ref,
     numberQuery(request, 'deployment'),
     request.query.get('request-id') ?? undefined,
+    loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
   );
   return json({
     Services: services,

@@ -7,6 +7,7 @@ import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
+import { withRefusedLogin } from './logins.ts';
 import { nodeProblems } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { deploymentProblems, updateProblemOf } from './rollbacks.ts';
@@ -48,7 +49,8 @@ function problemsOfService(context: ProblemContext, service: Service): Problem[]
   if (service.pendingDelete || isOneOff(service.spec)) return [];
   const state = new ServiceState(context.view, service);
   const own = isJob(service.spec.mode) ? jobProblemOf(state, context.nowMs) : serviceProblems(state, context);
-  return [own ?? [], updateProblemOf(context, service) ?? []].flat();
+  const named = [own ?? []].flat().map((problem) => withRefusedLogin(state, problem));
+  return [named, updateProblemOf(context, service) ?? []].flat();
 }
 
 /** A node that is drained or was removed has no problem, so its effects stand alone. */
