@@ -4,9 +4,10 @@ import type { Change } from '#manager/store/changes.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
 import { nodeState, service } from '#test/support/store-changes.ts';
-import { dialerOf, putNode } from './image-nodes.ts';
+import { dialerOf, putNode, specOf } from './image-nodes.ts';
 
 const DIGEST = `sha256:${'a'.repeat(64)}`;
 const USE = service('web', [], `web:latest@${DIGEST}`);
@@ -17,8 +18,10 @@ async function keep(t: ExecutionContext, nodes: readonly Change[], ...built: rea
   const { store, clock } = opened;
   const [holders, resolved, broken] = [new Set(built), new Set<string>(), new Set<string>()];
   const calls: string[] = [];
-  const dialer = dialerOf('keep', async (node, { copy }: { copy: string }) => {
-    calls.push(copy === '' ? `ask ${node}` : `copy ${node}`);
+  const registry = { isPublic: false };
+  const dialer = dialerOf('keep', async (node, { copy, auth }: { copy: string; auth?: object }) => {
+    calls.push(copy === '' ? `ask ${node}` : `copy ${node}${auth ? ' with login' : ''}`);
+    if (auth && registry.isPublic) return { kept: [], inRegistry: [], needsNoCopy: true };
     if (broken.has(node)) throw new ShoalError('UNAVAILABLE', 'no answer');
     if (copy !== '') holders.add(node);
     return { kept: holders.has(node) ? [DIGEST] : [], inRegistry: resolved.has(node) ? [DIGEST] : [] };
@@ -48,7 +51,7 @@ async function keep(t: ExecutionContext, nodes: readonly Change[], ...built: rea
     await resign();
     resign = lead();
   };
-  return { after, changeLeader, holders, resolved, broken, clock, calls };
+  return { after, changeLeader, holders, resolved, broken, registry, clock, calls };
 }
 
 const SMALL = ['a', 'm1', 'm2', 'm3', 'w'].map((name) => putNode(name));
@@ -64,6 +67,25 @@ test('an image that a manager has found in a registry is not copied; no worker i
   const { after, resolved } = await keep(t, SMALL);
   resolved.add('m3');
   t.deepEqual(await after(USE), ['ask m1', 'ask m2', 'ask m3']);
+});
+
+const PRIVATE = { container: { image: `web:latest@${DIGEST}`, registryAuth: { password: 'token' } } };
+const USE_WITH_LOGIN: Change = {
+  kind: 'putService',
+  service: { id: 'web' as ServiceId, spec: specOf('web', '', { task: PRIVATE }) },
+};
+
+test('an image that needs a login is kept on two nodes, and only a manager gets the login', async (t) => {
+  const { after, resolved } = await keep(t, [putNode('m1'), putNode('w')]);
+  resolved.add('m1');
+  t.deepEqual(await after(USE_WITH_LOGIN), ['ask m1', 'copy m1 with login', 'copy w']);
+});
+
+test('a public image is not copied, although its service has a login', async (t) => {
+  const { after, registry, holders } = await keep(t, [putNode('m1'), putNode('w')]);
+  registry.isPublic = true;
+  t.deepEqual(await after(USE_WITH_LOGIN), ['ask m1', 'copy m1 with login']);
+  t.is(holders.size, 0);
 });
 
 test('an image of a worker is copied to a manager, even if another worker says that a registry has it', async (t) => {

@@ -1,0 +1,23 @@
+import test from 'ava';
+import { findProblems } from '#manager/status/problems/find.ts';
+import { LOGIN_REFUSED_ERROR } from '#proto/types/states.ts';
+import { deployed, spec } from '../orchestrator/deployments/simulated-stack.ts';
+
+test('status: a refused login is named with its remedy, until a task runs', (t) => {
+  const sim = deployed(spec('web:1'));
+  const problems = () => findProblems({ view: sim.view, nowMs: sim.nowMs });
+  for (let failures = 0; failures < 3; failures++) {
+    sim.advance(55_000);
+    sim.crash('web', `pull access denied${LOGIN_REFUSED_ERROR}`);
+  }
+  sim.advance(1_000);
+  t.like(problems(), [
+    {
+      kind: 'login-refused',
+      summary: 'service shop_web cannot pull its image: docker.io refuses the stored login',
+      next: 'docker login docker.io && docker service update --with-registry-auth shop_web',
+    },
+  ]);
+  sim.advance(55_000);
+  t.false(problems().some(({ kind }) => kind === 'login-refused'));
+});
