@@ -2,8 +2,10 @@ import { certificateWarnings } from '../../certificates/status.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { Findings, type Problem } from '../../control/deployments/problems.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
+import { withSourcesOf } from '../../control/stacks/built-images.ts';
 import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
 import { newObstacles } from '../../leader/volume-forecast.ts';
+import { changesTasks } from '../../orchestrator/deployments/wanted-spec.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
@@ -15,7 +17,7 @@ import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { watchInterruptions } from './interruptions.ts';
 import type { StackPlanView } from './json.ts';
-import { type Outline, outlineOf, putOf } from './outline.ts';
+import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { rotationDangers } from './rotations.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
@@ -36,6 +38,7 @@ export async function planStack(
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
   const Routes = routePlans(before, prepared);
+  const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
   return {
     Stack: stack,
     ...effects,
@@ -46,6 +49,7 @@ export async function planStack(
       ...effects.Problems,
     ],
     Fields,
+    ...(NewContainers.length > 0 && { NewContainers }),
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
     Dangers: [
@@ -56,6 +60,10 @@ export async function planStack(
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
   };
+}
+
+function changesContainers({ before, spec }: Pick<ServiceWrite, 'before' | 'spec'>): boolean {
+  return before !== undefined && changesTasks(before, spec);
 }
 
 function withoutCredentials(problem: Problem): Problem {
@@ -71,7 +79,8 @@ function fieldsOf(
   const view = copy.draft();
   view.apply(...changes);
   const hide = stackHider(view, stack, spec.services);
-  const entries = writes.flatMap(({ before, spec: after }) => {
+  const entries = writes.flatMap(({ before, spec: wanted }) => {
+    const after = before && changesTasks(before, wanted) ? withSourcesOf(before.spec, wanted) : wanted;
     const fields = before === undefined ? [] : fieldChanges(view, before.spec, after, hide);
     return fields.length === 0 ? [] : [[after.name, fields] as const];
   });
