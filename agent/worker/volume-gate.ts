@@ -3,7 +3,7 @@ import type { TaskId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import { isBoundTo, namedMountsOf } from '#proto/types/volumes/rules.ts';
+import { isBoundTo, namedMountsOf, overlapsOn } from '#proto/types/volumes/rules.ts';
 import type { TaskContext, TaskController } from '../exec/executor.ts';
 import type { NodeVolumes } from '../volumes/node-volumes.ts';
 import type { Objection } from '../volumes/plan/admission.ts';
@@ -136,6 +136,7 @@ export class VolumeGate {
   #earlierWriter({ task }: Guarded, volume: AssignedVolume): TaskId | undefined {
     const isEarlier = (other: Guarded['task']): boolean => {
       const desired = this.#volumes.assigned?.tasks.get(other.id)?.desired ?? TaskState.Remove;
+      if (other.serviceId === task.serviceId && overlapsOn(volume, task)) return false;
       const isSameSlot = other.serviceId === task.serviceId && other.slot === task.slot;
       return other.id !== task.id && (isSameSlot || desired === TaskState.Remove || !isUser(volume, other));
     };

@@ -9,6 +9,7 @@ import { availabilityOption } from './option-values.ts';
 import { printJson } from './output.ts';
 import { printTasks } from './tasks.ts';
 import { followDrain, volumesOn } from './volume/drain.ts';
+import { tiedServiceLines } from './volume/host-folders.ts';
 
 interface ApiNode {
   readonly ID: string;
@@ -61,11 +62,15 @@ function addChanges(node: Command): void {
     .option('-d, --detach', 'do not wait until the volumes of a drained node have moved', false)
     .action(async (name: string, opts: UpdateOpts & { detach: boolean }, command: Command) => {
       const client = clientFor(command);
-      const waits = opts.availability === 'drain' && !opts.detach;
-      const volumes = waits ? await volumesOn(client, (await find(client, name)).ID) : [];
+      const id = opts.availability === 'drain' ? (await find(client, name)).ID : undefined;
+      const volumes = id && !opts.detach ? await volumesOn(client, id) : [];
+      const tied = id ? await tiedServiceLines(client, id, name) : [];
       await update(client, name, opts);
       console.log(name);
+      for (const line of tied) console.error(`Warning: ${line}`);
       if (volumes.length > 0) await followDrain(client, volumes);
+      if (tied.length > 0 && !opts.detach)
+        throw new Error(`${name} is drained, but host folders keep services there`);
     });
   for (const [verb, role] of [
     ['promote', 'manager'],

@@ -43,6 +43,8 @@ const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volu
   serviceId: id<ServiceId>(),
   isBound: flag,
   slot: optional(uint64),
+  // Without `since`: the leader sets it only while all managers and the data's node can read it, and derives it in each pass.
+  overlaps: optional(flag),
 });
 
 const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volume', {

@@ -1,9 +1,11 @@
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import { isTie } from '../../control/deployments/places/shared-volumes.ts';
 import { type Problem, problemAt } from '../../control/deployments/problems.ts';
 import { hasVolume, volumeMountsOf } from '../../control/deployments/volumes.ts';
 import { normalTaskOf } from '../../orchestrator/deployments/normal-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Outline } from './outline.ts';
+import { hiddenFolders, leftFolders } from './places.ts';
 
 /** A range of ports can have thousands. */
 const PORTS_NAMED_MAX = 5;
@@ -15,11 +17,13 @@ export function dangersOf(
   { writes, removed }: Pick<Outline, 'writes' | 'removed'>,
 ): Problem[] {
   const ofChanged = writes.flatMap(({ before, spec }) => {
-    if (before === undefined) return [];
     const at = (key: string, messages: readonly string[]): Problem[] =>
       messages.map((message) => problemAt(stack, { service: spec.name, key }, message));
+    const hidden = at('volumes', hiddenFolders(view, before?.spec, spec));
+    if (before === undefined) return hidden;
     return [
-      ...at('volumes', lostMounts(view, before.spec, spec)),
+      ...hidden,
+      ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
       ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
       ...at('ports', lostPorts(before.spec, spec)),
     ];
@@ -71,7 +75,7 @@ function mountName({ type, source }: Mount): string {
 function lostConstraints(before: ServiceSpec, after: ServiceSpec): string[] {
   const [old = [], now = []] = [before, after].map(({ task }) => normalTaskOf(task).placement?.constraints);
   return old
-    .filter((constraint) => !now.includes(constraint))
+    .filter((constraint) => !now.includes(constraint) && !isTie(before, constraint))
     .map((constraint) => `the constraint ${constraint} is removed, so tasks may run on other nodes`);
 }
 

@@ -153,6 +153,8 @@ function settledSize(
   stored: VolumeFolder | undefined,
   { stamp, sizeBytes }: VolumeFolder,
 ): number | undefined {
+  // The first files count however small they are: a folder with files must not be shown as empty.
+  if (stored?.sizeBytes === 0 && sizeBytes) return sizeBytes;
   if (stored?.sizeBytes === undefined || !sameValue(stored.stamp, stamp)) return sizeBytes;
   const toleranceBytes = Math.max(SIZE_BYTES_MIN, stored.sizeBytes * SIZE_SHARE_MIN);
   const isChanged = sizeBytes !== undefined && Math.abs(sizeBytes - stored.sizeBytes) >= toleranceBytes;

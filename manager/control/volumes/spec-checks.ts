@@ -1,5 +1,6 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
+import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
@@ -63,6 +64,9 @@ function namedWarnings(
   const isFollowed = isPerSlot || spec.mode.replicas <= 1 || row?.data !== undefined;
   const subject = `service ${spec.name}`;
   const warnings: string[] = [];
+  // The plan of the deployment that sets this label says what the replicas share.
+  const isMarked = spec.labels?.[PLACE_SETTINGS.sharesVolumes.label] !== undefined;
+  if (hasSeveral && !isPerSlot && isMarked) return [];
   if (hasSeveral && !isPerSlot) warnings.push(`${subject}: ${sharedName(mount.source)}`);
   if (isFollowed && !isReadable)
     warnings.push(

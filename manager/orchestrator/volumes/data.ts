@@ -7,6 +7,8 @@ import type { Volume, VolumeCopy, VolumeData, VolumeStamp } from '#proto/types/v
 import { SCHEMA } from '../../store/schema.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasStarted, locate } from './adoption.ts';
+import { isOnNode } from './bindings.ts';
+import { gatheredUses } from './sharing.ts';
 import { isUnused, uidPrefixOf } from './unused.ts';
 import { mayBeBound, needsFollowing } from './users.ts';
 import type { Use } from './uses.ts';
@@ -22,8 +24,17 @@ export function dataOf(view: StoreView, row: Row, uses: readonly Use[]): VolumeD
   if (!isFollowed(row, data, uses)) return undefined;
   const known = data ?? { stamp: newStamp(view, row), state: 'new', isUnused: true };
   const { isAdopted: _, ...located } =
-    known.nodeId === undefined ? { ...known, ...locate(view, row, uses.filter(mayBeBound)) } : known;
+    known.nodeId === undefined ? { ...known, ...locate(view, row, usesAtData(row, uses)) } : known;
   return isAdopted(row, uses) ? { ...located, isAdopted: true } : located;
+}
+
+/** An ended task of a replica does not show where the data is: the folder of its node may have been merged and removed. */
+function usesAtData(row: Row, uses: readonly Use[]): Use[] {
+  const gathered = gatheredUses(row, uses).filter((use) => !mayBeBound(use));
+  return [
+    ...uses.filter(mayBeBound),
+    ...gathered.map((use) => ({ ...use, tasks: use.tasks.filter(isOnNode) })),
+  ];
 }
 
 function withUse(view: StoreView, row: Row, data: VolumeData): VolumeData {
@@ -35,7 +46,7 @@ function isFollowed(row: Row, data: VolumeData | undefined, uses: readonly Use[]
   if (!volumeSettingsOf(row).follows) return false;
   if (data?.state === 'ready') return true;
   if (row.copies.some(({ folder }) => folder?.hasDriver)) return false;
-  if (uses.some(needsFollowing)) return true;
+  if (uses.some(needsFollowing) || gatheredUses(row, uses).length > 0) return true;
   // A new volume has nothing to protect, unless it was reset or a task is about to start with it.
   const isNeedless =
     data?.state === 'new' &&

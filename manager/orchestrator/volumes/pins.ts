@@ -9,6 +9,7 @@ import { nodeNameOf } from '../slots.ts';
 import { nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, mountsOf, tasksByVolume } from './bindings.ts';
 import { rejoinedCopyOf } from './data.ts';
+import { hostFolderPinOf } from './host-folders.ts';
 import { isUnusedAndRejected } from './unused.ts';
 import { blockingWriterOf } from './writers.ts';
 
@@ -19,6 +20,11 @@ const NAMES_MAX = 5;
 
 /** Returns the node for a pending task, or why it must wait; undefined if the scheduler is free to choose. */
 export function pinOf(view: StoreView, task: Task): Pin | string | undefined {
+  const pin = volumePinOf(view, task);
+  return typeof pin === 'string' || pin?.required ? pin : (hostFolderPinOf(view, task) ?? pin);
+}
+
+function volumePinOf(view: StoreView, task: Task): Pin | string | undefined {
   if (view.volumes.size === 0) return undefined;
   const mounted = mountsOf(view, task).flatMap(({ source }) => view.volumes.get(source) ?? []);
   // A restore has not given the volume its data yet, or a removal still deletes its folders on other nodes.

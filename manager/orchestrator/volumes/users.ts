@@ -6,11 +6,12 @@ import type { Volume, VolumeData, VolumeUser } from '#proto/types/volumes/volume
 import type { StoreView } from '../../store/view.ts';
 import { homeOf } from './adoption.ts';
 import { isOnNode } from './bindings.ts';
+import { isShared, joinsData, mayOverlap } from './sharing.ts';
 import { type Use, usesOf } from './uses.ts';
 
 /* Decides which users of a volume are bound to its data, and which labels it has. */
 
-type Row = Pick<Volume, 'users' | 'labels' | 'data' | 'copies'>;
+type Row = Pick<Volume, 'users' | 'labels' | 'data' | 'copies' | 'wasRemoved'>;
 
 /** Whether a use makes managers follow the volume: one task at a time mounts it. */
 export function needsFollowing({ service: { spec }, isPerSlot, slots, isInSpec, tasks }: Use): boolean {
@@ -28,6 +29,8 @@ export function mayBeBound(use: Use): boolean {
 export function usersOf(view: StoreView, row: Row, uses: readonly Use[], data?: VolumeData): VolumeUser[] {
   return uses.map((use): VolumeUser => {
     const serviceId = use.service.id;
+    if (data !== undefined && joinsData(row, use, data.nodeId))
+      return { serviceId, isBound: true, ...(mayOverlap(view, use, data.nodeId) && { overlaps: true }) };
     const binding = data && bindingOf(view, row, use, data, uses);
     return binding === undefined ? { serviceId, isBound: false } : { serviceId, isBound: true, ...binding };
   });
@@ -54,7 +57,9 @@ function bindingOf(
   const keepsData = before?.isBound ?? isOnlyService;
   if (!keepsData || nodeId === undefined) return undefined;
   const slot = slotAtData(use, nodeId, before?.slot);
-  return slot === undefined ? {} : { slot };
+  // Binding all slots of a stopped service would hide the folders of its other nodes.
+  if (slot === undefined) return isShared(use) ? { slot: 1 } : {};
+  return { slot };
 }
 
 /**

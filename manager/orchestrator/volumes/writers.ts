@@ -3,6 +3,7 @@ import type { Task } from '#proto/types/objects.ts';
 import { isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { UpdateOrder } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { overlapsOn } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isDead } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -43,6 +44,7 @@ export function blockingWriterOf(
 ): { readonly writer: LazyTask; readonly volume: Volume } | undefined {
   for (const volume of volumes.filter(isExclusive)) {
     const precedes = (other: LazyTask): boolean => {
+      if (other.serviceId === task.serviceId && overlapsOn(volume, task)) return false;
       const isOfSlot = other.serviceId === task.serviceId && other.slot === task.slot;
       // A task that is held in state Ready is prepared meanwhile; `waitsForWriter` delays its start.
       if (isOfSlot && other.desired < TaskState.Remove) return task.desired !== TaskState.Ready;
@@ -53,14 +55,16 @@ export function blockingWriterOf(
       bound
         .filter((other) => isOnNode(other) && other.nodeId === volume.data?.nodeId)
         .find((other) => precedes(other) && conflicts(view, task, other, volume.id)) ??
-      bound.find((other) => takesTurnAfter(view, task, other, volume.id));
+      bound.find((other) => takesTurnAfter(view, task, other, volume));
     if (writer !== undefined) return { writer, volume };
   }
   return undefined;
 }
 
 /** Whether two writers include a one-off task, and `other` goes first. Of two without a node, a service's task does. */
-function takesTurnAfter(view: StoreView, task: Task, other: LazyTask, name: string): boolean {
+function takesTurnAfter(view: StoreView, task: Task, other: LazyTask, volume: Volume): boolean {
+  if (overlapsOn(volume, task) || overlapsOn(volume, other)) return false;
+  const name = volume.id;
   const [isTaskOneOff, isOtherOneOff] = [task, other].map(({ serviceId }) =>
     isOneOff(view.services.get(serviceId)?.spec),
   );
@@ -74,7 +78,7 @@ export function hasWriter(view: StoreView, name: string): boolean {
   const volume = view.volumes.get(name);
   if (volume === undefined || !isExclusive(volume)) return false;
   return boundTasksOf(view, volume).some(
-    (task) => task.desired < TaskState.Shutdown && writes(view, task, name),
+    (task) => task.desired < TaskState.Shutdown && writes(view, task, name) && !overlapsOn(volume, task),
   );
 }
 
@@ -85,7 +89,7 @@ function hasLeft(view: StoreView, { serviceId, slot, desired }: LazyTask, name: 
 }
 
 function exclusiveVolumesOf(view: StoreView, task: MountingTask): Volume[] {
-  return boundVolumesOf(view, task).filter(isExclusive);
+  return boundVolumesOf(view, task).filter((volume) => isExclusive(volume) && !overlapsOn(volume, task));
 }
 
 function isExclusive(volume: Volume): boolean {

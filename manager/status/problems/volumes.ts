@@ -1,3 +1,4 @@
+import { humanSize } from '#proto/base/bytes.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -5,10 +6,13 @@ import { stateOf } from '../../api/volumes/state.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../orchestrator/volumes/operations/backup-schedule.ts';
 import { outcomeOf } from '../../orchestrator/volumes/operations/operation.ts';
+import { isSplit } from '../../orchestrator/volumes/sharing.ts';
 import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
 
 /** A scheduled backup may wait for another operation. */
 const BACKUP_DELAY_MS_MAX = 3_600_000;
+
+const FOLDERS_NAMED_MAX = 10;
 
 type Fault = Omit<Problem, 'subject'>;
 
@@ -18,7 +22,12 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
   const subject: ProblemSubject = { type: 'volume', name, project: projectOfName(view, 'volume', name) };
   const nodeId = data?.nodeId;
   const cause = nodeId && view.nodes.get(nodeId)?.status.state === 'down' && { causedBy: nodeKey(nodeId) };
-  const faults = [lossOf(context, volume), moveFailureOf(context, volume), backupFaultOf(context, volume)];
+  const faults = [
+    lossOf(context, volume),
+    splitOf(context, volume),
+    moveFailureOf(context, volume),
+    backupFaultOf(context, volume),
+  ];
   return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
 }
 
@@ -37,6 +46,23 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
     summary: `volume ${id}: ${loss}${effect}`,
     cause: Message,
     next: `shoal volume backups ${id}`,
+  };
+}
+
+function splitOf({ view }: ProblemContext, volume: Volume): Fault | undefined {
+  if (!isSplit(view, volume)) return undefined;
+  const { id, copies } = volume;
+  const folders = copies.flatMap(({ nodeId, folder }) => {
+    const size = folder?.sizeBytes === undefined ? 'not measured yet' : humanSize(folder.sizeBytes);
+    return folder === undefined ? [] : `${nodeNameOf(view.nodes, nodeId)} (${size})`;
+  });
+  const more = folders.length > FOLDERS_NAMED_MAX ? ` and ${folders.length - FOLDERS_NAMED_MAX} more` : '';
+  return {
+    ...{ key: `split/${id}`, kind: 'volume-split', level: 'warning' },
+    summary: `volume ${id} is split: it has folders on ${folders.sort().slice(0, FOLDERS_NAMED_MAX).join(', ')}${more}`,
+    cause:
+      'a task sees only the files of its node, and a backup has at most one folder. If that is intended, give the volume the label shoal.volume.follow=false',
+    next: `shoal volume merge ${id}`,
   };
 }
 

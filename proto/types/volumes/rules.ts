@@ -54,6 +54,14 @@ export function isBoundTo(
   return data !== undefined && user?.isBound === true && (user.slot ?? task.slot) === task.slot;
 }
 
+/** Whether several tasks of a service may write to the volume at the same time. */
+export function overlapsOn(
+  { users }: Pick<Volume, 'users'>,
+  task: { readonly serviceId: ServiceId },
+): boolean {
+  return users.some(({ serviceId, overlaps }) => overlaps && serviceId === task.serviceId);
+}
+
 /** Returns the nodes that have the volume's data or a copy, or work on its operation. */
 export function nodesOf({
   data,

@@ -40,6 +40,8 @@ export interface VolumeUser {
   readonly isBound: boolean;
   /** Only the tasks of this slot are bound; absent for all slots. */
   readonly slot?: number;
+  /** The service's replicas write at the same time, so its tasks do not wait for each other. */
+  readonly overlaps?: boolean;
 }
 
 /** Identifies the contents of a folder. The node writes it beside the folder. */

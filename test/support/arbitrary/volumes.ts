@@ -14,7 +14,7 @@ const backup = object<types.VolumeBackup>(
   { repository: text, warning: text },
 );
 const users = shortList(
-  object<types.VolumeUser>({ serviceId: anyId<'service'>(), isBound: flag }, { slot: count }),
+  object<types.VolumeUser>({ serviceId: anyId<'service'>(), isBound: flag }, { slot: count, overlaps: fc.boolean() }),
 );
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },

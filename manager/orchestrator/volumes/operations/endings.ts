@@ -110,7 +110,8 @@ function isFinal({ operation }: Operating): boolean {
 function conflictOf(view: StoreView, volume: Operating): string | undefined {
   const { data, operation } = volume;
   const { kind, step, stamp } = operation;
-  if (kind === 'remove') return step === 'stop' ? whyNeeded(view, volume) : undefined;
+  if (kind === 'remove')
+    return step === 'stop' ? whyNeeded(view, volume, false, volume.operation.nodeId) : undefined;
   if (step === 'upload') return undefined;
   const replaced = 'its data was removed or replaced in the meantime';
   if (kind === 'restore' || kind === 'reset')

@@ -26,27 +26,24 @@ export function groupOf(view: StoreView, volume: Volume): Volume[] {
  */
 export function nextTasksOf(view: StoreView, volumes: readonly Volume[]): MountingTask[] {
   const tasks = volumes.flatMap((volume) =>
-    volume.users.flatMap((user) => nextTaskOf(view, volume, user) ?? []),
+    volume.users.flatMap((user) => nextTasksOfUser(view, volume, user)),
   );
   return [...new Map(tasks.map((task) => [`${task.serviceId} ${task.slot}`, task])).values()];
 }
 
-function nextTaskOf(view: StoreView, volume: Volume, user: VolumeUser): MountingTask | undefined {
+function nextTasksOfUser(view: StoreView, volume: Volume, user: VolumeUser): MountingTask[] {
   const service = view.services.get(user.serviceId);
-  if (!user.isBound || service === undefined || service.pendingDelete) return undefined;
-  const find = (slots: readonly number[]): MountingTask | undefined =>
+  if (!user.isBound || service === undefined || service.pendingDelete) return [];
+  const find = (slots: readonly number[]): MountingTask[] =>
     slots
       .map((slot) => ({ serviceId: service.id, specVersion: taskVersionOf(service), slot }))
-      .find((task) => mountOf(view, task, volume.id) !== undefined);
+      .filter((task) => mountOf(view, task, volume.id) !== undefined);
   if (user.slot !== undefined) return find([user.slot]);
   // A service may have a volume for each of many slots. All are searched only if no task mounts this one.
-  return (
-    find(slotsOf(service, tasksByVolume(view, service.id).get(volume.id) ?? [])) ??
-    find([
-      ...slotsOf(service, view.tasks.lazyByService(service.id)),
-      ...(isJob(service.spec.mode) ? [] : [1]),
-    ])
-  );
+  const mounting = find(slotsOf(service, tasksByVolume(view, service.id).get(volume.id) ?? []));
+  if (mounting.length > 0) return mounting;
+  const all = find(slotsOf(service, view.tasks.lazyByService(service.id)));
+  return all.length > 0 || isJob(service.spec.mode) ? all : find([1]);
 }
 
 /** Returns the slots of these tasks that will have a task again. */

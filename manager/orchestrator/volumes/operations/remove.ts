@@ -1,10 +1,11 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume, VolumeCopy, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
-import { boundTasksOf } from '../bindings.ts';
+import { boundTasksOf, isOnNode, tasksByVolume } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
 import { lossOf, upgradeNeededBy } from './nodes.ts';
@@ -46,7 +47,7 @@ export function beginRemove(
   const check = checkFor('remove', name);
   const volume = findVolume(view, name);
   const sparesData = request.nodeId !== undefined && volume.data !== undefined;
-  check(whyBusy(view, [volume]) ?? whyNeeded(view, volume, sparesData));
+  check(whyBusy(view, [volume]) ?? whyNeeded(view, volume, sparesData, request.nodeId));
   const nodeId = nodeToClear(view, volume, request, check);
   const operation: NewOperation = {
     id: nextOperationId(view, [volume]),
@@ -72,15 +73,25 @@ export function beginRemove(
 
 /**
  * Returns the services that still need what a removal would delete; undefined if there are none. The volume of a slot that was
- * scaled away is not needed.
+ * scaled away is not needed, nor the copy on a node without a task of the service.
  */
-export function whyNeeded(view: StoreView, volume: Volume, sparesData = false): string | undefined {
+export function whyNeeded(
+  view: StoreView,
+  volume: Volume,
+  sparesData = false,
+  copyNodeId?: NodeId,
+): string | undefined {
   const active = boundTasksOf(view, volume).filter((task) => !isAskedToStop(task));
   const tasks = [...nextTasksOf(view, [volume]), ...active];
   const names = volume.users.flatMap(({ serviceId, isBound }) => {
     const service = view.services.get(serviceId);
     if (service === undefined || service.pendingDelete) return [];
     const needsData = isJob(service.spec.mode) || tasks.some((task) => task.serviceId === serviceId);
+    const usesCopy = (task: LazyTask): boolean => task.nodeId === copyNodeId && isOnNode(task);
+    const isCopy = copyNodeId !== undefined && copyNodeId !== volume.data?.nodeId;
+    const others = volume.data !== undefined || volume.copies.filter(({ folder }) => folder).length > 1;
+    if (isCopy && others)
+      return tasksByVolume(view, serviceId).get(volume.id)?.some(usesCopy) ? service.spec.name : [];
     return !isBound || (needsData && !sparesData) ? service.spec.name : [];
   });
   if (names.length === 0) return undefined;

@@ -52,19 +52,25 @@ export function mayStopAtMs(view: StoreView, volumes: readonly Operating[], nowM
     const service = view.services.get(id);
     if (service === undefined) return 0;
     if (isJob(service.spec.mode)) return progressAtMs + JOB_WAIT_MS;
-    return maySpareAtMs(stateOf(view, service), tasks, nowMs);
+    return maySpareAtMs(stateOf(view, service), tasks, volumes, nowMs);
   });
   return Math.max(0, ...times);
 }
 
 /**
  * Replicas with a volume each are often the members of one database. As in an update, no more of them are down at a time than
- * the parallelism allows.
+ * the parallelism allows. Replicas that share the volumes stop together.
  */
-function maySpareAtMs(state: ServiceState, tasks: readonly LazyTask[], nowMs: number): number {
+function maySpareAtMs(
+  state: ServiceState,
+  tasks: readonly LazyTask[],
+  volumes: readonly Volume[],
+  nowMs: number,
+): number {
   const { parallelism } = updateConfigOf(state.service);
   const down = state.slots
     .filter(({ key }) => !tasks.some(({ slot }) => slot === key))
+    .filter(({ key }) => !state.volumesOf(key).some(({ id }) => volumes.some((each) => each.id === id)))
     .map((slot) => downUntilMs(state, slot))
     .filter((untilMs) => untilMs > nowMs);
   return parallelism === 0 || down.length < parallelism ? 0 : Math.min(...down);

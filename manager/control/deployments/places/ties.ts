@@ -1,0 +1,237 @@
+import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
+import { projectOfName } from '#proto/types/access/owners.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import {
+  type HostPathContent,
+  hostFoldersOf,
+  isWithin,
+  tieConstraintOf,
+  tiedNodeOf,
+} from '#proto/types/volumes/host-folders.ts';
+import { placementCheckOf } from '../../../orchestrator/placement.ts';
+import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
+import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
+import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { type StoreView, wholeOf } from '../../../store/view.ts';
+import type { StackDraft } from '../stack-draft.ts';
+import { bestNodeOf } from './first-node.ts';
+import { gatheringVolumesOf, groupsOf } from './shared-volumes.ts';
+import type { Survey } from './survey.ts';
+
+/*
+ * Ties the services that write to a folder of the host, or share it, to one node. The tie is a constraint in the spec that
+ * the deployment stores: it replaces no task on that node, volumes of the same tasks move there, and a rollback restores it.
+ */
+
+const { label: NODE_LABEL } = PLACE_SETTINGS.hostFolderNode;
+
+/** Whether host folders may tie a service. */
+export function mayBeTied(spec: ServiceSpec): boolean {
+  return settingsOf(spec).followsHostFolders && spreadingOf(spec) === undefined;
+}
+
+/** Returns the specs with their ties. `others` are the services of the cluster that the deployment leaves as they are. */
+export function withTies(
+  draft: StackDraft,
+  specs: readonly ServiceSpec[],
+  others: readonly ServiceSpec[],
+  survey: Survey,
+): ServiceSpec[] {
+  for (const { name, labels } of specs)
+    if (labels?.[NODE_LABEL] !== undefined)
+      draft.findings.add(
+        { service: name, key: 'deploy.labels' },
+        `the deployment sets ${NODE_LABEL} itself: remove it, and choose a node with a constraint`,
+      );
+  const ties = new Ties(draft, specs, others, survey).choose();
+  return specs.map((spec) => withTie(spec, ties.get(spec)));
+}
+
+function withTie(spec: ServiceSpec, nodeId: NodeId | undefined): ServiceSpec {
+  if (nodeId === undefined) return spec;
+  const { placement } = spec.task;
+  const constraints = [...new Set([...(placement?.constraints ?? []), tieConstraintOf(nodeId)])];
+  return {
+    ...spec,
+    labels: { ...spec.labels, [NODE_LABEL]: nodeId },
+    task: { ...spec.task, placement: { ...placement, constraints } },
+  };
+}
+
+class Ties {
+  readonly #draft: StackDraft;
+  readonly #view: StoreView;
+  readonly #specs: readonly ServiceSpec[];
+  readonly #survey: Survey;
+  /** The services outside the deployment that are tied. */
+  readonly #others: readonly ServiceSpec[];
+  /** The paths that a service writes to, and that differ from node to node. */
+  readonly #written: readonly string[];
+  readonly #ties = new Map<ServiceSpec, NodeId>();
+
+  constructor(
+    draft: StackDraft,
+    specs: readonly ServiceSpec[],
+    others: readonly ServiceSpec[],
+    survey: Survey,
+  ) {
+    this.#draft = draft;
+    this.#view = draft.view;
+    this.#specs = specs.filter(mayBeTied);
+    this.#survey = survey;
+    this.#others = others.filter((spec) => tiedNodeOf(spec) !== undefined);
+    this.#written = [...this.#specs, ...this.#others].flatMap((spec) =>
+      hostFoldersOf(spec).flatMap(({ path, writes }) =>
+        writes && !this.#isSameEverywhere(spec, path) ? path : [],
+      ),
+    );
+  }
+
+  choose(): ReadonlyMap<ServiceSpec, NodeId> {
+    if (this.#written.length === 0) return this.#ties;
+    const keysOf = (spec: ServiceSpec): string[] => [
+      ...this.#foldersOf(spec),
+      ...gatheringVolumesOf(this.#view, spec),
+    ];
+    for (const group of groupsOf(this.#specs, keysOf)) this.#tieGroup(group);
+    return this.#ties;
+  }
+
+  /** Returns the written paths at or above the binds of a service. */
+  #foldersOf(spec: ServiceSpec): string[] {
+    const own = hostFoldersOf(spec);
+    return [...new Set(this.#written.filter((folder) => own.some(({ path }) => isWithin(path, folder))))];
+  }
+
+  #isSameEverywhere(spec: ServiceSpec, path: string): boolean {
+    const suitable = this.#suitable([spec]);
+    const found = this.#survey.nodes.flatMap(
+      ({ nodeId, paths }) => (suitable.includes(nodeId) && paths.get(path)) || [],
+    );
+    return found.includes('special') || (found.length > 0 && found.every((content) => content === 'network'));
+  }
+
+  /** A service stays where it has used its folders. The others go to one node if their constraints allow that. */
+  #tieGroup(group: readonly ServiceSpec[]): void {
+    const open: ServiceSpec[] = [];
+    for (const spec of group.filter((each) => this.#foldersOf(each).length > 0)) {
+      const { nodeIds, isTied } = this.#pastOf(spec);
+      const [home, second] = nodeIds.filter((id) => this.#suitable([spec]).includes(id));
+      // Without an answer, the folder of a running service may be a network file system.
+      const isUnknown = home !== undefined && !this.#isSurveyed(spec, home);
+      if (!isTied && (second !== undefined || isUnknown || !managersKnowSharing(this.#view))) continue;
+      if (home === undefined) open.push(spec);
+      else this.#ties.set(spec, home);
+    }
+    const companions = group.filter((spec) => this.#foldersOf(spec).length === 0);
+    if (open.length === 0 || this.#tieTogether(open, companions, group)) return;
+    for (const spec of open) this.#tieTogether([spec], [], group);
+  }
+
+  #isSurveyed(spec: ServiceSpec, home: NodeId): boolean {
+    const paths = this.#survey.nodes.find(({ nodeId }) => nodeId === home)?.paths;
+    return hostFoldersOf(spec).every(({ path, writes }) => !writes || paths?.has(path));
+  }
+
+  /** Returns the nodes on which a service has used these folders, or will by an earlier deployment that has not ended. */
+  #pastOf(spec: ServiceSpec): { readonly nodeIds: readonly NodeId[]; readonly isTied: boolean } {
+    const view = this.#view;
+    const service = view.services.byName(spec.name);
+    const queued = view.deployments.unfinishedOf(this.#draft.stack).flatMap((each) => each.spec.services);
+    const folders = this.#foldersOf(spec);
+    const earlier = [
+      ...(service ? [service.spec] : []),
+      ...queued.filter(({ name }) => name === spec.name),
+    ].filter((each) =>
+      hostFoldersOf(each).some(({ path }) =>
+        folders.some((own) => isWithin(path, own) || isWithin(own, path)),
+      ),
+    );
+    const tied = earlier.flatMap((each) => tiedNodeOf(each) ?? []);
+    if (tied.length > 0) return { nodeIds: tied.slice(0, 1), isTied: true };
+    if (service === undefined || !earlier.includes(service.spec)) return { nodeIds: [], isTied: false };
+    return { nodeIds: nodesOfTasks(view, service.spec), isTied: false };
+  }
+
+  /** Returns false if no node suits all. `companions` share volumes with the services. */
+  #tieTogether(
+    specs: readonly ServiceSpec[],
+    companions: readonly ServiceSpec[],
+    group: readonly ServiceSpec[],
+  ): boolean {
+    const all = [...specs, ...companions];
+    const suitable = this.#suitable(all);
+    const folders = specs.flatMap((spec) => this.#foldersOf(spec));
+    const withFiles = this.#nodesWith(folders, 'files');
+    const [candidates] = [
+      group.flatMap((spec) => this.#ties.get(spec) ?? []),
+      this.#others.flatMap(
+        (other) => (this.#foldersOf(other).some((path) => folders.includes(path)) && tiedNodeOf(other)) || [],
+      ),
+      this.#nodesWith(folders, 'network'),
+      withFiles,
+      all
+        .flatMap((spec) => gatheringVolumesOf(this.#view, spec))
+        .flatMap((name) => this.#view.volumes.get(name)?.data?.nodeId ?? []),
+      suitable,
+    ]
+      .map((ids) => ids.filter((id) => suitable.includes(id)))
+      .filter((ids) => ids.length > 0);
+    const nodeId =
+      candidates && (bestNodeOf(this.#view, this.#survey, all, candidates) ?? this.#leastUnfit(candidates));
+    if (nodeId === undefined) return false;
+    for (const spec of specs) this.#ties.set(spec, nodeId);
+    this.#warnOfOtherFiles(folders, nodeId);
+    return true;
+  }
+
+  /** If no node has room, the plan's forecast tells what this one lacks. */
+  #leastUnfit(candidates: readonly NodeId[]): NodeId | undefined {
+    const isOpen = (id: NodeId): boolean => {
+      const node = this.#view.nodes.get(id);
+      return node?.status.state === 'ready' && node.spec.availability === 'active';
+    };
+    return candidates.find(isOpen) ?? candidates[0];
+  }
+
+  #warnOfOtherFiles(folders: readonly string[], nodeId: NodeId): void {
+    const nameOf = (id: NodeId): string => nodeNameOf(this.#view.nodes, id);
+    for (const path of new Set(folders)) {
+      const others = this.#nodesWith([path], 'files').filter((id) => id !== nodeId);
+      if (others.length > 0)
+        this.#draft.findings.warnings.push(
+          `host folder ${path} has files on ${others.map(nameOf).sort().join(', ')}, but tasks get that of ${nameOf(nodeId)}: to choose the node, add the constraint node.hostname==NODE`,
+        );
+    }
+  }
+
+  #nodesWith(folders: readonly string[], content: HostPathContent): NodeId[] {
+    return this.#survey.nodes
+      .filter(({ paths }) => folders.some((path) => paths.get(path) === content))
+      .map(({ nodeId }) => nodeId);
+  }
+
+  #suitable(specs: readonly ServiceSpec[]): NodeId[] {
+    const whole = wholeOf(this.#view);
+    const isOffManagers =
+      this.#survey.isConfined && !mayUseManagers(whole, projectOfName(whole, 'stack', this.#draft.stack));
+    const checks = specs.map(({ task }) => placementCheckOf(task));
+    return [...whole.nodes.all()]
+      .filter((node) => checks.every((check) => check(node)) && !(isOffManagers && countsAsManager(node)))
+      .map(({ id }) => id);
+  }
+}
+
+/** Returns the nodes of the tasks of a stored service; if none runs, the node on which one has last written to a host folder. */
+export function nodesOfTasks(view: StoreView, spec: ServiceSpec): NodeId[] {
+  const service = view.services.byName(spec.name);
+  const tasks = service === undefined ? [] : view.tasks.lazyByService(service.id);
+  const active = new Set(tasks.filter(isOnNode).flatMap(({ nodeId }) => nodeId ?? []));
+  if (active.size > 0 || !hostFoldersOf(spec).some(({ writes }) => writes)) return [...active];
+  const home = homeOf(view, tasks);
+  return home === undefined ? [] : [home];
+}

@@ -1,0 +1,77 @@
+import type { NodeId } from '../ids.ts';
+import { settingsOf } from '../settings/read.ts';
+import type { Mount, ServiceSpec } from '../specs.ts';
+
+/* The folders of the host that a service mounts, and the node to which they tie it. */
+
+/** What a node has at a path. `special`: a socket, a device or a pipe. A missing path is `empty`. */
+export type HostPathContent = 'network' | 'special' | 'files' | 'empty';
+
+/** Limit on the paths in one request to a node. */
+export const HOST_PATHS_MAX = 32;
+
+export interface HostFolder {
+  /** Absolute, without a slash at the end. */
+  readonly path: string;
+  readonly writes: boolean;
+}
+
+/** Every machine has its own of these, and they hold no data of a service. */
+const OF_MACHINE = [
+  ...['/dev', '/proc', '/sys', '/run', '/var/run', '/lib/modules', '/usr/lib/modules', '/tmp/.X11-unix'],
+  ...['localtime', 'timezone', 'hosts', 'hostname', 'resolv.conf', 'machine-id'].map(
+    (name) => `/etc/${name}`,
+  ),
+];
+
+export function isWithin(path: string, folder: string): boolean {
+  return path === folder || path.startsWith(`${folder}/`);
+}
+
+/** Returns the paths of the host that may hold data. One with a template differs by task, and is left out. */
+export function hostFoldersOf({ task }: Pick<ServiceSpec, 'task'>): HostFolder[] {
+  return (task.container.mounts ?? []).flatMap((mount) => {
+    const given = hostPathOf(mount);
+    if (!given?.startsWith('/') || given.includes('{{')) return [];
+    const path = normalPath(given);
+    const isOfMachine =
+      path === '' || /\.sock(et)?$/.test(path) || OF_MACHINE.some((each) => isWithin(path, each));
+    return isOfMachine ? [] : { path, writes: !mount.readOnly };
+  });
+}
+
+/** A local volume with the option `bind` is a folder of the host, too. */
+function hostPathOf({ type, source, volume }: Mount): string | undefined {
+  if (type === 'bind') return source;
+  const { name, options } = volume?.driver ?? {};
+  const isBind = (name || 'local') === 'local' && /(^|,)r?bind(,|$)/.test(options?.['o'] ?? '');
+  return isBind ? options?.['device'] : undefined;
+}
+
+/** Returns the empty text for the root. */
+export function normalPath(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split('/'))
+    if (part === '..') parts.pop();
+    else if (part !== '' && part !== '.') parts.push(part);
+  return parts.map((part) => `/${part}`).join('');
+}
+
+export function tieConstraintOf(nodeId: NodeId): string {
+  return `node.id==${nodeId}`;
+}
+
+/** Returns the node to which host folders tie a service. The constraint keeps its tasks there, and the label tells why. */
+export function tiedNodeOf(spec: Pick<ServiceSpec, 'task' | 'labels'>): NodeId | undefined {
+  const nodeId = settingsOf(spec).hostFolderNode as NodeId | undefined;
+  if (nodeId === undefined || !spec.task.placement?.constraints?.includes(tieConstraintOf(nodeId)))
+    return undefined;
+  return hostFoldersOf(spec).length > 0 ? nodeId : undefined;
+}
+
+/** Returns a text such as `host folder /srv/db`, with the writable folders of a service if it has any. */
+export function hostFoldersText(spec: Pick<ServiceSpec, 'task'>): string {
+  const all = hostFoldersOf(spec);
+  const named = all.some(({ writes }) => writes) ? all.filter(({ writes }) => writes) : all;
+  return `host folder ${[...new Set(named.map(({ path }) => path))].join(', ')}`;
+}
