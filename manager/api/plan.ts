@@ -17,6 +17,7 @@ import {
   serviceDifference,
 } from '../orchestrator/plan-difference.ts';
 import { type VolumePlan, volumeDifferences } from '../orchestrator/volumes/difference.ts';
+import { drainWarnings } from '../orchestrator/volumes/host-folders.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreCopy, StoreView } from '../store/view.ts';
 import {
@@ -157,7 +158,10 @@ async function plan(
     Services: serviceDifferences(before, after, touched),
     ...(volumes.length > 0 && { Volumes: volumes }),
     Complete: isComplete,
-    Warnings: toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
+    Warnings: [
+      ...toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
+      ...drainWarnings(before, after),
+    ],
   } satisfies PlanView);
 }
 

@@ -18,6 +18,7 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
@@ -145,6 +146,7 @@ export class ServiceState {
   }
 
   #hasDataOn(node: Node, slot: SlotKey, specVersion: number | undefined): boolean {
+    if (tiedNodeOf(this.service.spec) === node.id) return true;
     return this.hasVolumes && this.volumesOf(slot, specVersion).some(({ data }) => data?.nodeId === node.id);
   }
 

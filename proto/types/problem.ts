@@ -11,6 +11,7 @@ export const PROBLEM_KINDS = [
   'job-failed',
   'job-overdue',
   'volume-lost',
+  'volume-split',
   'move-failed',
   'backup-failed',
   'backup-overdue',

@@ -199,6 +199,7 @@ administrator:
   - GET /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
+  - GET /shoal/host-paths
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export

@@ -52,6 +52,10 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   }),
   apiProjects: rule('never', () => [{ found: 'a socket for other projects' }]),
   isApiReadOnly: allowed,
+  sharesVolumes: allowed,
+  followsHostFolders: allowed,
+  // It has an effect only with a bind, and beside a constraint for the same node.
+  hostFolderNode: allowed,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */

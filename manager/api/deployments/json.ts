@@ -56,6 +56,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Jobs: readonly string[];
   /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */
   readonly Routes?: readonly RoutePlan[];
+  /** A line for each volume or host folder that keeps services on one node, or that they do not share. */
+  readonly Places?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly Problem[];
   /** Whether the stack already runs as requested. */

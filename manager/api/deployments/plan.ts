@@ -14,6 +14,7 @@ import { fieldChanges, secretHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf } from './outline.ts';
+import { placeLines } from './places.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems'>;
 
@@ -33,6 +34,7 @@ export async function planStack(
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
   const Routes = routePlans(before, prepared);
+  const Places = placeLines(before, prepared, outline);
   return {
     ...effects,
     Objects: objects,
@@ -40,6 +42,7 @@ export async function planStack(
     Fields,
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
+    ...(Places.length > 0 && { Places }),
     Dangers: [...dangersOf(before, stack, outline), ...routeDangers(before, prepared)],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,

@@ -5,6 +5,7 @@ import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import { imagePrefixFor } from '../../access/images/names.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
+import { scopedView } from '../../access/projects/scoped-view.ts';
 import { refuseProblems } from '../../control/deployments/deployments.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -16,6 +17,9 @@ import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
 import { listStacks } from './stacks.ts';
 import { findDeployment, nextStatus } from './status.ts';
+import { withSurvey } from './survey.ts';
+
+type Modules = ManagerApiModules & Pick<ClusterApiModules, 'clock'>;
 
 /** Returns the routes that plan, submit, watch and abort deployments of stacks. */
 export function deploymentRoutes(
@@ -35,7 +39,7 @@ export function deploymentRoutes(
       'POST /shoal/stacks/{name}/plan',
       'deploy',
       reads(async (_view, request, manager) => {
-        const { plan } = await planned(manager, await stackRequestOf(request), request, plans);
+        const { plan } = await planned({ ...manager, clock }, await stackRequestOf(request), request, plans);
         return json(plan);
       }),
       'Returns what a deployment would change, and why it would be refused; changes nothing.',
@@ -43,7 +47,7 @@ export function deploymentRoutes(
     route(
       'POST /shoal/stacks/{name}/deployments',
       'deploy',
-      writes((manager, request) => submit(manager, request, plans)),
+      writes((manager, request) => submit({ ...manager, clock }, request, plans)),
       'Stores a deployment of `Services`, `Networks`, `Secrets` and `Configs`, which the leader carries out.',
     ),
     route(
@@ -93,12 +97,18 @@ async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
 
 /** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
 async function planned(
-  { control, store }: ManagerApiModules,
+  { control, store, dialer, clock }: Modules,
   wanted: StackRequest,
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const pinned = await control.deployments.pinImages(wanted, {
+  const authorise = (): void => void control.checkDeployment(control.deployments.prepare(wanted));
+  const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
+  const surveyed = await withSurvey(scopedView(store.view(), caller, 'deploy'), wanted, opts, {
+    dialer,
+    clock,
+  });
+  const pinned = await control.deployments.pinImages(surveyed, {
     signal,
     caller,
     ...(via !== undefined && { via }),
@@ -112,7 +122,7 @@ async function planned(
   return { pinned, plan };
 }
 
-async function submit(manager: ManagerApiModules, request: ApiRequest, plans: Mutex): Promise<Reply> {
+async function submit(manager: Modules, request: ApiRequest, plans: Mutex): Promise<Reply> {
   const { deployments } = manager.control;
   const wanted = await stackRequestOf(request);
   if (wanted.unbuilt.length > 0)

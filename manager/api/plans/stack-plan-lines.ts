@@ -19,6 +19,7 @@ export function changeLines(plan: StackPlanView): string[] {
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
     ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
     ...Volumes.map(volumeLine),
+    ...(plan.Places ?? []),
     ...(Complete ? [] : [INCOMPLETE]),
   ];
   return lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run'];

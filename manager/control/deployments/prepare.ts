@@ -8,6 +8,7 @@ import type { CreationContext } from '../networks.ts';
 import { stackRouteProblems } from '../routes/checks.ts';
 import { checkReplicas } from '../service-checks.ts';
 import { prepareNetworks } from './networks.ts';
+import { withPlaces } from './places/prepare.ts';
 import { checkPorts } from './ports.ts';
 import { Findings, type Problem } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
@@ -38,8 +39,9 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const networks = prepareNetworks(draft, request.networks);
   const secret = prepareVersions(draft, 'secret', request.secrets);
   const config = prepareVersions(draft, 'config', request.configs);
-  const services = prepareServices(draft, request, { secret, config });
+  const storable = prepareServices(draft, request, { secret, config });
   const staying = stayingServices(view, request);
+  const services = withPlaces(draft, storable, staying, request.survey);
   checkDependencies(draft, request, staying);
   checkPorts(draft, request.services, staying);
   checkVolumes(draft, request, staying);

@@ -1,6 +1,7 @@
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { Survey } from './places/survey.ts';
 import type { Problem } from './problems.ts';
 
 /** What a user wants a stack to be. All objects have the stack's label, and services refer to objects by name. */
@@ -17,6 +18,7 @@ export interface StackRequest {
   readonly undecoded: readonly string[];
   readonly requestId?: string;
   readonly settings: Pick<DeploymentSpec, 'keepsOthers' | 'replaces' | 'observeMs' | 'message' | 'gitCommit'>;
+  readonly survey?: Survey;
   /** What earlier steps have found. */
   readonly problems: readonly Problem[];
   readonly warnings: readonly string[];

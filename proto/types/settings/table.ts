@@ -2,6 +2,7 @@ import { LIMITS } from '../../base/limits.ts';
 import { REPOSITORY, RETENTION } from './backup-types.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
+import { PLACE_SETTINGS } from './place-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
 import * as types from './value-types.ts';
@@ -241,6 +242,7 @@ export const SERVICE_SETTINGS = {
     modes: ['replicated-job'],
   },
   ...SOCKET_SETTINGS,
+  ...PLACE_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {

@@ -10,11 +10,13 @@ import {
   statPath,
   writeArchive,
 } from './copy-jobs.ts';
+import { hostPathContent } from './host-path-job.ts';
 import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 
 /** The jobs of helper processes. Arguments and results must survive JSON. */
 export const JOBS = {
   probe: probePath,
+  hostPath: hostPathContent,
   mountPart,
   inspectVolume,
   measure: measureFolder,
