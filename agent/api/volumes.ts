@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import {
   type Filters,
@@ -11,7 +11,6 @@ import {
 } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import { HOST_PATHS_MAX, type HostPathContent } from '#proto/types/volumes/host-folders.ts';
 import type { Engine } from '../core/open-engine.ts';
 import type { VolumeInfo } from '../core/volume-plugins/plugin-volumes.ts';
 import { checkedBody } from './body-shape.ts';
@@ -31,21 +30,7 @@ export function volumeRoutes({ engine }: { engine: Engine }): Route[] {
       await volumeDrivers.remove(ref, boolQuery(query, 'force'));
       return emptyReply();
     }),
-    route(
-      'GET /shoal/host-paths',
-      'engine',
-      ({ query }) => hostPaths(engine, query.getAll('path')),
-      'Returns for each `?path=` whether this node has files there, or a network file system.',
-    ),
   ];
-}
-
-async function hostPaths({ modules: { helpers } }: Engine, paths: readonly string[]): Promise<Reply> {
-  if (paths.length > HOST_PATHS_MAX || paths.some((path) => !path.startsWith('/')))
-    throw invalid(`invalid path: expected at most ${HOST_PATHS_MAX} absolute paths`);
-  const found: [string, HostPathContent][] = [];
-  for (const path of paths) found.push([path, await helpers.run(`host path ${path}`, 'hostPath', path)]);
-  return json(Object.fromEntries(found));
 }
 
 export function volumeView(volume: VolumeInfo): Record<string, unknown> {

@@ -199,7 +199,6 @@ administrator:
   - GET /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
-  - GET /shoal/host-paths
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export

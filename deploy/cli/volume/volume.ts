@@ -3,6 +3,7 @@ import { isGone, isLost } from '#manager/api/volumes/text.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
+import { merge } from './merge.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
 import { type RestoreOpts, restore, restoreLost } from './restore.ts';
@@ -46,6 +47,10 @@ function addMove(volume: Command): void {
       (name: string, node: string | undefined, opts: { rate?: string; detach: boolean }, command: Command) =>
         move(clientFor(command), name, { ...opts, node }),
     );
+  volume
+    .command('merge <volume>')
+    .description('Join the folders that several nodes have of a volume; no file is replaced or deleted')
+    .action((name: string, _opts: object, command: Command) => merge(clientFor(command), name));
   volume
     .command('cancel <volume>')
     .description('End the move, backup or restore of a volume; its data stays where it is')

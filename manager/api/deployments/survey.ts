@@ -1,19 +1,9 @@
 import { ADMINISTRATOR } from '#proto/http/access.ts';
+import type { SurveyReply, SurveyRequest } from '#proto/http/data-routes.ts';
 import type { Node } from '#proto/types/objects.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
-import {
-  HOST_PATHS_MAX,
-  type HostPathContent,
-  hostFoldersOf,
-  normalPath,
-} from '#proto/types/volumes/host-folders.ts';
+import { hostFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { storageChangesOf } from '../../control/deployments/places/storage.ts';
-import {
-  type NodeSurvey,
-  type PlainContainer,
-  type Storage,
-  undecidedPathsOf,
-} from '../../control/deployments/places/survey.ts';
+import { type NodeSurvey, undecidedPathsOf } from '../../control/deployments/places/survey.ts';
 import { mayBeTied } from '../../control/deployments/places/ties.ts';
 import { newDataOf } from '../../control/deployments/places/writers.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
@@ -24,13 +14,6 @@ import { type StoreView, wholeOf } from '../../store/view.ts';
 /** A node that is off, and not yet found down, delays a plan by this time. */
 const ANSWER_MS_MAX = 10_000;
 const NAMES_MAX = 5;
-const TASK_LABEL = 'com.docker.swarm.task.id';
-
-interface Questions {
-  readonly containers: boolean;
-  readonly volumes: readonly string[];
-  readonly paths: readonly string[];
-}
 
 export interface SurveyOpts {
   readonly isConfined: boolean;
@@ -47,7 +30,7 @@ export async function withSurvey(
   modules: NodeCallModules,
 ): Promise<StackRequest> {
   const questions = questionsOf(view, request);
-  const isAsked = questions.containers || questions.volumes.length + questions.paths.length > 0;
+  const isAsked = questions.Containers || questions.Volumes.length + questions.Paths.length > 0;
   if (isAsked && isConfined) authorise();
   const asked = isAsked ? [...wholeOf(view).nodes.all()].filter(mayAnswer) : [];
   const answers = await Promise.all(asked.map((node) => ask(node, questions, signal, modules)));
@@ -68,11 +51,11 @@ function mayAnswer({ status, description }: Node): boolean {
   return status.state !== 'down' && Boolean(description?.peerAddr);
 }
 
-function questionsOf(view: StoreView, { stack, services }: StackRequest): Questions {
+function questionsOf(view: StoreView, { stack, services }: StackRequest): SurveyRequest {
   return {
-    containers: newDataOf(view, stack, services).length > 0,
-    volumes: storageChangesOf(view, stack, services).map(({ name }) => name),
-    paths: [...new Set(services.filter(mayBeTied).flatMap((spec) => undecidedPathsOf(view, spec)))],
+    Containers: newDataOf(view, stack, services).length > 0,
+    Volumes: storageChangesOf(view, stack, services).map(({ name }) => name),
+    Paths: [...new Set(services.filter(mayBeTied).flatMap((spec) => undecidedPathsOf(view, spec)))],
   };
 }
 
@@ -85,82 +68,45 @@ function silenceWarnings(silent: readonly Node[]): string[] {
   ];
 }
 
-/** Returns undefined if the node has no such object, or no such route. */
-type Get = <Reply>(target: string) => Promise<Reply | undefined>;
-
-/** Returns undefined if the node does not answer. */
+/** Returns undefined if the node does not answer, as one of a release before 0.5.0. */
 async function ask(
   node: Node,
-  questions: Questions,
+  questions: SurveyRequest,
   outer: AbortSignal,
   modules: NodeCallModules,
 ): Promise<NodeSurvey | undefined> {
   const late = new AbortController();
   const cancel = modules.clock.timer(ANSWER_MS_MAX, () => late.abort());
-  const signal = AbortSignal.any([outer, late.signal]);
-  const get: Get = async (target) => {
-    const { head } = await callNode(node, { caller: ADMINISTRATOR, method: 'GET', target, signal }, modules);
-    const text = (await wholeBody(node, head)).toString();
-    if (head.statusCode !== 200 && head.statusCode !== 404) throw new Error(text);
-    return head.statusCode === 200 ? JSON.parse(text) : undefined;
+  const call = {
+    ...{ caller: ADMINISTRATOR, method: 'POST', target: '/shoal/survey' },
+    headers: { 'content-type': 'application/json' },
+    body: Buffer.from(JSON.stringify(questions)),
+    signal: AbortSignal.any([outer, late.signal]),
   };
   try {
-    const [containers, volumes, paths] = await Promise.all([
-      questions.containers ? plainContainers(get) : [],
-      storages(get, questions.volumes),
-      contents(get, questions.paths),
-    ]);
-    return { nodeId: node.id, containers, volumes, paths };
+    const { head } = await callNode(node, call, modules);
+    const text = (await wholeBody(node, head)).toString();
+    return head.statusCode === 200 ? surveyOf(node, JSON.parse(text)) : undefined;
   } catch {
     return undefined;
   } finally {
     cancel();
-    late.abort();
   }
 }
 
-interface ContainerJson {
-  readonly Names: readonly string[];
-  readonly Labels: LabelMap | null;
-  readonly Mounts: readonly { Type: string; Name?: string; Source: string; RW: boolean }[] | null;
-}
-
-async function plainContainers(get: Get): Promise<PlainContainer[]> {
-  const all = (await get<ContainerJson[]>('/containers/json')) ?? [];
-  return all
-    .filter(({ Labels }) => Labels?.[TASK_LABEL] === undefined)
-    .map(({ Names, Labels, Mounts }) => {
-      const written = (Mounts ?? []).filter(({ RW }) => RW);
-      return {
-        // The name becomes part of a command that operators paste.
-        name: (Names[0] ?? '').replace(/[^\w.-]/g, ''),
-        labels: Labels ?? {},
-        volumes: written.flatMap(({ Name }) => Name || []),
-        paths: written.flatMap(({ Type, Source }) => (Type === 'bind' ? normalPath(Source) : [])),
-      };
-    });
-}
-
-async function storages(get: Get, names: readonly string[]): Promise<Map<string, Storage>> {
-  const found = new Map<string, Storage>();
-  for (const name of names) {
-    const volume = await get<{ Driver: string; Options: LabelMap | null }>(
-      `/volumes/${encodeURIComponent(name)}`,
-    );
-    if (volume !== undefined) found.set(name, { driver: volume.Driver, options: volume.Options ?? {} });
-  }
-  return found;
-}
-
-async function contents(get: Get, paths: readonly string[]): Promise<Map<string, HostPathContent>> {
-  const found: [string, HostPathContent][] = [];
-  for (let at = 0; at < paths.length; at += HOST_PATHS_MAX) {
-    const query = new URLSearchParams(
-      paths.slice(at, at + HOST_PATHS_MAX).map((path): [string, string] => ['path', path]),
-    );
-    found.push(
-      ...Object.entries((await get<Record<string, HostPathContent>>(`/shoal/host-paths?${query}`)) ?? {}),
-    );
-  }
-  return new Map(found);
+function surveyOf({ id }: Node, { Containers, Volumes, Paths }: SurveyReply): NodeSurvey {
+  return {
+    nodeId: id,
+    containers: Containers.map((each) => ({
+      // The name becomes part of a command that operators paste.
+      name: each.Name.replace(/[^\w.-]/g, ''),
+      labels: { ...each.Labels },
+      volumes: [...each.Volumes],
+      paths: each.Paths.map(normalPath),
+    })),
+    volumes: new Map(
+      Volumes.map(({ Name, Driver, Options }) => [Name, { driver: Driver, options: { ...Options } }]),
+    ),
+    paths: new Map(Paths.map(({ Path, Content }) => [Path, Content])),
+  };
 }

@@ -1,3 +1,4 @@
+import type { MergeReply } from '#proto/http/data-routes.ts';
 import type { OperationKind, OperationStep } from '#proto/types/volumes/volume.ts';
 
 /* The replies of the routes below /shoal/volumes. Nodes appear by name, or by id after they have left the swarm. */
@@ -129,4 +130,11 @@ export interface StartedView {
   readonly Node?: string;
   /** Other volumes that move with it, because they share a task. */
   readonly Together: readonly string[];
+}
+
+/** The reply of POST /shoal/volumes/{name}/merge. */
+export interface MergedView {
+  /** The name of the node that has all files now. */
+  readonly Node: string;
+  readonly Merged: readonly (MergeReply & { readonly Node: string })[];
 }

@@ -8,6 +8,7 @@ import { findVolume, type Started } from '../../orchestrator/volumes/operations/
 import type { StoreView } from '../../store/view.ts';
 import type { Handlers } from '../handlers.ts';
 import type { ClusterApiModules } from '../manager.ts';
+import { mergeFolders } from './merge.ts';
 import type { StartedView } from './replies.ts';
 import { volumeViews } from './view.ts';
 
@@ -29,6 +30,12 @@ export function volumeRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModul
         return json(only);
       }),
       'Returns a volume, with the progress of its operation and the outcomes of earlier ones.',
+    ),
+    route(
+      'POST /shoal/volumes/{name}/merge',
+      'administer',
+      reads(async (view, request, { dialer }) => json(await mergeFolders(view, request, { dialer, clock }))),
+      "Adds the files that other nodes have under a volume's name to its folder, and sets their folders aside.",
     ),
     ...operationRoutes(handlers),
   ];

@@ -3,6 +3,7 @@ import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
+import { isSplit } from '../../orchestrator/volumes/sharing.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { VolumeStateWord, VolumeView } from './replies.ts';
 
@@ -46,11 +47,13 @@ function isJustCommitted({ outcomes }: Volume, nowMs: number): boolean {
 
 const REPORT_MS_MAX = 10_000;
 
-function whyNotFollowed({ services }: StoreView, volume: Volume): string {
+function whyNotFollowed(view: StoreView, volume: Volume): string {
   if (!volumeSettingsOf(volume).follows) return 'it has the label shoal.volume.follow=false';
   if (volume.copies.some(({ folder }) => folder?.hasDriver))
     return 'a node has a volume of this name with mount options or a plugin';
-  const specs = volume.users.flatMap(({ serviceId }) => services.get(serviceId)?.spec ?? []);
+  const specs = volume.users.flatMap(({ serviceId }) => view.services.get(serviceId)?.spec ?? []);
+  if (isSplit(view, volume))
+    return `several nodes have a folder: "shoal volume merge ${volume.id}" makes them one`;
   const replicated = specs.find(({ mode }) => mode.kind === 'replicated' && mode.replicas > 1);
   if (replicated !== undefined)
     return `service ${replicated.name} has several replicas: add {{.Task.Slot}} to the volume's name to give each its own data`;

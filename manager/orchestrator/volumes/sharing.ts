@@ -78,7 +78,7 @@ export function managersKnowSharing({ nodes }: StoreView): boolean {
   return [...nodes.managers.all()].every(knowsSharing);
 }
 
-function knowsSharing({ description }: Node): boolean {
+export function knowsSharing({ description }: Node): boolean {
   return !isOlderEngine(description?.engine.version ?? '', PLACE_SETTINGS.sharesVolumes.since);
 }
 

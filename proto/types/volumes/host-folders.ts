@@ -7,9 +7,6 @@ import type { Mount, ServiceSpec } from '../specs.ts';
 /** What a node has at a path. `special`: a socket, a device or a pipe. A missing path is `empty`. */
 export type HostPathContent = 'network' | 'special' | 'files' | 'empty';
 
-/** Limit on the paths in one request to a node. */
-export const HOST_PATHS_MAX = 32;
-
 export interface HostFolder {
   /** Absolute, without a slash at the end. */
   readonly path: string;

@@ -1,0 +1,168 @@
+import { createWriteStream } from 'node:fs';
+import { mkdir, open, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject } from '#proto/base/json.ts';
+import {
+  DATA_ROUTES,
+  type MergeReply,
+  type SurveyReply,
+  type SurveyRequest,
+} from '#proto/http/data-routes.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { emptyReply, json, streamReply } from '#proto/http/types.ts';
+import { hostPathContent } from '../core/files/helpers/host-path-job.ts';
+import { isLocalPath } from '../core/linux/files/local-paths.ts';
+import type { Engine } from '../core/open-engine.ts';
+import { TASK_LABEL } from '../exec/container/spec.ts';
+import { namesOf } from '../volumes/access.ts';
+import { EngineDisk } from '../volumes/engine-disk.ts';
+
+/** For paths and volumes each. */
+const ASKED_MAX = 2_000;
+
+/** Returns the routes by which managers learn where data is, and merge the folders of a split volume. */
+export function dataRoutes({ engine }: { engine: Engine }): Route[] {
+  const folders = new Folders(engine.modules);
+  return [
+    route(
+      DATA_ROUTES.survey,
+      'engine',
+      async (request) => json(await survey(engine.modules, surveyRequestOf(await request.json<unknown>()))),
+      'Returns what this node has at `Paths`, the options of `Volumes`, and to what its plain `Containers` write.',
+    ),
+    route(
+      DATA_ROUTES.pack,
+      'engine',
+      async ({ ref }) => streamReply('application/x-tar', await folders.pack(ref)),
+      "Returns the files of this node's folder of a volume that no container uses.",
+    ),
+    route(
+      DATA_ROUTES.merge,
+      'engine',
+      async ({ ref, body }) => json(await folders.merge(ref, body)),
+      'Adds the files of a tar archive to such a folder, and replaces none.',
+    ),
+    route(
+      DATA_ROUTES.setAside,
+      'engine',
+      ({ ref }) => folders.setAside(ref).then(() => emptyReply()),
+      'Sets such a folder aside.',
+    ),
+  ];
+}
+
+function surveyRequestOf(body: unknown): SurveyRequest {
+  const { Containers, Volumes = [], Paths = [] } = isJsonObject(body) ? body : {};
+  const isList = (list: unknown): list is string[] =>
+    Array.isArray(list) && list.length <= ASKED_MAX && list.every((item) => typeof item === 'string');
+  if (!isList(Volumes) || !isList(Paths) || Paths.some((path) => !path.startsWith('/')))
+    throw invalid(
+      `invalid survey: expected at most ${ASKED_MAX} names in Volumes, and absolute paths in Paths`,
+    );
+  return { Containers: Containers === true, Volumes, Paths };
+}
+
+async function survey(modules: Engine['modules'], asked: SurveyRequest): Promise<SurveyReply> {
+  const Volumes: SurveyReply['Volumes'][number][] = [];
+  for (const Name of asked.Volumes) {
+    const volume = await modules.volumeDrivers
+      .inspect(Name)
+      .catch((error: unknown) => (codeOf(error) === 'NOT_FOUND' ? undefined : Promise.reject(error)));
+    if (volume !== undefined) Volumes.push({ Name, Driver: volume.driver, Options: volume.options ?? {} });
+  }
+  const Paths: SurveyReply['Paths'][number][] = [];
+  for (const Path of asked.Paths) {
+    const Content = isLocalPath(Path)
+      ? hostPathContent(Path)
+      : await modules.helpers.run(Path, 'hostPath', Path);
+    Paths.push({ Path, Content });
+  }
+  return { Containers: asked.Containers ? plainWriters(modules) : [], Volumes, Paths };
+}
+
+function plainWriters({ containers }: Engine['modules']): SurveyReply['Containers'] {
+  return containers.all().flatMap(({ name, spec: { config, mounts }, isRunning }) => {
+    const written = mounts.filter(({ rw }) => rw);
+    if (!isRunning || written.length === 0 || config.Labels?.[TASK_LABEL] !== undefined) return [];
+    return {
+      Name: name,
+      Labels: config.Labels ?? {},
+      Volumes: written.flatMap((mount) => mount.name ?? []),
+      Paths: written.flatMap(({ type, source }) => (type === 'bind' ? source : [])),
+    };
+  });
+}
+
+/** Works on the folders of volumes that no container uses, one request at a time for each. */
+class Folders {
+  readonly #modules: Engine['modules'];
+  readonly #disk: EngineDisk;
+  readonly #busy = new Set<string>();
+
+  constructor(modules: Engine['modules']) {
+    this.#modules = modules;
+    this.#disk = new EngineDisk(modules);
+  }
+
+  /** The open file outlives its name, so a client that leaves early leaves nothing behind. */
+  pack(name: string): Promise<AsyncIterable<Buffer>> {
+    return this.#withWorkFolder(name, async (work) => {
+      const file = join(work, 'files.tar');
+      await this.#modules.helpers.run(`files of volume ${name}`, 'export', {
+        root: this.#disk.dataPath(name),
+        file,
+      });
+      return (await open(file)).createReadStream();
+    });
+  }
+
+  merge(name: string, archive: AsyncIterable<Uint8Array>): Promise<MergeReply> {
+    return this.#withWorkFolder(name, async (work) => {
+      const args = {
+        file: join(work, 'files.tar'),
+        unpacked: join(work, 'files'),
+        into: this.#disk.dataPath(name),
+      };
+      await pipeline(archive, createWriteStream(args.file, { mode: 0o600 }));
+      await this.#requireUnused(name);
+      return await this.#modules.helpers.run(`files of volume ${name}`, 'merge', args);
+    });
+  }
+
+  async setAside(name: string): Promise<void> {
+    await this.#requireUnused(name);
+    await this.#disk.setAside(name, { generation: 0, sinceMs: this.#modules.clock.wallMs() });
+  }
+
+  /** The folder is beside the volume's files, so that renames reach them. What a crash has left there is deleted first. */
+  async #withWorkFolder<T>(name: string, use: (work: string) => Promise<T>): Promise<T> {
+    await this.#requireUnused(name);
+    if (this.#busy.has(name))
+      throw new ShoalError('CONFLICT', `volume ${name} is being merged already: wait for that`);
+    this.#busy.add(name);
+    const work = join(this.#modules.volumes.folders.of(name), '.merge');
+    const clear = (): Promise<void> => rm(work, { recursive: true, force: true });
+    try {
+      await clear();
+      await mkdir(work, { mode: 0o700 });
+      return await use(work);
+    } finally {
+      await clear().finally(() => this.#busy.delete(name));
+    }
+  }
+
+  async #requireUnused(name: string): Promise<void> {
+    this.#modules.volumes.find(name);
+    const { folder } = await this.#disk.read(name);
+    const refuse = (reason: string): ShoalError =>
+      new ShoalError('FAILED_PRECONDITION', `volume ${name} ${reason}`);
+    if (folder === undefined || folder.content === 'missing')
+      throw refuse('is no plain folder, or its files are missing');
+    if (folder.mountPoint !== undefined)
+      throw refuse(`has a file system mounted at ${folder.mountPoint}: unmount it first`);
+    const users = this.#disk.containers(name).filter(({ isRunning }) => isRunning);
+    if (users.length > 0) throw refuse(`is in use by these containers: ${namesOf(users)}: stop them first`);
+  }
+}
