@@ -6,6 +6,7 @@ import { commitRoutes } from '#agent/api/containers/commit.ts';
 import { containerFileRoutes } from '#agent/api/containers/container-files.ts';
 import { containerRoutes } from '#agent/api/containers/containers.ts';
 import { execRoutes } from '#agent/api/containers/exec.ts';
+import { dataRoutes } from '#agent/api/data.ts';
 import { eventRoutes } from '#agent/api/events.ts';
 import { buildRoutes } from '#agent/api/images/build.ts';
 import { distributionRoutes } from '#agent/api/images/distribution.ts';
@@ -75,6 +76,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...commitRoutes({ engine, store: images.store }),
     ...execRoutes({ engine }),
     ...volumeRoutes({ engine }),
+    ...dataRoutes({ engine }),
     ...eventRoutes({ engine }),
     ...imageRoutes({ images, registries }),
     ...metricsRoutes(scrape),

@@ -199,6 +199,11 @@ administrator:
   - GET /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
+  - POST /shoal/survey
+  - GET /shoal/folders/{name}
+  - PUT /shoal/folders/{name}
+  - POST /shoal/folders/{name}/set-aside
+  - POST /shoal/volumes/{name}/merge
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export

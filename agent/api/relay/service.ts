@@ -2,6 +2,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { RelayStart } from '#proto/gen/shoal.ts';
+import { DATA_ROUTES } from '#proto/http/data-routes.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
@@ -9,6 +10,8 @@ import { serveConnection } from '#proto/http/server.ts';
 import { DISK_ROUTE, isAboutContainer } from '#proto/http/task-relay.ts';
 import { relayService } from '#proto/rpc/relay.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
+
+const ABOUT_NODE: readonly string[] = [DISK_ROUTE, ...Object.values(DATA_ROUTES)];
 
 interface Modules {
   /** The API of this node, once the daemon has started. */
@@ -26,7 +29,7 @@ export function managerRelayService(modules: Modules): Implementation<'ApiRelay'
     const { routes, permits } = await modules.wholeApi;
     const origin = { forwardedBy: peer.nodeId, ownership: ownershipIn(start) };
     const offered = routes
-      .filter((route) => isAboutContainer(route) || route.line === DISK_ROUTE)
+      .filter((route) => isAboutContainer(route) || ABOUT_NODE.includes(route.line))
       .map((route): Route => ({ ...route, handle: (request) => route.handle({ ...request, ...origin }) }));
     const caller = callerConverter.fromWire(start.caller);
     serveConnection({ routes: offered, permits, caller }, connection, modules);

@@ -11,6 +11,7 @@ import {
   writeArchive,
 } from './copy-jobs.ts';
 import { hostPathContent } from './host-path-job.ts';
+import { mergeArchive } from './merge-job.ts';
 import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 
 /** The jobs of helper processes. Arguments and results must survive JSON. */
@@ -30,6 +31,7 @@ export const JOBS = {
   exportRunning,
   changes: changesOf,
   fill: fillVolume,
+  merge: mergeArchive,
 };
 
 export type JobKind = keyof typeof JOBS;
