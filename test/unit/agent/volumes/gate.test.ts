@@ -118,6 +118,12 @@ test('gate: a task waits for the container of a task that the worker has no reco
   t.deepEqual(lab.executor.running(), ['a']);
 });
 
+test('gate: the tasks of a slot run together if the replicas of their service do', async (t) => {
+  await using lab = await new NodeLab().withData(['a']);
+  await lab.assign({ ...READY, users: READY.users.map((user) => ({ ...user, overlaps: true })) }, ['a', 'c']);
+  t.deepEqual(lab.executor.running(), ['a', 'c']);
+});
+
 test('gate: services that share a volume run together, and so do the tasks of a slot with `overlap`', async (t) => {
   await using lab = await new NodeLab().withData(['a']);
   const users = [...READY.users, { serviceId: SECOND, isBound: true }];
