@@ -102,17 +102,15 @@ async function planned(
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
-  const authorise = (): void => void control.checkDeployment(control.deployments.prepare(wanted));
-  const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
-  const surveyed = await withSurvey(scopedView(store.view(), caller, 'deploy'), wanted, opts, {
-    dialer,
-    clock,
-  });
-  const pinned = await control.deployments.pinImages(surveyed, {
+  const withImages = await control.deployments.pinImages(wanted, {
     signal,
     caller,
     ...(via !== undefined && { via }),
   });
+  const authorise = (): void => void control.checkDeployment(control.deployments.prepare(withImages));
+  const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
+  const view = scopedView(store.view(), caller, 'deploy');
+  const pinned = await withSurvey(view, withImages, opts, { dialer, clock });
   const plan = await plans.run(() => {
     const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
     const copy = store.copy();
