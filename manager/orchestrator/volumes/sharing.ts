@@ -1,8 +1,9 @@
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Node } from '#proto/types/objects.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { isOneOff, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -88,10 +89,20 @@ export function isSplit(view: StoreView, volume: Volume): boolean {
   if (copies.length < 2 || copies.some(({ folder }) => folder?.hasDriver)) return false;
   if (!volumeSettingsOf(volume).follows) return false;
   const uses = volume.users.flatMap(({ serviceId }) => usesOf(view, serviceId).get(volume.id) ?? []);
-  const meant = uses.filter((use) => use.isInSpec && !use.isPerSlot);
-  if (!meant.some(isShared) || meant.some(({ service }) => !sharesVolumes(service.spec))) return false;
+  const meant = uses.filter((use) => use.isInSpec && !use.isPerSlot && !isOneOff(use.service.spec));
+  if (meant.length === 0 || !meant.every(({ service }) => isMeantToShare(view, service))) return false;
   const hasOtherFiles = copies.some(
     ({ nodeId, folder }) => nodeId !== volume.data?.nodeId && folder?.sizeBytes,
   );
   return hasOtherFiles || !volume.users.every(isWhollyBound);
+}
+
+/** A service that `shoal deploy` of 0.4.0 has written lacks the label until its next deployment. */
+function isMeantToShare(view: StoreView, service: Service): boolean {
+  const { spec } = service;
+  if (spec.labels?.[PLACE_SETTINGS.sharesVolumes.label] !== undefined) return sharesVolumes(spec);
+  const stack = spec.labels?.[STACK_LABEL];
+  const numbers = stack === undefined ? [] : view.deployments.byStack(stack).map(({ number }) => number);
+  const isDeployed = numbers.includes(view.revision(service.id, service.specVersion)?.deployment ?? 0);
+  return isDeployed && spreadingOf(spec) === undefined;
 }

@@ -81,7 +81,11 @@ export function checkCommonNode(
 ): void {
   const { view, stack, findings } = draft;
   const nodes = [...view.nodes.all()];
-  for (const group of groupsOf([...specs, ...others], (spec) => gatheringVolumesOf(view, spec))) {
+  const names = new Set(specs.flatMap(commonMountsOf).map(({ source }) => source));
+  const sharers = others.filter(({ task }) =>
+    task.container.mounts?.some(({ source = '' }) => names.has(source)),
+  );
+  for (const group of groupsOf([...specs, ...sharers], (spec) => gatheringVolumesOf(view, spec))) {
     const own = group.find((spec) => specs.includes(spec) && changesPlace(view, spec));
     const checks = group.map(({ task }) => placementCheckOf(task));
     if (own === undefined || !checks.every((check) => nodes.some(check))) continue;

@@ -134,7 +134,7 @@ class Ties {
 
   #isSurveyed(spec: ServiceSpec, home: NodeId): boolean {
     const paths = this.#survey.nodes.find(({ nodeId }) => nodeId === home)?.paths;
-    return hostFoldersOf(spec).every(({ path, writes }) => !writes || paths?.has(path));
+    return this.#foldersOf(spec).every((path) => paths?.has(path));
   }
 
   /** Returns the nodes on which a service has used these folders, or will by an earlier deployment that has not ended. */

@@ -6,11 +6,13 @@ import { planLines } from '#manager/api/plans/plan-lines.ts';
 import type { NodeSurvey } from '#manager/control/deployments/places/survey.ts';
 import type { PreparedStack } from '#manager/control/deployments/prepare.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
 import { type HostPathContent, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { node, SELF } from '../lab.ts';
 import { StackLab, service, volume } from './stack-lab.ts';
 
@@ -124,6 +126,9 @@ test('places: the unchanged files of a stack of 0.4.0 replace no task, wherever 
   await lab.deploy({ Services });
   const before = running(lab);
   lab.store.write([manager('0.5.0')]);
+  const copies = ['w1', 'w2'].map((id) => ({ nodeId: id as NodeId, folder: { sizeBytes: 1 }, asides: [] }));
+  const uploads = { ...(lab.view.volumes.get('shop_uploads') as Volume), copies };
+  t.true(isSplit(lab.view, uploads), 'the status needs no deployment to find a split volume');
   const paths = new Map(['db', 'cache', 'own'].map((name) => [`/srv/${name}`, 'files'] as const));
   const prepared = surveyed(lab, { Services }, { [SELF]: { paths }, w1: { paths }, w2: { paths } });
   t.deepEqual(prepared.problems, []);

@@ -69,7 +69,9 @@ for (const [release, runningMin] of [
     const update = { order: 'start-first', parallelism: 0 } as const;
     const web = sim.deploy('web', DATA, { ...SHARED, ...replicas(2), update, on: 'a' });
     let least = 2;
-    sim.invariant = () => void (least = Math.min(least, sim.running(web).length));
+    sim.invariant = () => {
+      least = Math.min(least, sim.running(web).length);
+    };
     sim.image(web, 'web:2');
     sim.advance(60_000);
     t.deepEqual([sim.describeTasks(web), least], ['1:web:2@a 2:web:2@a', runningMin]);
@@ -121,4 +123,14 @@ test('sharing: the label binds replicas that are on one node, and replaces none'
   t.deepEqual(sim.running(web), tasks);
   sim.deploy('db', DATA, replicas(4));
   t.is(nodesOf(sim, web), 'aaaa');
+});
+
+test('sharing: a stop-first update leaves one of two replicas running', (t) => {
+  const sim = new OperatedCluster();
+  const web = sim.deploy('web', DATA, { ...SHARED, ...replicas(2) });
+  const counts = new Set<number>();
+  sim.invariant = () => void counts.add(sim.running(web).length);
+  sim.image(web, 'web:2');
+  sim.advance(60_000);
+  t.deepEqual([sim.describeTasks(web), Math.min(...counts)], ['1:web:2@a 2:web:2@a', 1]);
 });
