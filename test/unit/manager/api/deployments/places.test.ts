@@ -217,7 +217,7 @@ test('places: a plain container that writes to new data is refused, with the com
   const labels = {
     'com.docker.compose.project': 'shop',
     'com.docker.compose.service': 'db',
-    'com.docker.compose.project.working_dir': '/home/shop',
+    'com.docker.compose.project.working_dir': '/opt/shop',
   };
   const problems = (mount: object, writes: object): string => {
     const containers = [{ name: 'shop-db-1', labels, volumes: [], paths: [], ...writes }];
@@ -233,7 +233,7 @@ test('places: a plain container that writes to new data is refused, with the com
     problems(bind('/srv/db'), { paths: ['/srv/db/wal'], labels: {} }),
     /host folder \/srv\/db: run "docker stop shop-db-1"/,
   );
-  t.regex(problems(UPLOADS, { paths: ['/home/shop/db'] }), /the project's folder \/home\/shop\/db/);
+  t.regex(problems(UPLOADS, { paths: ['/opt/shop/db'] }), /the project's folder \/opt\/shop\/db/);
   t.is(problems(bind('/srv/db'), { paths: ['/srv/db2'] }), '');
   await lab.deploy({ Services: [user('db', UPLOADS)] });
   t.is(problems(UPLOADS, { volumes: ['shop_uploads'] }), '', 'what the stack mounts already passes');
