@@ -18,6 +18,7 @@ import { forecastStack } from './forecast.ts';
 import { watchInterruptions } from './interruptions.ts';
 import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { placeLines } from './places.ts';
 import { rotationDangers } from './rotations.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
@@ -39,6 +40,7 @@ export async function planStack(
   const effects = await taskEffects(copy, prepared, outline, signal);
   const Routes = routePlans(before, prepared);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
+  const Places = placeLines(before, prepared, outline);
   return {
     Stack: stack,
     ...effects,
@@ -52,6 +54,7 @@ export async function planStack(
     ...(NewContainers.length > 0 && { NewContainers }),
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
+    ...(Places.length > 0 && { Places }),
     Dangers: [
       ...dangersOf(before, stack, outline),
       ...rotationDangers(before, prepared, objects),

@@ -4,6 +4,7 @@ import { FOLDER_SETTINGS } from './folder-table.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import { NETWORK_SETTINGS } from './network-table.ts';
+import { PLACE_SETTINGS } from './place-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
 import { TASK_SETTINGS } from './task-table.ts';
@@ -246,6 +247,7 @@ export const SERVICE_SETTINGS = {
   ...NETWORK_SETTINGS,
   ...SOCKET_SETTINGS,
   ...TASK_SETTINGS,
+  ...PLACE_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {

@@ -11,11 +11,14 @@ import {
   statPath,
   writeArchive,
 } from './copy-jobs.ts';
+import { hostPathContent } from './host-path-job.ts';
+import { mergeArchive } from './merge-job.ts';
 import { measureFolder, mountPart, probePath } from './path-jobs.ts';
 
 /** The jobs of helper processes. Arguments and results must survive JSON. */
 export const JOBS = {
   probe: probePath,
+  hostPath: hostPathContent,
   mountPart,
   inspectVolume,
   measure: measureFolder,
@@ -30,6 +33,7 @@ export const JOBS = {
   changes: changesOf,
   fill: fillVolume,
   syncFolder,
+  merge: mergeArchive,
 };
 
 export type JobKind = keyof typeof JOBS;
