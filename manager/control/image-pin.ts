@@ -24,6 +24,8 @@ interface ResolvedImage {
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
+  /** Returns the paths of `VOLUME` in an image (`name@digest`). */
+  volumesOf?(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]>;
   /** Returns the warning that `resolve` gives if only a worker's local tag maps `reference` to this digest. */
   workerWarning?(
     reference: string,

@@ -30,9 +30,10 @@ import {
   withoutTagIfDigest,
 } from './reference.ts';
 import { type LookupOpts, Resolver } from './resolver.ts';
+import { DeclaredVolumes, volumePathsOf } from './transfer/declared-volumes.ts';
 import { DOWNLOADS_MAX, Fetcher, type FetchOpts } from './transfer/fetcher.ts';
 import { once, SingleFlight } from './transfer/single-flight.ts';
-import { type ContentSource, clusterFirstSource } from './transfer/source.ts';
+import { type ContentSource, clusterFirstSource, firstAvailable, sourceOfBlobs } from './transfer/source.ts';
 import { type Explain, StallWatch } from './transfer/stall-watch.ts';
 import { putLeased } from './write.ts';
 
@@ -77,6 +78,7 @@ export class Images implements ImagesOfEngine {
   readonly #modules: ImagesModules;
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
+  readonly #declaredVolumes = new DeclaredVolumes();
   readonly #ensuring = new SingleFlight<true>();
   /** The stall watch of each caller that waits for an image, mapped to the image's reference. */
   readonly #watches = new Map<StallWatch, string>();
@@ -118,6 +120,18 @@ export class Images implements ImagesOfEngine {
   /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
   inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
+  }
+
+  /** Returns the paths of `VOLUME` in an image (`name@digest`), from this node, other nodes or its registry. */
+  async volumesOf(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]> {
+    const wanted = parseReference(reference);
+    if (wanted.digest === undefined) throw invalid(`cannot read image ${reference}: expected NAME@DIGEST`);
+    const own = maybeFindImage(this.store.table, reference);
+    if (own !== undefined) return volumePathsOf(own.config);
+    // Nothing is stored, so no fetch lease may send other nodes here.
+    const registry = this.#lazyRegistry(wanted, { auth, signal, progress: noProgress });
+    const sources = [sourceOfBlobs(this.store.blobs), this.#peersThen(NO_REGISTRY), registry];
+    return await this.#declaredVolumes.of(wanted.digest, firstAvailable(sources), signal);
   }
 
   /** Throws FORBIDDEN unless a caller who is not an administrator may use the image. */
