@@ -65,6 +65,12 @@ export class ComposeFiles {
     return this.#config([], this.#opts.cwd);
   }
 
+  /** Returns the names of the services of all profiles; none if Compose cannot read the files. */
+  async allServices(): Promise<string[]> {
+    const { succeeded, stdout } = await this.#config(['--services'], this.#opts.cwd, { profiles: ['*'] });
+    return succeeded ? stdout.split('\n').filter(Boolean).sort() : [];
+  }
+
   /** Returns the model of all profiles with its variables in place; undefined if Compose cannot print that. */
   async uninterpolated(): Promise<unknown> {
     const { succeeded, stdout } = await this.#config(['--no-interpolate'], this.#opts.cwd, {

@@ -39,6 +39,7 @@ export interface DeployOpts {
   readonly envFile?: readonly string[];
   readonly projectDirectory?: string;
   readonly keepOrphans: boolean;
+  readonly strict?: boolean;
   readonly json: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -104,6 +105,7 @@ function load(name: string | undefined, opts: DeployOpts): Promise<LoadedStack> 
     profiles,
     envFiles,
     projectDirectory,
+    isStrict: opts.strict === true,
     cwd: process.cwd(),
     env: process.env,
   });
