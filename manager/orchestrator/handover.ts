@@ -6,8 +6,8 @@ import type { Controller, Plan } from './controller.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { hasCanariesBeside, type ServiceState } from './service-state.ts';
-import { activeOf, isUnplaced, type Slot } from './slots.ts';
-import { isUp, taskToKeep } from './update-progress.ts';
+import { activeOf, isUnplaced, newestOf, type Slot } from './slots.ts';
+import { isMeantToEnd, isUp, taskToKeep } from './update-progress.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
 /**
@@ -29,6 +29,10 @@ export const handoverController: Controller = {
 function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
   const active = activeOf(slot);
   if (slot.lost !== undefined && isUp(slot)) return { changes: slot.lost.map(shutDown) };
+  // With start-first, a successor that is meant to end may do so before it is ever seen running.
+  const newest = newestOf(slot);
+  if (active.length > 0 && isMeantToEnd(state, newest) && !state.isOutdated(newest))
+    return { changes: active.map(shutDown) };
   if (active.length < 2) return EMPTY_PLAN;
   const successor = taskToKeep(state, slot);
   const others = active.filter((task) => task !== successor);

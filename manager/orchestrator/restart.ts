@@ -2,10 +2,11 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
+import { endsDone } from './deployments/done.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import type { ServiceState } from './service-state.ts';
-import { isAccepting, type Slot } from './slots.ts';
+import { isAccepting, isDone, type Slot } from './slots.ts';
 import { decideRestart, mayStartAtMs, needsRestartDecision, successorTask } from './succession.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
@@ -26,16 +27,20 @@ export const restartController: Controller = {
 
 function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
   return joinPlans([
-    { changes: retireEnded(slot) },
+    { changes: retireEnded(state, slot) },
     restartEnded(state, slot, nowMs),
     startHeld(state, slot, nowMs),
   ]);
 }
 
-function retireEnded(slot: Slot): Change[] {
+function retireEnded(state: ServiceState, slot: Slot): Change[] {
   return slot.tasks
-    .filter((task) => !isAskedToStop(task) && isTerminal(task.status.state))
-    .map((task) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }));
+    .filter((task) => !isAskedToStop(task) && isTerminal(task.status.state) && !isDone(task))
+    .map((task) => ({
+      kind: 'setDesired',
+      taskId: task.id,
+      desired: endsDone(state, task) ? TaskState.Complete : TaskState.Shutdown,
+    }));
 }
 
 function restartEnded(state: ServiceState, slot: Slot, nowMs: number): Plan {

@@ -87,9 +87,15 @@ export function endedByItself(task: Task): boolean {
 }
 
 /** Whether a task has exited with 0, and its service does not expect it to keep running. */
-export function hasSucceeded({ spec }: Service, { status }: Task): boolean {
-  if (status.state !== TaskState.Complete) return false;
-  return isJob(spec.mode) || (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
+export function hasSucceeded({ spec }: Service, task: Task): boolean {
+  if (task.status.state !== TaskState.Complete) return false;
+  if (isJob(spec.mode) || isDone(task)) return true;
+  return (spec.task.restart?.condition ?? RESTART_DEFAULTS.condition) !== 'any';
+}
+
+/** Whether a task has exited with 0 and was meant to: that of a job, or one that `endsDone` has accepted. */
+export function isDone({ status, desired }: Task): boolean {
+  return status.state === TaskState.Complete && desired === TaskState.Complete;
 }
 
 /**

@@ -6,6 +6,7 @@ import type { RestartPolicy } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
+import { endsDone } from './deployments/done.ts';
 import { triesAnotherNode } from './rejections.ts';
 import { restartDelayMs } from './restart-delay.ts';
 import type { ServiceState } from './service-state.ts';
@@ -31,7 +32,7 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
   const ended = newestOf(slot);
   const policy = policyOf(state, ended);
   const restarts = restartsBefore(state, slot, ended, policy);
-  if (!asksForRestart(policy, ended)) return { kind: 'never' };
+  if (!asksForRestart(policy, ended) || endsDone(state, ended)) return { kind: 'never' };
   if (policy.maxAttempts > 0 && restarts >= policy.maxAttempts) return { kind: 'never' };
   // A new spec may fix the failures of the old spec, so start at once and reset the attempt count.
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };

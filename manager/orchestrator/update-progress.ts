@@ -6,6 +6,7 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { compareAge, endedAtMs, isActive, runningSinceMs, watchedSinceMs } from '#scheduler/slots.ts';
+import { endsDone } from './deployments/done.ts';
 import { isBeingDeployed } from './deployments/stack.ts';
 import { openCanaryOf, type ServiceState } from './service-state.ts';
 import {
@@ -88,8 +89,9 @@ export function isFailure(progress: Progress, status: UpdateStatus, task: Task):
 }
 
 /** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */
-function isMeantToEnd({ view, service }: ServiceState, task: Task): boolean {
-  return hasSucceeded(service, task) && isBeingDeployed(view, service);
+export function isMeantToEnd(state: ServiceState, task: Task): boolean {
+  const { view, service } = state;
+  return endsDone(state, task) || (hasSucceeded(service, task) && isBeingDeployed(view, service));
 }
 
 /** The first failure of each slot, ordered by time. */

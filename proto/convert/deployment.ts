@@ -13,6 +13,7 @@ import {
   optional,
   optionalList,
   optionalTextList,
+  since,
   text,
   uint64,
   word,
@@ -42,6 +43,11 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   secrets: list(id<SecretOrConfigId>()),
   configs: list(id<SecretOrConfigId>()),
   keepsOthers: flag,
+  inactive: optional(
+    since({ release: '0.5.0', what: 'services of inactive profiles that stay' }, optionalTextList),
+  ),
+  // Without `since`: an older leader restarts such a task and takes the deployment back, as it always has.
+  mayEnd: optional(optionalTextList),
   replaces: flag,
   observeMs: uint64,
   restores: optional(uint64),

@@ -53,6 +53,10 @@ export interface DeploymentSpec {
   readonly networkSpecs?: readonly NetworkSpec[];
   /** Whether services that `services` lacks stay. */
   readonly keepsOthers: boolean;
+  /** The names of services that stay in any case: the files have them in a profile that is not active. */
+  readonly inactive?: readonly string[];
+  /** The names of the services that are done, whatever their restart policy, if their tasks exit with 0 during the deployment. */
+  readonly mayEnd?: readonly string[];
   /** Whether it takes the place of the stack's unfinished deployments, instead of waiting for them. */
   readonly replaces: boolean;
   /** How long all changed services must run without a failure. */

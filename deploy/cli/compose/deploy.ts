@@ -1,8 +1,8 @@
+import type { StackJson } from '#manager/api/deployments/json.ts';
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
-import { hasRouteLabels } from '../route/compose-labels.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
 import type { ComposeService } from './model.ts';
-import { type ServiceContext, servicesOf } from './project.ts';
+import { type Project, type ServiceContext, serviceNameOf, servicesOf } from './project.ts';
 import { readFraction, readInteger, readNanoseconds } from './values.ts';
 
 /*
@@ -85,7 +85,7 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
   const { restart, deploy } = context.service;
   const policy = deploy?.restart_policy;
   if (policy === undefined) {
-    if (restart === undefined) return isMeantToEnd(context) ? { Condition: 'on-failure' } : undefined;
+    if (restart === undefined) return undefined;
     const attempts = /^on-failure:(\d+)$/.exec(restart)?.[1];
     if (attempts !== undefined) return { Condition: 'on-failure', MaxAttempts: Number(attempts) };
     return { Condition: conditionOf(context, 'restart', restart) };
@@ -100,35 +100,18 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
 }
 
 /**
- * Recognises a setup step without `restart`, which Compose runs once. Others get Swarm's default, so that a server that
- * ends with 0 starts again, and a stack of `docker stack deploy` is taken over as it is.
+ * Returns what the specs cannot tell the manager: which services may end, as Compose runs one without `restart` once, and which
+ * have the order start-first from their author instead of by default.
  */
-function isMeantToEnd(context: ServiceContext): boolean {
-  const { project, service } = context;
-  if (!maySetUp(service) || modeNameOf(context).endsWith('-job')) return false;
-  if (/\bexit 0[\s;]*$/.test(commandOf(service))) return true;
-  // Where each server has the key, the author has left it out on purpose.
-  const servers = servicesOf(project.model).filter(
-    ([name, other]) => !maySetUp(other) && !isAwaitedToComplete(project.model, name),
-  );
-  return (
-    service.depends_on !== undefined &&
-    servers.length > 0 &&
-    servers.every(([, { restart }]) => restart !== undefined)
-  );
-}
-
-function maySetUp(service: ComposeService): boolean {
-  const { restart, deploy, ports, expose, healthcheck } = service;
-  return (
-    commandOf(service) !== '' &&
-    !(restart ?? deploy ?? ports ?? expose ?? healthcheck) &&
-    !hasRouteLabels(service)
-  );
-}
-
-function commandOf({ entrypoint, command }: ComposeService): string {
-  return [...(entrypoint ?? []), ...(command ?? [])].join(' ');
+export function startsOf(project: Project): Pick<StackJson, 'MayEnd' | 'StartsFirst'> {
+  const namesOf = (isChosen: (service: ComposeService) => boolean): string[] =>
+    servicesOf(project.model)
+      .filter(([name, service]) => isChosen(service) && !isAwaitedToComplete(project.model, name))
+      .map(([name]) => serviceNameOf(project, name));
+  return {
+    MayEnd: namesOf(({ restart, deploy }) => restart === undefined && deploy === undefined),
+    StartsFirst: namesOf(({ deploy }) => deploy?.update_config?.order === 'start-first'),
+  };
 }
 
 function conditionOf({ refuse }: ServiceContext, key: string, word: string): string | undefined {

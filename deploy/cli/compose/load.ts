@@ -1,15 +1,17 @@
-import type { Problem } from '#manager/api/deployments/json.ts';
+import type { Problem, UnsetVariableJson } from '#manager/api/deployments/json.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { findValues, refuseAt } from './check-keys.ts';
 import { ComposeFiles, type LoadOpts } from './compose-files.ts';
 import { readMessages } from './compose-messages.ts';
 import { seccompFileOf } from './container.ts';
+import { startsOf } from './deploy.ts';
 import { readLocalPath } from './local-paths.ts';
-import type { ComposeData, ComposeModel } from './model.ts';
+import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
 import { parseModel } from './parse-output.ts';
-import { Findings, type Project, servicesOf } from './project.ts';
+import { Findings, type Project, serviceNameOf, servicesOf } from './project.ts';
 import { type Translation, translate } from './translate.ts';
-import { refuseUnsetVariables, variablesWithNestedDefaults } from './unset-variables.ts';
+import { readAssignments } from './variables/files.ts';
+import { checkUnsetVariables, variablesWithNestedDefaults } from './variables/unset.ts';
 
 export interface LoadedStack extends Translation {
   readonly name: string;
@@ -17,18 +19,17 @@ export interface LoadedStack extends Translation {
   readonly directory: string;
 }
 
-/** Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. */
-export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
+/**
+ * Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. With
+ * `isStrict`, every unset variable is a problem.
+ */
+export async function loadStack(opts: LoadOpts & { readonly isStrict?: boolean }): Promise<LoadedStack> {
   const files = await ComposeFiles.open(opts);
-  const { succeeded, stdout, stderr } = await files.config();
+  const [{ succeeded, stdout, stderr }, all] = await Promise.all([files.config(), files.allServices()]);
   const { unsetVariables, warnings, error } = readMessages(stderr);
   const model = succeeded ? parseModel(stdout) : undefined;
   const findings = new Findings();
-  if (unsetVariables.length > 0) {
-    const written = await files.uninterpolated();
-    const values = await files.variables(variablesWithNestedDefaults(written));
-    refuseUnsetVariables(unsetVariables, { written, model, values }, findings);
-  }
+  const UnsetVariables = await checkVariables(unsetVariables, { files, opts, model }, findings);
   if (model === undefined) throw unreadable(explained(error, files), findings.problems);
   const notText = findValues(model, (value) => value instanceof Uint8Array);
   for (const path of notText)
@@ -36,13 +37,36 @@ export async function loadStack(opts: LoadOpts): Promise<LoadedStack> {
   if (notText.length > 0) throw unreadable('a value has another encoding', findings.problems);
   const project = await projectOf(files, await files.withRouteFiles(model), opts.name ?? model.name);
   const translation = translate(project);
+  const Inactive = all
+    .filter((name) => entryOf(model.services, name) === undefined)
+    .map((name) => serviceNameOf(project, name));
   return {
     ...translation,
+    stack: { ...translation.stack, ...startsOf(project), Inactive, UnsetVariables },
     name: project.stack,
     directory: project.directory,
     problems: [...findings.problems, ...translation.problems],
-    warnings: [...warnings.map((Message) => ({ Message })), ...translation.warnings],
+    warnings: [...warnings.map((Message) => ({ Message })), ...findings.warnings, ...translation.warnings],
   };
+}
+
+interface Loading {
+  readonly files: ComposeFiles;
+  readonly opts: Parameters<typeof loadStack>[0];
+  readonly model: ComposeModel | undefined;
+}
+
+async function checkVariables(
+  unset: readonly string[],
+  { files, opts, model }: Loading,
+  findings: Findings,
+): Promise<UnsetVariableJson[]> {
+  if (unset.length === 0) return [];
+  const written = await files.uninterpolated();
+  const values = await files.variables(variablesWithNestedDefaults(written));
+  const assignments = written === undefined ? [] : readAssignments(opts, files.directory, written);
+  const { name: stack = model?.name ?? '', isStrict = false } = opts;
+  return checkUnsetVariables(unset, { written, model, values, assignments, stack, isStrict }, findings);
 }
 
 function unreadable(reason: string, problems: readonly Problem[]): Error {

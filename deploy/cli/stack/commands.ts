@@ -42,6 +42,7 @@ function withFileOptions(command: Command): Command {
     .option('--profile <name>', 'also deploy the services of this profile', collectValues)
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
+    .option('--strict', 'refuse every variable that is not set, instead of warning of it', false)
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false);
 }
 
@@ -118,7 +119,14 @@ function addPlan(stack: Command): void {
             plan.error('error: --prune needs a FILE; "shoal deploy" removes such services by default');
           return (await import('./deploy.ts')).deploy(first, { ...opts, dryRun: true }, plan);
         }
-        if (opts.file || opts.profile || opts.envFile || opts.projectDirectory || opts.keepOrphans)
+        if (
+          opts.file ||
+          opts.profile ||
+          opts.envFile ||
+          opts.projectDirectory ||
+          opts.keepOrphans ||
+          opts.strict
+        )
           plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
         await planStackDeploy(first, second, opts, plan);
       },

@@ -27,6 +27,22 @@ export interface StackJson {
   readonly Configs?: readonly NamedJson[];
   /** Names of volumes that the stack uses but does not own. They must exist. */
   readonly ExternalVolumes?: readonly string[];
+  /** Services of profiles that are not active. Those that the stack has stay as they are, with what they use. */
+  readonly Inactive?: readonly string[];
+  /** Services that are done, and not restarted, if their tasks exit with 0 during the deployment. */
+  readonly MayEnd?: readonly string[];
+  /** Services whose order start-first also holds for volumes without a name, to which two tasks then write. */
+  readonly StartsFirst?: readonly string[];
+  /** The deployment is refused if the running stack has a value at one of these places. */
+  readonly UnsetVariables?: readonly UnsetVariableJson[];
+}
+
+export interface UnsetVariableJson {
+  readonly Name: string;
+  /** The full name; absent for a key outside the services. */
+  readonly Service?: string;
+  /** The key in the Compose file, such as `environment.SMTP_HOST`. */
+  readonly Key: string;
 }
 
 /** The body of POST /shoal/stacks/{name}/plan and POST /shoal/stacks/{name}/deployments. */

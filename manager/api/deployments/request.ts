@@ -6,7 +6,7 @@ import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { checkStackName, STACK_LABEL } from '#proto/types/stacks.ts';
 import { Findings, type Place, shortName } from '../../control/deployments/problems.ts';
-import type { StackRequest } from '../../control/deployments/request.ts';
+import type { StackRequest, UnsetVariable } from '../../control/deployments/request.ts';
 import { withAuth } from '../../control/registry-auth.ts';
 import {
   booleanField,
@@ -25,6 +25,7 @@ import type { DeploymentRequest } from './json.ts';
 
 /** For services, networks, secrets and configs each. */
 const OBJECTS_MAX = 500;
+const UNSET_VARIABLES_MAX = 2_000;
 const OBSERVE_HOURS_MAX = 24;
 const MESSAGE_CHARS_MAX = 1_000;
 const ID_CHARS_MAX = 128;
@@ -38,8 +39,16 @@ type Body = {
     ? readonly unknown[]
     : Key extends 'RegistryAuth'
       ? unknown
-      : DeploymentRequest[Key];
+      : Key extends 'UnsetVariables'
+        ? readonly Partial<UnsetVariable>[]
+        : DeploymentRequest[Key];
 };
+
+const unsetVariable = objectField<Partial<UnsetVariable>>({
+  name: ['Name', textField],
+  service: ['Service', textField],
+  key: ['Key', textField],
+});
 
 const bodyField = objectField<Body>({
   Services: ['Services', objects],
@@ -47,6 +56,10 @@ const bodyField = objectField<Body>({
   Secrets: ['Secrets', objects],
   Configs: ['Configs', objects],
   ExternalVolumes: ['ExternalVolumes', textListField],
+  Inactive: ['Inactive', textListField],
+  MayEnd: ['MayEnd', textListField],
+  StartsFirst: ['StartsFirst', textListField],
+  UnsetVariables: ['UnsetVariables', listField(unsetVariable)],
   RegistryAuth: ['RegistryAuth', anyJson],
   Unbuilt: ['Unbuilt', textListField],
   RequestID: ['RequestID', textField],
@@ -85,6 +98,10 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
   return {
     ...{ stack, services, networks, secrets, configs },
     externalVolumes: body.ExternalVolumes ?? [],
+    inactive: body.Inactive ?? [],
+    mayEnd: body.MayEnd ?? [],
+    startsFirst: body.StartsFirst ?? [],
+    unsetVariables: unsetVariablesOf(body),
     unbuilt: body.Unbuilt ?? [],
     undecoded: decoder.undecoded,
     ...(requestId !== undefined && { requestId }),
@@ -92,6 +109,14 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     problems: decoder.findings.problems,
     warnings: [],
   };
+}
+
+function unsetVariablesOf({ UnsetVariables = [] }: Body): UnsetVariable[] {
+  if (UnsetVariables.length > UNSET_VARIABLES_MAX)
+    throw invalid(
+      `unset variables are used in ${UnsetVariables.length} places, expected at most ${UNSET_VARIABLES_MAX}: set them`,
+    );
+  return UnsetVariables.map((variable) => ({ name: '', key: '', ...variable }));
 }
 
 function serviceOf(stack: string, json: unknown, credentials: unknown): ServiceSpec {

@@ -8,6 +8,7 @@ import type { StoreView } from '../../store/view.ts';
 import { retryOutOfSequence } from '../retry.ts';
 import { nextDeploymentNumber } from '../revisions.ts';
 import type { ServicesModules, ServicesOpts } from '../services.ts';
+import { withImageVolumes } from './image-volumes.ts';
 import { type Lookup, withPinnedImages } from './images.ts';
 import { type PreparedStack, prepareStack } from './prepare.ts';
 import { formatProblem, type Problem } from './problems.ts';
@@ -26,10 +27,11 @@ export class Deployments {
     this.#modules = modules;
   }
 
-  /** Returns the request with pinned images, which can take seconds. Works on every manager. */
+  /** Returns the request with pinned images and their volumes, which can take seconds. Works on every manager. */
   async pinImages(request: StackRequest, lookup: Lookup): Promise<StackRequest> {
     if (!this.#opts.pinImages) return request;
-    return await withPinnedImages(this.#modules.store.view(), request, this.#modules, lookup);
+    const pinned = await withPinnedImages(this.#modules.store.view(), request, this.#modules, lookup);
+    return await withImageVolumes(this.#modules.store.view(), pinned, this.#modules, lookup.signal);
   }
 
   /** Returns what `submit` would store now, or its problems. Works on every manager. */

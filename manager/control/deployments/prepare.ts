@@ -14,6 +14,8 @@ import { ownerOf, type StackRequest } from './request.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices } from './services.ts';
 import type { StackDraft } from './stack-draft.ts';
+import { prepareStarts } from './starts.ts';
+import { checkUnsetVariables } from './unset-variables.ts';
 import { checkVolumes } from './volumes.ts';
 
 /** A deployment's row has these specs, and those to go back to. Both must fit into one log entry. */
@@ -28,6 +30,8 @@ export interface PreparedStack {
   readonly changes: readonly Change[];
   readonly problems?: readonly Problem[];
   readonly warnings?: readonly string[];
+  /** Losses of data that the specs alone do not show. */
+  readonly dangers?: readonly Problem[];
 }
 
 /** Checks a request against the cluster, and turns it into a deployment. Changes only `view`. */
@@ -38,8 +42,10 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const networks = prepareNetworks(draft, request.networks);
   const secret = prepareVersions(draft, 'secret', request.secrets);
   const config = prepareVersions(draft, 'config', request.configs);
-  const services = prepareServices(draft, request, { secret, config });
+  const wanted = prepareServices(draft, request, { secret, config });
+  const { services, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
+  checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   checkPorts(draft, request.services, staying);
   checkVolumes(draft, request, staying);
@@ -47,9 +53,13 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   // A service that was left out for a problem must not look as if it had left the file.
   const keepsOthers =
     settings.keepsOthers || services.length < request.services.length || request.undecoded.length > 0;
+  const inactive = keepsOthers ? [] : staying.filter((each) => ownerOf(each.spec) === stack);
+  const mayEnd = services.filter(({ name }) => request.mayEnd?.includes(name));
   const spec = {
     ...settings,
     keepsOthers,
+    ...(inactive.length > 0 && { inactive: inactive.map((each) => each.spec.name) }),
+    ...(mayEnd.length > 0 && { mayEnd: mayEnd.map(({ name }) => name) }),
     services,
     networks,
     networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
@@ -66,15 +76,17 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     changes: draft.changes,
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
+    dangers,
   };
 }
 
 /** Returns the services of the cluster that the deployment neither changes nor removes. */
-function stayingServices(view: Draft, { stack, services, settings }: StackRequest): Service[] {
+function stayingServices(view: Draft, { stack, services, settings, inactive }: StackRequest): Service[] {
   const names = new Set(services.map(({ name }) => name));
+  const isKept = (name: string): boolean =>
+    !names.has(name) && (settings.keepsOthers || inactive?.includes(name) === true);
   return [...view.services.all()].filter(
-    ({ spec, pendingDelete }) =>
-      !pendingDelete && (ownerOf(spec) !== stack || (settings.keepsOthers && !names.has(spec.name))),
+    ({ spec, pendingDelete }) => !pendingDelete && (ownerOf(spec) !== stack || isKept(spec.name)),
   );
 }
 

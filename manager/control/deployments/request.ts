@@ -15,12 +15,34 @@ export interface StackRequest {
   readonly unbuilt: readonly string[];
   /** The names of the services and other objects that could not be decoded, and so are not in the lists above. */
   readonly undecoded: readonly string[];
+  /** The names of the services that stay as they are, if the stack has them. */
+  readonly inactive?: readonly string[];
+  /** The names of the services that are done if their tasks exit with 0 during the deployment. */
+  readonly mayEnd?: readonly string[];
+  /** The names of the services whose owner has asked for the order start-first. */
+  readonly startsFirst?: readonly string[];
+  readonly unsetVariables?: readonly UnsetVariable[];
+  /** By the name and digest of each image; absent until the images are pinned. */
+  readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;
   readonly settings: Pick<DeploymentSpec, 'keepsOthers' | 'replaces' | 'observeMs' | 'message' | 'gitCommit'>;
   /** What earlier steps have found. */
   readonly problems: readonly Problem[];
   readonly warnings: readonly string[];
 }
+
+/** A variable that the client has replaced by empty text. */
+export interface UnsetVariable {
+  readonly name: string;
+  /** The full name; absent for a key outside the services. */
+  readonly service?: string;
+  readonly key: string;
+}
+
+/** The paths of `VOLUME` in an image, or why they are unknown. */
+export type ImageVolumes =
+  | { readonly paths: readonly string[]; readonly unknown?: undefined }
+  | { readonly paths?: undefined; readonly unknown: 'unbuilt' | { readonly reason: string } };
 
 interface Labelled {
   readonly labels?: LabelMap;

@@ -20,6 +20,7 @@ import {
 } from '../slots.ts';
 import { decideRestart } from '../succession.ts';
 import { overdueAtMs } from '../update-progress.ts';
+import { endsDone } from './done.ts';
 import { desiredOf, isCurrent, missingPortOf } from './readiness.ts';
 import { activityOf, endOf } from './waits.ts';
 
@@ -62,7 +63,8 @@ export function failedTasks(state: ServiceState, { tasks }: Slot, sinceMs: numbe
       endedByItself(task) &&
       (task.createdAtMs >= sinceMs || endedAtMs(task) > sinceMs) &&
       isCurrent(state, task) &&
-      !hasSucceeded(state.service, task),
+      !hasSucceeded(state.service, task) &&
+      !endsDone(state, task),
   );
 }
 
@@ -80,7 +82,7 @@ function hasGivenUp(state: ServiceState, slot: Slot, failed: readonly Task[], wa
   const { mode, task } = state.service.spec;
   // A job is tried again only if its restart policy asks for that, and then as often as the policy says.
   if (isJob(mode) && task.restart === undefined) return true;
-  if (isJob(mode) && (task.restart?.maxAttempts || slot.tasks.some((each) => isDone(state, each))))
+  if (isJob(mode) && (task.restart?.maxAttempts || slot.tasks.some((each) => hasCompleted(state, each))))
     return false;
   if ((last.startAfterMs ?? last.createdAtMs) < watch.answeredFromMs) return false;
   // A health check has had retries of its own.
@@ -89,7 +91,7 @@ function hasGivenUp(state: ServiceState, slot: Slot, failed: readonly Task[], wa
   return failures >= FAILURES_MAX && endedAtMs(last) >= watch.sinceMs + FIRST_MS;
 }
 
-function isDone(state: ServiceState, task: Task): boolean {
+function hasCompleted(state: ServiceState, task: Task): boolean {
   return isCurrent(state, task) && hasSucceeded(state.service, task);
 }
 

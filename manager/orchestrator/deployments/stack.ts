@@ -22,7 +22,7 @@ export function leavingServices(
   view: ReadonlyTables,
   { stack, spec }: Pick<Deployment, 'stack' | 'spec'>,
 ): Service[] {
-  const wanted = new Set(spec.services.map(({ name }) => name));
+  const wanted = new Set([...spec.services.map(({ name }) => name), ...(spec.inactive ?? [])]);
   return spec.keepsOthers
     ? []
     : servicesOfStack(view, stack).filter((service) => !wanted.has(service.spec.name));

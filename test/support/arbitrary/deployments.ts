@@ -17,6 +17,8 @@ const spec = object<types.DeploymentSpec>(
   },
   {
     networkSpecs: shortList(text.map((name) => ({ name }))),
+    inactive: texts,
+    mayEnd: texts,
     restores: count,
     message: text,
     gitCommit: text,

@@ -153,7 +153,7 @@ services:
   );
 });
 
-test('compose: unset variables and missing files are refused at once, without the text of a password', async (t) => {
+test('compose: with --strict, unset variables and missing files are refused at once, without the text of a password', async (t) => {
   const cwd = writeProject(t, {
     'web.env': 'PASSWORD=abc$hunter2\n',
     'compose.yaml': `
@@ -162,7 +162,7 @@ services:
 secrets: {key: {file: ./key}, token: {environment: TOKEN}}
 `,
   });
-  const { problems } = await loadStack({ cwd, env });
+  const { problems } = await loadStack({ cwd, env, isStrict: true });
   t.deepEqual(placesOf(problems).sort(), [
     '',
     'secrets.key.file',
@@ -171,6 +171,54 @@ secrets: {key: {file: ./key}, token: {environment: TOKEN}}
   ]);
   t.regex(JSON.stringify(problems), /the variable HOST is not set.*\$\{HOST:-\}/);
   t.notRegex(JSON.stringify(problems), /hunter2/);
+});
+
+test('compose: an unset variable is a warning, except in images, mount sources and passwords', async (t) => {
+  const cwd = writeProject(t, {
+    '.env': 'TAG=v$VERSION\nSITE=www.$DOMAIN\nUNUSED=$NOTHING\n',
+    'web.env': 'MAIL=$SENDER\nDB_PASSWORD=abc$DEF\n',
+    'compose.yaml': `
+services:
+  web:
+    image: web:\${TAG}
+    env_file: web.env
+    command: serve \${FLAGS}
+    environment: ["SMTP_HOST=\${SMTP}", "SITE=\${SITE}", "ADMIN_PASSWORD=\${ADMIN}", "DB=pg://me:\${LOGIN}@db"]
+    volumes: ["\${DATA}/db:/data"]
+`,
+  });
+  const { problems, warnings, stack } = await loadStack({ cwd, env });
+  const refused = [
+    '',
+    'web environment.ADMIN_PASSWORD',
+    'web environment.DB',
+    'web image',
+    'web volumes.source',
+  ];
+  t.deepEqual(placesOf(problems).sort(), refused);
+  const keys = ['command', 'environment.MAIL', 'environment.SITE', 'environment.SMTP_HOST'];
+  t.deepEqual(
+    placesOf(warnings).sort(),
+    keys.map((key) => `web ${key}`),
+  );
+  t.deepEqual(
+    stack.UnsetVariables?.map(({ Service, Key }) => `${Service} ${Key}`).sort(),
+    keys.map((key) => `shop_web ${key}`),
+  );
+});
+
+test('compose: the request names the services that may end, that start first, and that are inactive', async (t) => {
+  const cwd = writeProject(t, {
+    'compose.yaml': `
+services:
+  setup: {image: web}
+  db: {image: db, restart: always}
+  web: {image: web, deploy: {update_config: {order: start-first}}}
+  admin.ui: {image: web, profiles: [tools], env_file: missing.env}
+`,
+  });
+  const { MayEnd, StartsFirst, Inactive } = (await loadStack({ cwd, env })).stack;
+  t.deepEqual([MayEnd, StartsFirst, Inactive], [['shop_setup'], ['shop_web'], ['shop_admin-ui']]);
 });
 
 test('compose: if it cannot read the files, the error has its reason and the unset variables, but no value', async (t) => {

@@ -313,22 +313,9 @@ test('problems: all are reported at once, each with service and key', (t) => {
   t.deepEqual(placesOf(translated({ services: {} }).problems), ['services']);
 });
 
-test('restart: a setup step without the key may end, and a server may not', (t) => {
-  const conditionOf = (web: object, restart?: string): unknown => {
-    const services = {
-      web: { image: 'web:1', depends_on: { db: {} }, ...web },
-      db: { image: 'db:1', restart },
-    };
-    return translatedService({}, { services }).spec.task.restart?.condition;
-  };
-  const command = ['mc', 'mb', 'uploads'];
-  t.is(conditionOf({ command }, 'unless-stopped'), 'on-failure');
-  t.is(conditionOf({ entrypoint: ['sh', '-c', 'mc mb uploads; exit 0; '] }), 'on-failure');
-  t.is(conditionOf({ command }), undefined);
-  t.is(conditionOf({}, 'always'), undefined);
-  t.is(conditionOf({ command, depends_on: undefined }, 'always'), undefined);
-  t.is(conditionOf({ command, ports: [{ target: 80 }] }, 'always'), undefined);
-  t.is(conditionOf({ command, deploy: { replicas: 2 } }, 'always'), undefined);
+test('restart: the text of a command decides nothing', (t) => {
+  const { spec } = translatedService({ entrypoint: ['sh', '-c', 'mc mb uploads; exit 0'] });
+  t.is(spec.task.restart, undefined);
 });
 
 test("volumes: a bind of Docker's socket names that of Shoal", (t) => {

@@ -1,0 +1,29 @@
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { Task } from '#proto/types/objects.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import type { ServiceState } from '../service-state.ts';
+import { isDone } from '../slots.ts';
+import { stackOf } from './stack.ts';
+
+/**
+ * Whether a task is done, or is about to be marked so: it has exited with 0 while a deployment that allows this changes its
+ * service. The mark is the desired state Complete, which outlasts the deployment.
+ */
+export function endsDone(state: ServiceState, task: Task): boolean {
+  if (task.status.state !== TaskState.Complete || isAskedToStop(task)) return false;
+  if (isDone(task)) return true;
+  const { view, service } = state;
+  const stack = view.deployments.unfinished.size === 0 ? undefined : stackOf(service);
+  if (stack === undefined || state.isOutdated(task)) return false;
+  const deployment = view.deployments
+    .unfinishedOf(stack)
+    .find(({ status }) => status.changed.some(({ serviceId }) => serviceId === service.id));
+  return deployment !== undefined && mayEndIn(state, deployment).includes(service.spec.name);
+}
+
+/** A deployment that goes back restores the services of the last successful one. */
+function mayEndIn({ view }: ServiceState, { stack, spec, status }: Deployment): readonly string[] {
+  if (status.stage !== 'going-back') return spec.mayEnd ?? [];
+  const good = view.deployments.byStack(stack).findLast((each) => each.status.result === 'succeeded');
+  return [...(spec.mayEnd ?? []), ...(good?.spec.mayEnd ?? [])];
+}

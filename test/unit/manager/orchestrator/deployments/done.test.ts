@@ -1,0 +1,55 @@
+import test from 'ava';
+import { listStacks } from '#manager/api/deployments/stacks.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { SimulatedStack, START_FIRST, spec } from './simulated-stack.ts';
+
+const MAY_END = { mayEnd: ['shop_setup'] };
+
+function withDoneSetup(): SimulatedStack {
+  const sim = new SimulatedStack();
+  sim.deploy([spec('setup:ends', START_FIRST), spec('web:1', { after: 'setup:started' })], MAY_END);
+  sim.advance(600_000);
+  return sim;
+}
+
+test('a service that may end and exits with 0 during its deployment runs once, and its dependants start', async (t) => {
+  const sim = withDoneSetup();
+  t.is(sim.status().result, 'succeeded');
+  t.is(sim.images(), 'web:1');
+  t.deepEqual(sim.unwritten(), []);
+  t.like(await listStacks(sim.view), [{ CompletedServices: 1, RunningTasks: 1, DesiredTasks: 1 }]);
+  t.is(sim.tasksOf('setup').length, 1);
+});
+
+test('a done service runs once more for each change, and for going back', (t) => {
+  const sim = withDoneSetup();
+  sim.actsAs.set('setup:2', 'ends');
+  t.is(sim.deploy([spec('setup:2', START_FIRST)], MAY_END), 'succeeded');
+  t.is(sim.deploy([spec('setup:bad', START_FIRST)]), 'rolled-back');
+  sim.advance(600_000);
+  const completed = sim.tasksOf('setup').filter(({ status }) => status.state === TaskState.Complete);
+  t.deepEqual(completed.map((task) => sim.imageOf(task)).sort(), ['setup:2', 'setup:2', 'setup:ends']);
+});
+
+test('a task that exits with 0 after its deployment is restarted', (t) => {
+  const sim = new SimulatedStack();
+  sim.deploy([spec('setup:1')], MAY_END);
+  for (const task of sim.tasksOf('setup')) sim.report(task, { state: TaskState.Complete });
+  sim.advance(60_000);
+  t.is(sim.images(), 'setup:1');
+});
+
+test('a service that may end still fails its deployment with another exit code', (t) => {
+  t.is(new SimulatedStack().deploy([spec('setup:crash')], MAY_END), 'rolled-back');
+});
+
+test('with start-first, a successor that is done before it is seen running replaces the old task', (t) => {
+  const sim = new SimulatedStack();
+  sim.deploy([spec('setup:1', START_FIRST)], MAY_END);
+  sim.submit([spec('setup:stuck', START_FIRST)], MAY_END);
+  sim.settle();
+  for (const task of sim.tasksOf('setup').filter((each) => sim.imageOf(each) === 'setup:stuck'))
+    sim.report(task, { state: TaskState.Complete });
+  t.is(sim.finish(), 'succeeded');
+  t.is(sim.images(), '');
+});
