@@ -40,7 +40,11 @@ export async function planStack(
     Fields,
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
     ...(Routes.length > 0 && { Routes }),
-    Dangers: [...dangersOf(before, stack, outline), ...routeDangers(before, prepared)],
+    Dangers: [
+      ...(prepared.dangers ?? []),
+      ...dangersOf(before, stack, outline),
+      ...routeDangers(before, prepared),
+    ],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
   };

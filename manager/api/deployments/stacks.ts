@@ -2,6 +2,7 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { nextDeploymentNumber } from '../../control/revisions.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
@@ -64,7 +65,8 @@ function stackView(
 
 /** Counts the slots whose task has ended as it should, such as that of a setup step. They lack no task. */
 function succeededSlots(view: StoreView, service: Service): number {
-  const { mode, task } = service.spec;
-  if (mode.kind !== 'replicated' || task.restart === undefined) return 0;
-  return stateOf(view, service).slots.filter((slot) => hasSucceeded(service, newestOf(slot))).length;
+  if (service.spec.mode.kind !== 'replicated') return 0;
+  return stateOf(view, service)
+    .slotsWhere((tasks) => tasks.some(({ state }) => state === TaskState.Complete))
+    .filter((slot) => hasSucceeded(service, newestOf(slot))).length;
 }

@@ -9,6 +9,7 @@ import type {
 } from '#proto/types/specs.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isDerivedVolume } from '../deployments/derived-volumes.ts';
 import { hasWriter } from '../volumes/writers.ts';
 
 /* A one-off task is a job of its own, whose spec is derived from that of a service. */
@@ -81,6 +82,11 @@ function containerOf(
   const replaced = new Set(env.map(variableOf));
   const kept = (own.env ?? []).filter((entry) => !replaced.has(variableOf(entry)));
   const fill = (text: string): string => withServiceValues(text, service);
+  // As in `docker compose run`, the command gets anonymous volumes of its own.
+  const mountOf = ({ source, ...mount }: Mount): Mount =>
+    source && !isDerivedVolume(service.spec, { ...mount, source })
+      ? { ...mount, source: fill(source) }
+      : mount;
   return {
     ...own,
     ...others,
@@ -92,7 +98,7 @@ function containerOf(
       secrets: own.secrets.filter(({ environment }) => !environment || !replaced.has(environment.name)),
     }),
     ...(own.mounts && {
-      mounts: own.mounts.map((mount) => (mount.source ? { ...mount, source: fill(mount.source) } : mount)),
+      mounts: own.mounts.map(mountOf),
     }),
     healthcheck: { test: ['NONE'] },
     tty: false,
