@@ -49,7 +49,7 @@ const SERVICE_KEYS: readonly Row[] = [
     'labels',
     'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](https.md) counts in both',
   ),
-  translated('restart', '`unless-stopped` means `always`, which is also the default'),
+  translated('restart', '`unless-stopped` means `always`; for the default, see above'),
   translated('scale', 'the number of replicas'),
   translated('container_name links', 'further names of the service in its networks'),
   translated(

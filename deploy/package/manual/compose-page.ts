@@ -11,7 +11,8 @@ const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/
 
 ## Variables
 
-A variable that is not set is refused, where Compose only warns. Write \`\${NAME:-}\` if it may be empty. Compose 2 drops the first character of a
+A variable that is not set is empty, with a warning. It is refused in an image, the source of a mount, a secret or a password, where the running
+stack has a value, and with \`--strict\`. Write \`\${NAME:-}\` if it may be empty. Compose 2 drops the first character of a
 value that begins with a line feed; Compose 5 keeps it.
 
 Secrets and configs can take their data from a variable of the shell or of the project's \`.env\`. A service gets a secret as a file, or with
@@ -53,11 +54,11 @@ published port to reach each other.
 
 ## Starts and updates
 
-- A service without \`restart\` is restarted whenever it ends, as in Docker Swarm. Give one that is meant to end \`restart: "no"\`.
-  A setup step needs no such key and is restarted only if it fails: a service with a command of its own and no \`ports\`, \`expose\`, \`healthcheck\` or
-  \`deploy\`, if the command ends with \`exit 0\`, or if it has \`depends_on\` and all services of other kinds have \`restart\`.
+- A service without \`restart\` and \`deploy\` is done if it exits with 0 during its deployment, and runs again only when it changes. One that fails,
+  or ends later, is restarted as in Docker Swarm. So give a step that takes longer than the deployment \`restart: "no"\`.
+- An image's \`VOLUME\` and an anonymous volume [outlive updates](updates.md#volumes-without-a-name).
 - A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs).
-- In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable named
+- In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable
   volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, reservations or \`max_replicas_per_node\`. Set
   \`deploy.update_config.order: stop-first\` for a program that must never run twice, such as a scheduler of tasks.
 - Taking over a stack of \`docker stack deploy\` replaces the tasks of services with keys that it has dropped, such as \`shm_size\`, \`tmpfs\` or
