@@ -71,6 +71,20 @@ test.serial('a digest that another manager has is resolved without the registry'
   t.is(registry.asked.length, asked);
 });
 
+test.serial('the volumes of an image are read from a node or its registry, without the layers', async (t) => {
+  const { registry, m1, w1, name } = await openCluster(t);
+  const declaring = (store: ImageStore, path: string): ReturnType<typeof makeImage> =>
+    makeImage(store, { files: [{ name: 'v' }], name, run: { Volumes: { [path]: {} } } });
+  const built = await declaring(w1.store, '/built');
+  t.deepEqual(await m1.images.volumesOf(`${name}@${built.manifest.digest}`), ['/built']);
+  t.is(registry.asked.length, 0);
+  const store = await openStore(t);
+  const published = await declaring(store, '/published');
+  registry.serve(store, published);
+  t.deepEqual(await m1.images.volumesOf(`${name}@${published.manifest.digest}`), ['/published']);
+  t.deepEqual(m1.store.table.images(), []);
+});
+
 test.serial('a tag that only a worker has is used with a warning that names the worker', async (t) => {
   const { cluster, registry, m1, m2, w1, w2, name, build, pull } = await openCluster(t);
   const first = await build(w1, '1');
