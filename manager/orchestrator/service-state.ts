@@ -18,8 +18,8 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
 import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';

@@ -47,6 +47,7 @@ export interface DeployOpts {
   readonly envFile?: readonly string[];
   readonly projectDirectory?: string;
   readonly keepOrphans: boolean;
+  readonly strict?: boolean;
   readonly json: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -123,6 +124,7 @@ function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
     profiles,
     envFiles,
     projectDirectory,
+    isStrict: opts.strict === true,
     cwd: process.cwd(),
     env: process.env,
   };

@@ -56,6 +56,7 @@ export async function planStack(
     ...(Routes.length > 0 && { Routes }),
     ...(Places.length > 0 && { Places }),
     Dangers: [
+      ...(prepared.dangers ?? []),
       ...dangersOf(before, stack, outline),
       ...rotationDangers(before, prepared, objects),
       ...routeDangers(before, prepared),

@@ -62,7 +62,9 @@ export function credentialHider(specs: readonly unknown[], secrets: readonly str
     // Neither is a copy of a password, even if that is `postgres` or `1000`.
     if (!isText && (field.endsWith('.Image') || /^-?\d+$/.test(value))) return value;
     const json = isText ? undefined : parsed(value);
-    return json === undefined ? String(mapTexts(value, field, hide)) : JSON.stringify(mapTexts(json, field, hide));
+    return json === undefined
+      ? String(mapTexts(value, field, hide))
+      : JSON.stringify(mapTexts(json, field, hide));
   };
 }
 

@@ -42,6 +42,10 @@ test('hooks: viewers do not see their variables, and plans hide their passwords'
   const hooks = '[{"command":["a"],"environment":["PASSWORD=sesame"]}]';
   const service = sim.get(sim.service('shop_side', side({ 'shoal.hook.pre-stop': hooks })));
   const revisions = sim.view.revisionsOf(service.id).map(REDACTED.revision);
-  const shown = [REDACTED.service(service), revisions, credentialHider([])('Labels.shoal.hook.pre-stop', hooks)];
+  const shown = [
+    REDACTED.service(service),
+    revisions,
+    credentialHider([])('Labels.shoal.hook.pre-stop', hooks),
+  ];
   t.notRegex(JSON.stringify(shown), /sesame/);
 });
