@@ -104,6 +104,7 @@ const MODULES: Readonly<Record<string, Module>> = {
       'manager/dispatcher/ingress',
       'manager/dispatcher/pacing.ts',
       'manager/dispatcher/rows.ts',
+      'manager/dispatcher/tasks',
       'manager/dispatcher/volumes',
       'manager/store',
       'proto/types',

@@ -20,6 +20,8 @@ export interface LoadOpts {
   readonly profiles?: readonly string[] | undefined;
   readonly envFiles?: readonly string[] | undefined;
   readonly projectDirectory?: string | undefined;
+  /** Every variable that is not set is a problem. */
+  readonly isStrict?: boolean;
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
 }

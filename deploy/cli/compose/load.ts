@@ -27,12 +27,9 @@ export interface LoadedStack extends Translation {
 
 type StateReader = (stack: string) => Promise<StackState>;
 
-/**
- * Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. With
- * `isStrict`, every unset variable is a problem.
- */
+/** Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. */
 export async function loadStack(
-  opts: LoadOpts & { readonly isStrict?: boolean },
+  opts: LoadOpts,
   stateOf: StateReader = async () => NEW_STACK,
 ): Promise<LoadedStack> {
   const files = await ComposeFiles.open(opts);

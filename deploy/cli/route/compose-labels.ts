@@ -20,6 +20,10 @@ function writtenLabels({ labels, deploy }: ComposeService): [string, string][] {
   return Object.entries({ ...labels, ...deploy?.labels }).filter(([label]) => label.startsWith(ROUTE_PREFIX));
 }
 
+export function hasRouteLabels(service: ComposeService): boolean {
+  return writtenLabels(service).length > 0;
+}
+
 export function withoutRouteLabels(labels: LabelMap = {}): LabelMap {
   return Object.fromEntries(Object.entries(labels).filter(([label]) => !label.startsWith(ROUTE_PREFIX)));
 }

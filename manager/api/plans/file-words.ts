@@ -1,6 +1,5 @@
 import { shellLine } from '#proto/base/text.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { FILES, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import type { FieldChange } from '../deployments/json.ts';
@@ -161,7 +160,9 @@ function asInProject(mount: Json): Json {
     Labels?: LabelMap;
     Subpath?: string;
   };
-  const { folder, filesImage = '' } = volumeSettingsOf({ labels });
+  // The console runs this code, and browsers cannot load the parsers that `volumeSettingsOf` imports.
+  const { [FOLDER_SETTINGS.folder.label]: folder, [FOLDER_SETTINGS.filesImage.label]: filesImage = '' } =
+    labels;
   if (folder === undefined) return mount;
   const own = Object.entries(labels).filter(([label]) => !label.startsWith(FOLDER_SETTINGS.folder.label));
   const tag = parseFilesTag(filesImage);

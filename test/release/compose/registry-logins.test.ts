@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import test from 'ava';
 import { namespaceOf } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/run.ts';
-import { bcrypt } from '#test/integration/agent/core/registry/registry-process.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { bcrypt } from '../../integration/agent/core/registry/registry-process.ts';
 
 const REGISTRY = '127.0.0.1:5077';
 

@@ -18,7 +18,7 @@ const REMEMBERED_MAX = 2_000;
 export class DeclaredVolumes {
   readonly #byDigest = new Map<Digest, readonly string[]>();
 
-  /** Of an index, the image for this node counts, or else the first. */
+  /** From an index it takes the image for this node, or else the first. */
   async of(digest: Digest, source: ContentSource, signal?: AbortSignal): Promise<readonly string[]> {
     const paths = this.#byDigest.get(digest) ?? volumePathsOf(await configOf(digest, source, signal));
     if (this.#byDigest.size >= REMEMBERED_MAX) this.#byDigest.clear();

@@ -16,7 +16,7 @@ export interface Consumer {
   readonly sources: Sources | undefined;
 }
 
-export type ServiceImages = Pick<BuiltService, 'Image' | 'Mounts'>;
+type ServiceImages = Pick<BuiltService, 'Image' | 'Mounts'>;
 
 export interface Comparison {
   /** By the full name of the service. */
