@@ -174,6 +174,7 @@ const MODULES: Readonly<Record<string, Module>> = {
       'manager/certificates/status.ts',
       'manager/orchestrator',
       'manager/store',
+      'proto/base/bytes.ts',
       'proto/base/duration.ts',
       'proto/types',
       'scheduler',

@@ -2,7 +2,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
-import { mountedImagesOf } from '#proto/types/volumes/folders.ts';
+import { mountedImagesOf } from '#proto/types/volumes/mounted-images.ts';
 import { inTime, type PinModules, type PinRequest, RESOLVE_MS_MAX } from '../../control/image-pin.ts';
 import { registryOf } from '../../orchestrator/images/image-name.ts';
 

@@ -25,7 +25,7 @@ export async function withImageVolumes(
   const running = accepted
     .flatMap(({ name }) => view.services.byName(name)?.spec ?? [])
     .filter((spec) => ownerOf(spec) === stack);
-  // Of two specs with one image, the requested one has the newer login.
+  // If two specs have one image, the requested one has the newer login.
   const byImage = new Map([...running, ...accepted].map((spec) => [imageOf(spec), spec]));
   const entries = [...byImage].map(
     async ([image, spec]) => [image, await lookUp(spec, request, modules, signal)] as const,

@@ -2,7 +2,7 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
-import { mountedImagesOf } from '#proto/types/volumes/folders.ts';
+import { mountedImagesOf } from '#proto/types/volumes/mounted-images.ts';
 import type { StoreView } from '../../store/view.ts';
 import { keptDeployments } from '../deployments/stack.ts';
 import { ServiceState } from '../service-state.ts';

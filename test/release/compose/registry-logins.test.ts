@@ -32,7 +32,10 @@ async function startRegistries(
       { stdio: 'ignore' },
     );
     const ended = once(child, 'exit');
-    stack.defer(async () => void (await Promise.all([child.kill('SIGKILL'), ended])));
+    stack.defer(async () => {
+      child.kill('SIGKILL');
+      await ended;
+    });
     await waitFor('the registry answers', () =>
       runCommand([program, ...args, 'curl', '-sS', `http://${REGISTRY}/v2/`]),
     );

@@ -13,7 +13,7 @@ import { type Recipe, SERVICE_CONTEXT, tagsOf } from './recipe.ts';
 
 /** All that decides what a build makes, with the builds that it needs. */
 export interface Sources {
-  /** Of the files and settings. It does not depend on where the files are, or on who builds. */
+  /** Covers files and settings, and is the same in every folder and for every user. */
   readonly hash: string;
   /** The images that the steps read, other than those of the stack's builds. */
   readonly bases: readonly BaseJson[];
