@@ -42,9 +42,9 @@ that folder counts as relative, also as \`\${PWD}/data\`.
 | \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to. Without \`:ro\` a warning says so, and an empty file or a database gets a volume |
 | \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${CONFIG_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
 | \`./site:/srv:ro\`, anything larger | an image, mounted read-only on any node |
-| \`data:/var/lib/mysql\` | a volume, whose data stays with the task |
-| \`/srv/data:/data\`, \`~/data:/data\` | that path on the node that runs the task, created if it is missing. With several nodes, add a placement constraint |
-| \`/cache\` | a new volume for each task, with a warning |
+| \`data:/var/lib/mysql\` | a volume. All its users, replicas too, [run where it is](volumes.md#shared-volumes) |
+| \`/srv/data:/data\`, \`~/data:/data\` | that path on the node, created if it is missing. If it is writable, the service [stays on its first node](volumes.md#folders-of-the-host) |
+| \`/cache\` | a volume for each replica, which [outlives updates](updates.md#volumes-without-a-name) |
 
 A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. It belongs to
 root, unless the file is not readable for everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords
