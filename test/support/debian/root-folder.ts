@@ -10,26 +10,46 @@ const FETCHED = 'crun conmon nftables iproute2 catatonit conntrack procps haprox
 
 export type DebianRelease = 'bookworm' | 'trixie';
 
-/** Returns a folder with a small Debian and systemd. The first call with these packages fetches it from Debian's mirror. */
-export async function debianRoot(release: DebianRelease): Promise<string> {
-  const folder = join(CACHE, `${release}-${hash('sha256', FETCHED).slice(0, 8)}`);
-  if (existsSync(folder)) return folder;
-  const unfinished = `${folder}.${process.pid}`;
-  mkdirSync(CACHE, { recursive: true });
-  const settings = [
+/** Returns a folder with a small Debian and systemd. */
+export function debianRoot(release: DebianRelease): Promise<string> {
+  return bootstrap(`${release}-${hash('sha256', FETCHED).slice(0, 8)}`, release, [
+    '--variant=minbase',
+    '--include=systemd-sysv,dbus',
     '--aptopt=APT::Install-Recommends "false"',
     '--aptopt=APT::Get::Assume-Yes "true"',
-    '--dpkgopt=force-unsafe-io',
-  ];
-  const fetch = `--customize-hook=chroot "$1" sh -c "apt-get clean && apt-get install --download-only ${FETCHED}"`;
+    '--skip=cleanup/apt',
+    `--customize-hook=chroot "$1" sh -c "apt-get clean && apt-get install --download-only ${FETCHED}"`,
+  ]);
+}
+
+/** Returns a tar archive of Debian 12 with these packages, for `docker import`. */
+export function debianArchive(packages: readonly string[]): Promise<string> {
+  return bootstrap(`${packages[0]}-${hash('sha256', packages.join()).slice(0, 8)}.tar`, 'bookworm', [
+    '--variant=apt',
+    `--include=${packages.join()}`,
+    ...['doc', 'man', 'locale'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
+  ]);
+}
+
+/** Returns the path of a cached folder or archive. The first call with a name fetches it from Debian's mirror. */
+async function bootstrap(name: string, release: DebianRelease, options: readonly string[]): Promise<string> {
+  const path = join(CACHE, name);
+  if (existsSync(path)) return path;
+  const unfinished = join(CACHE, `${process.pid}-${name}`);
+  mkdirSync(CACHE, { recursive: true });
   try {
     await runCommand([
-      ...(['mmdebstrap', '--quiet', '--variant=minbase', '--include=systemd-sysv,dbus'] as const),
-      ...[...settings, '--skip=cleanup/apt', fetch, release, unfinished, MIRROR],
+      'mmdebstrap',
+      '--quiet',
+      '--dpkgopt=force-unsafe-io',
+      ...options,
+      release,
+      unfinished,
+      MIRROR,
     ]);
-    renameSync(unfinished, folder);
+    renameSync(unfinished, path);
   } finally {
     rmSync(unfinished, { recursive: true, force: true });
   }
-  return folder;
+  return path;
 }
