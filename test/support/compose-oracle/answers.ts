@@ -1,0 +1,76 @@
+import { hash } from 'node:crypto';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
+import { startComposeEngine } from './engines/compose-engine.ts';
+import type { ProjectEngine } from './engines/engine.ts';
+import type { Facts } from './facts.ts';
+import { filesOf } from './generator/compose-file.ts';
+import type { History } from './generator/project.ts';
+import { PROGRAM } from './image/images.ts';
+import { ProjectRun } from './project-run.ts';
+
+const REPO = join(import.meta.dirname, '../../..');
+/** Both files have a line of JSON for each project: its key, and the facts of each step. */
+const RECORDED = join(REPO, 'test/data/compose-oracle/dockerd.jsonl.br');
+const COLLECTED = join(REPO, 'node_modules/.peers/compose-answers.jsonl');
+
+/** The seeds from 1 to this one have recorded answers. */
+export const RECORDED_COUNT = 200;
+
+/** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */
+export class ComposeAnswers implements AsyncDisposable {
+  readonly #asksDockerd: boolean;
+  readonly #known: Map<string, Facts[]>;
+  readonly #stack = new AsyncDisposableStack();
+  #engine: Promise<ProjectEngine> | undefined;
+
+  /** With `asksDockerd`, a dockerd is started for answers that are not recorded, and they are kept on this machine. */
+  constructor({ asksDockerd }: { readonly asksDockerd: boolean }) {
+    this.#asksDockerd = asksDockerd;
+    const recorded = existsSync(RECORDED) ? brotliDecompressSync(readFileSync(RECORDED)) : '';
+    const collected = asksDockerd && existsSync(COLLECTED) ? readFileSync(COLLECTED) : '';
+    const lines = `${recorded}${collected}`.split('\n').slice(0, -1);
+    this.#known = new Map(lines.map((line) => JSON.parse(line) as [string, Facts[]]));
+  }
+
+  async factsOf(history: History): Promise<Facts[]> {
+    return this.#known.get(keyOf(history)) ?? (await this.#ask(history));
+  }
+
+  /** Replaces the recorded answers with those for these projects, which factsOf() has returned. */
+  record(histories: readonly History[]): void {
+    const lines = histories.map(keyOf).map((key) => lineOf(key, this.#known.get(key)));
+    writeFileSync(RECORDED, brotliCompressSync(lines.join('')));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#stack.disposeAsync();
+  }
+
+  async #ask(history: History): Promise<Facts[]> {
+    if (!this.#asksDockerd)
+      throw new Error(`seed ${history.seed} has no recorded answer: run "npm run projects -- --record"`);
+    this.#engine ??= startComposeEngine(this.#stack);
+    await using run = new ProjectRun(history, await this.#engine);
+    const answer: Facts[] = [];
+    for (const step of history.steps) {
+      const { facts, failure, report } = await run.take(step);
+      if (failure !== undefined) throw new Error(`on dockerd, ${step.title}: ${failure}\n${report.text}`);
+      answer.push(facts);
+    }
+    this.#known.set(keyOf(history), answer);
+    mkdirSync(dirname(COLLECTED), { recursive: true });
+    appendFileSync(COLLECTED, lineOf(keyOf(history), answer));
+    return answer;
+  }
+}
+
+function keyOf(history: History): string {
+  const steps = history.steps.map((step) => [filesOf(history, step), step.crashed]);
+  return hash('sha256', JSON.stringify([steps, readFileSync(PROGRAM, 'utf8')])).slice(0, 16);
+}
+
+function lineOf(key: string, answer: readonly Facts[] | undefined): string {
+  return `${JSON.stringify([key, answer])}\n`;
+}

@@ -1,0 +1,52 @@
+import type { EngineClient } from '#deploy/cli/engine-client.ts';
+import { runCommand } from '#deploy/local/run.ts';
+import type { Witness } from './witness.ts';
+
+export interface Machine {
+  readonly name: string;
+  readonly address: string;
+  /** Name of its network namespace. */
+  readonly namespace: string;
+  readonly client: EngineClient;
+}
+
+/** A project's folder, and the variables of its user's shell. */
+export interface Checkout {
+  readonly name: string;
+  readonly folder: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** Debian's Compose does not know all of its keys. */
+  readonly needsNewestCompose: boolean;
+}
+
+/** The outcome of `docker compose up` or `shoal deploy`. */
+export interface Report {
+  readonly succeeded: boolean;
+  /** Everything that the user was shown. */
+  readonly text: string;
+  /** Shoal's warnings and dangers. */
+  readonly warnings: readonly string[];
+  /** The services of which Shoal's plan starts or replaces a task. */
+  readonly started: readonly string[];
+}
+
+/** Runs Compose projects. It has the images, and its containers reach the witness. */
+export interface ProjectEngine {
+  readonly machines: readonly Machine[];
+  readonly witness: Witness;
+  /** The parent of the projects' folders. */
+  readonly projectsFolder: string;
+  /** A folder that each machine has for binds. */
+  readonly hostFolder: string;
+  up(checkout: Checkout): Promise<Report>;
+  down(checkout: Checkout): Promise<void>;
+}
+
+/** Keeps a machine and its containers within their subnet, so that unknown names and images fail at once. */
+export async function fence({ address, namespace }: Pick<Machine, 'address' | 'namespace'>): Promise<void> {
+  const rule = `oifname eth0 ip daddr != ${address.replace(/\d+$/, '0/24')} reject`;
+  const chains = ['output', 'forward'].map(
+    (hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${rule}; };`,
+  );
+  await runCommand(['ip', 'netns', 'exec', namespace, '/usr/sbin/nft', `table ip fence { ${chains.join(' ')} }`]);
+}

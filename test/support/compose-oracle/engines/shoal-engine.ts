@@ -1,0 +1,64 @@
+import { join } from 'node:path';
+import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
+import type { LocalNode } from '#deploy/local/daemon.ts';
+import { hostAddress, namespaceOf } from '#deploy/local/lan.ts';
+import type { StackPlanView } from '#manager/api/deployments/json.ts';
+import { formatProblem, shortName } from '#manager/control/deployments/problems.ts';
+import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
+import { OpenCluster } from '../../e2e/e2e-cluster.ts';
+import { buildImages } from '../image/images.ts';
+import { fence, type Machine, type ProjectEngine, type Report } from './engine.ts';
+import { newestComposeConfig } from './newest-compose.ts';
+import { SeparateDisks } from './separate-disks.ts';
+import { Witness } from './witness.ts';
+
+/** A one-shot service without `restart` must end within this time, also on a busy machine. */
+const OBSERVE = '2s';
+
+/** Returns an engine that runs projects by `shoal deploy` on three new nodes with separate disks, until `stack` ends. */
+export async function startShoalEngine(stack: AsyncDisposableStack): Promise<ProjectEngine> {
+  const { program, projectsFolder, hostFolder } = stack.use(new SeparateDisks());
+  const cluster = await OpenCluster.start({ managers: 1, workers: 2, program });
+  stack.defer(async () => {
+    const left = await cluster.remove();
+    if (left.length > 0) throw new Error(`the cluster has left behind: ${left.join(', ')}`);
+  });
+  const machines = machinesOf(cluster.local);
+  await Promise.all(machines.map(fence));
+  const { socket } = cluster.local.nodes[0] as LocalNode;
+  const docker = stack.use(new DockerCli(cluster.local.name));
+  await buildImages(join(projectsFolder, 'images'), (args) => docker.output(socket, args));
+  return {
+    machines,
+    witness: stack.use(await Witness.start(hostAddress(cluster.local.lan))),
+    projectsFolder,
+    hostFolder,
+    async up({ name, folder, env, needsNewestCompose }) {
+      const config = needsNewestCompose ? { DOCKER_CONFIG: await newestComposeConfig() } : {};
+      const args = ['deploy', '--yes', '--json', '--observe', OBSERVE];
+      return reportOf(name, await docker.runShoal(socket, args, { cwd: folder, env: { ...env, ...config } }));
+    },
+    down: async ({ name }) => void (await docker.run(socket, ['stack', 'rm', name])),
+  };
+}
+
+export function machinesOf({ nodes }: Pick<LocalCluster, 'nodes'>): Machine[] {
+  return nodes.map((node) => ({
+    name: node.name,
+    address: node.address,
+    namespace: namespaceOf(node.cluster, node.name),
+    client: clientOf(node),
+  }));
+}
+
+function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
+  const plan = JSON.parse(out || '{}') as Partial<StackPlanView>;
+  const { Services = [], Jobs = [], Warnings = [], Dangers = [] } = plan;
+  const starting = Services.filter(({ Tasks }) => Tasks.some(({ Action }) => Action !== 'remove'));
+  return {
+    succeeded: code === 0,
+    text: err,
+    warnings: [...Warnings, ...Dangers.map(formatProblem)],
+    started: [...starting.map(({ Name }) => Name), ...Jobs].map((name) => shortName(stack, name)),
+  };
+}
