@@ -1,10 +1,11 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
+import type { FolderFills } from '../../core/files/folders/folder-fills.ts';
 import { tryParseReference } from '../../core/image/reference.ts';
 import type { NodeInstances } from '../../core/networks/node-instances.ts';
 import type { NodeNetwork } from '../../net/node-network.ts';
@@ -17,9 +18,11 @@ import {
   type TaskPhase,
   TemporaryError,
 } from '../executor.ts';
+import { ContainerHooks } from './container-hooks.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
+import { awaitJoined } from './joined-container.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { containerOf, originOf, TASK_LABEL } from './spec.ts';
@@ -35,6 +38,7 @@ export interface ContainerControllerModules {
   readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'> &
     ContainerRoutesModules['network'];
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
+  readonly folders: Pick<FolderFills, 'fill'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
@@ -48,25 +52,32 @@ export interface ContainerControllerModules {
  */
 export class ContainerController implements TaskController {
   readonly routes: ContainerRoutes;
+  readonly #hooks: ContainerHooks;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
+  /** The conflicts that were found when the task's volumes were filled. */
+  #folderWarnings: readonly string[] = [];
 
   constructor(context: TaskContext, modules: ContainerControllerModules) {
     this.#context = context;
     this.#modules = modules;
+    this.#hooks = new ContainerHooks(context, modules);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
 
   async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
     if (this.#container() !== undefined) return;
-    const { images, containers, claims, instances } = this.#modules;
+    const { images, containers, claims, instances, folders } = this.#modules;
     // Fails before the image is fetched if a secret or config is missing or invalid.
     this.#memoryInputs();
     const { container } = this.#context.revision.task;
     const { image, registryAuth } = container;
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
-    for (const source of mountedImages(containerOf(this.#context).request))
-      await imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+    const ensure = (source: string): Promise<void> =>
+      imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+    for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
+    if (container.mounts) this.#folderWarnings = await folders.fill(container.mounts, ensure);
+    const joined = await awaitJoined(this.#context, this.#modules, signal, explain);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {
         resources,
@@ -74,7 +85,8 @@ export class ContainerController implements TaskController {
       });
       const routed = this.routes.hasRoutes && { routedService: this.#context.task.serviceId };
       const all = { ...extras, ...routed, origin: originOf(this.#context) };
-      const create = (): Promise<unknown> => containers.create(name, request, all);
+      const hostConfig = { ...request.hostConfig, ...joined };
+      const create = (): Promise<unknown> => containers.create(name, { ...request, hostConfig }, all);
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
     if (this.routes.hasRoutes) await this.#checkRoutes(signal);
@@ -90,14 +102,22 @@ export class ContainerController implements TaskController {
     }
   }
 
-  async start(signal: AbortSignal, explain?: (reason: string) => void): Promise<string | undefined> {
+  async start(
+    signal: AbortSignal,
+    explain?: (reason: string | undefined) => void,
+  ): Promise<string | undefined> {
     const { id, state } = this.#mustHave();
     const { containers, portWaits } = this.#modules;
-    if (state.Status === 'created') await this.#startContainer(id);
+    if (state.Status === 'created') {
+      await awaitJoined(this.#context, this.#modules, signal, explain);
+      await this.#startContainer(id);
+    }
+    const hookFailure = await this.#hooks.postStart(id, signal, explain);
+    if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, signal);
     await containers.waitUntilHealthy(id, signal).catch((error: unknown) => {
       if (codeOf(error) !== 'FAILED_PRECONDITION') throw error;
     });
-    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id));
+    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id, signal));
     const { task, revision } = this.#context;
     const wait = { taskId: task.id, containerId: id, revision, explain: explain ?? (() => undefined) };
     const reason = await portWaits.listening(wait, signal);
@@ -124,6 +144,16 @@ export class ContainerController implements TaskController {
     }
   }
 
+  /** Stops the container and returns the task's failure. If the program has failed by itself, that has ended the hook. */
+  async #failAfterHook(id: string, reason: string, signal: AbortSignal): Promise<Error> {
+    const { containers } = this.#modules;
+    const { Running, ExitCode } = containers.summary(id).state;
+    if (!Running && ExitCode !== 0)
+      return new Error(`${failure(await this.#exit(id, signal)).message}; ${reason}`);
+    await ignoring('NOT_MODIFIED', containers.stop(id, { graceMs: this.#graceMs() }));
+    return new Error(reason);
+  }
+
   #memoryInputs(): MemoryInputs {
     const { files, sockets } = this.#modules;
     const { task, revision } = this.#context;
@@ -142,7 +172,7 @@ export class ContainerController implements TaskController {
     const unhealthy = this.#modules.containers.waitUntilUnhealthy(id, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
-    return exit ?? (await this.#stopUnhealthy(id));
+    return exit ?? (await this.#stopUnhealthy(id, signal));
   }
 
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
@@ -157,9 +187,10 @@ export class ContainerController implements TaskController {
     return Running && Health?.Status === 'unhealthy';
   }
 
-  async #stopUnhealthy(id: string): Promise<TaskExit> {
+  async #stopUnhealthy(id: string, signal: AbortSignal): Promise<TaskExit> {
     // Read the reason first: health checks that fail during the stop are not its cause.
     const error = unhealthyReason(this.#modules.containers.summary(id).state.Health);
+    await this.#hooks.preStop(id, signal);
     await ignoring('NOT_MODIFIED', this.#modules.containers.stop(id, { graceMs: this.#graceMs() }));
     return { code: this.#modules.containers.summary(id).state.ExitCode, error };
   }
@@ -211,6 +242,7 @@ export class ContainerController implements TaskController {
     if (container === undefined) return;
     // Remove a container that will never start, so that another task can claim its generic resources.
     if (container.resources && container.state.Status === 'created') return await this.remove(signal);
+    if (container.state.Running) await this.#hooks.preStop(container.id, signal);
     const stopped = this.#modules.containers.stop(container.id, { graceMs: this.#graceMs() });
     await ignoring('NOT_MODIFIED', ignoring('NOT_FOUND', stopped));
     await this.#modules.network.forgetFlows(container.id, 'all');
@@ -224,6 +256,10 @@ export class ContainerController implements TaskController {
     if (this.#needsInstances()) await instances.removeUnused();
   }
 
+  setPreStop(label: string): void {
+    this.#hooks.setPreStop(label);
+  }
+
   phase(): TaskPhase {
     const state = this.#container()?.state;
     if (state === undefined || state.Status === 'created') return 'unstarted';
@@ -235,7 +271,12 @@ export class ContainerController implements TaskController {
     if (container === undefined) return {};
     const { state, meshAddr, limitWarnings = [] } = container;
     const { imagePorts, error: routeProblem } = this.routes.info();
-    const warnings = [...limitWarnings, ...(routeProblem === undefined ? [] : [routeProblem])];
+    const ofRunning = state.Running ? [...limitWarnings, routeProblem ?? []].flat() : [];
+    // A job may have succeeded before its start is reported.
+    const warnings = [
+      ...ofRunning,
+      ...(state.Status !== 'created' && state.ExitCode === 0 ? this.#folderWarnings : []),
+    ];
     // A container whose start failed is still in state `created`, but has an exit code that explains the failure.
     const ran = state.Status !== 'created' || state.ExitCode !== 0;
     return {
@@ -248,7 +289,8 @@ export class ContainerController implements TaskController {
       ...(imagePorts && { imagePorts }),
       ...this.#hostPorts(container),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
-      ...(state.Running && warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
+      ...(warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
+      ...(this.#hooks.preStopFailure && { error: `WARNING: ${this.#hooks.preStopFailure}` }),
     };
   }
 
@@ -269,7 +311,7 @@ export class ContainerController implements TaskController {
   }
 
   #ports(): readonly PortConfig[] {
-    return this.#context.revision.ports ?? [];
+    return servedPortsOf(this.#context.revision);
   }
 
   #graceMs(): number {

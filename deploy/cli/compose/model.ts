@@ -61,6 +61,8 @@ export interface ComposeService {
   readonly pids_limit?: string;
   readonly platform?: string;
   readonly ports?: readonly ComposePort[];
+  readonly post_start?: readonly ComposeHook[];
+  readonly pre_stop?: readonly ComposeHook[];
   readonly privileged?: boolean;
   readonly pull_policy?: string;
   readonly read_only?: boolean;
@@ -167,6 +169,14 @@ export interface ComposeDeviceRequest {
   readonly device_ids?: Texts;
 }
 
+export interface ComposeHook {
+  readonly command?: Texts | null;
+  readonly user?: string;
+  readonly privileged?: boolean;
+  readonly working_dir?: string;
+  readonly environment?: Named<string | null>;
+}
+
 export interface ComposeHealthcheck {
   readonly disable?: boolean;
   readonly test?: Texts;
@@ -201,6 +211,8 @@ export interface ComposeMount {
   readonly volume?: { readonly nocopy?: boolean; readonly subpath?: string; readonly labels?: Named<string> };
   readonly tmpfs?: { readonly size?: string; readonly mode?: string };
   readonly image?: { readonly subpath?: string };
+  readonly 'x-shoal-path'?: unknown;
+  readonly 'x-shoal-labels'?: unknown;
 }
 
 /** An item of a service's `secrets` or `configs`. */

@@ -1,6 +1,9 @@
 import type { NamedJson } from '#manager/api/deployments/json.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { sharesNamespace } from './container.ts';
+import { isAwaitedToComplete } from './dependencies.ts';
 import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
 import {
   objectNameOf,
@@ -107,13 +110,19 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
     .sort((a, b) => compareText(a.Target, b.Target));
 }
 
+/**
+ * Returns the label by which the names of a service follow the rules of Compose, unless the file sets it. Jobs do not get it:
+ * they serve no requests, and a new label would stop a run in progress.
+ */
+export function nameLabelOf({ project, name, service }: ServiceContext): LabelMap {
+  const { label } = SERVICE_SETTINGS.nameRules;
+  const { mode = '', labels = {} } = service.deploy ?? {};
+  const isJob = mode.endsWith('-job') || isAwaitedToComplete(project.model, name);
+  return isJob || label in labels ? {} : { [label]: 'compose' };
+}
+
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {
-  if (!sharesNamespace(mode)) return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
-  context.refuse(
-    'network_mode',
-    `tasks cannot share the network namespace of ${mode}: remove the key and reach it by its name instead of localhost, or run both programs in one service`,
-  );
-  return [];
+  return sharesNamespace(mode) ? [] : [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
 }
 
 function attachmentTo(context: ServiceContext, Target: string, aliases: readonly string[]): AttachmentJson {

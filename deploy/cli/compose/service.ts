@@ -4,14 +4,14 @@ import { messageOf } from '#proto/base/errors.ts';
 import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
 import { routeLabelsOf } from '../route/compose-labels.ts';
-import { containerOf } from './container.ts';
-import { dependencyLabelOf } from './dependencies.ts';
+import { containerOf, hookLabelsOf } from './container.ts';
+import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
-import { type MountJson, mountsOf } from './mounts.ts';
-import { type AttachmentJson, attachmentsOf } from './networks.ts';
-import { type PortJson, portsOf } from './ports.ts';
-import { type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
+import { mountsOf } from './mounts.ts';
+import { type AttachmentJson, attachmentsOf, nameLabelOf } from './networks.ts';
+import { loopbackLabelOf, type PortJson, portsOf } from './ports.ts';
+import { type MountJson, type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
 import { resourcesOf } from './resources.ts';
 import { type DataUse, dataUsesOf } from './secrets-and-configs.ts';
 import { compareText } from './values.ts';
@@ -40,6 +40,10 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
     ...service.deploy?.labels,
     ...routeLabelsOf(context),
     ...dependencyLabelOf(context),
+    ...nameLabelOf(context),
+    ...loopbackLabelOf(context),
+    ...joinLabelsOf(context),
+    ...hookLabelsOf(context),
     [IMAGE_LABEL]: Image,
   };
   const spec = {

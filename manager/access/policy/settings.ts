@@ -5,6 +5,7 @@ import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { allowed, exceptionsOf, needs, owned, type Rule, rule } from './rules.ts';
+import { TASK_RULES } from './task-settings.ts';
 
 /* The `shoal.*` labels that a project may set. Those of nodes and of the swarm need the administrator's routes. */
 
@@ -15,6 +16,8 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   prefer: allowed,
   drainMs: allowed,
   proxyProtocol: allowed,
+  nameRules: allowed,
+  loopbackPorts: owned('ports'),
   strategy: allowed,
   placeWith: owned('services'),
   placeApartFrom: owned('services'),
@@ -52,6 +55,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   }),
   apiProjects: rule('never', () => [{ found: 'a socket for other projects' }]),
   isApiReadOnly: allowed,
+  ...TASK_RULES,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */
@@ -107,6 +111,10 @@ const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
   backupSchedule: allowed,
   backupKeep: allowed,
   backupMode: allowed,
+  folder: allowed,
+  filesImage: owned('an image'),
+  dataImage: owned('an image'),
+  folderOwner: allowed,
 };
 
 function byLabel<Table extends Record<keyof Table, Setting>>(

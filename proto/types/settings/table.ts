@@ -1,9 +1,12 @@
 import { LIMITS } from '../../base/limits.ts';
 import { REPOSITORY, RETENTION } from './backup-types.ts';
+import { FOLDER_SETTINGS } from './folder-table.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
+import { NETWORK_SETTINGS } from './network-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
+import { TASK_SETTINGS } from './task-table.ts';
 import * as types from './value-types.ts';
 
 /* Every `shoal.*` label that users set. Settings are labels because Docker's client drops unknown fields of a spec. */
@@ -240,7 +243,9 @@ export const SERVICE_SETTINGS = {
     since: '0.4.0',
     modes: ['replicated-job'],
   },
+  ...NETWORK_SETTINGS,
   ...SOCKET_SETTINGS,
+  ...TASK_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
@@ -338,6 +343,7 @@ export const VOLUME_SETTINGS = {
     help: 'This command runs in the task before a backup reads the volume. If it fails, the backup has failed.',
     ...VOLUME,
   },
+  ...FOLDER_SETTINGS,
   ...INHERITED_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
