@@ -1,9 +1,9 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { runCommand } from '#deploy/local/run.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { waitFor } from '../wait-for.ts';
-import { type Container, containersOf, execute } from './engines/containers.ts';
+import { type Container, containersOf, pidOf, runProgram } from './engines/containers.ts';
 import type { Checkout, Machine, ProjectEngine, Report } from './engines/engine.ts';
 import type { ProgramEvent } from './engines/witness.ts';
 import { type Facts, factsOf } from './facts.ts';
@@ -86,7 +86,7 @@ export class ProjectRun implements AsyncDisposable {
 
   async #crash(step: Step, name: string): Promise<void> {
     const crashing = (await this.#settled(step)).filter(({ service }) => service === name);
-    for (const container of crashing) await execute(container, ['kill', '-USR1', '1']);
+    for (const container of crashing) process.kill(await pidOf(container), 'SIGUSR1');
     const haveStarted = (): boolean => this.#events(name, 'start', this.#eventsSeen).length >= crashing.length;
     await waitFor(`${name} starts again`, haveStarted, SETTLE_MS_MAX);
     await this.#settled(step);
@@ -103,7 +103,7 @@ export class ProjectRun implements AsyncDisposable {
       const found = containers.map(({ service, isUp }) => (isUp ? service : `${service} (not up)`));
       if (found.sort().join() !== wanted.sort().join()) throw new Error(`found ${found.join(', ')}`);
       for (const container of containers)
-        if ((await execute(container, ['ls', '/tmp/ready'])) !== '/tmp/ready\n')
+        if (!existsSync(`/proc/${await pidOf(container)}/root/tmp/ready`))
           throw new Error(`${container.service} is not ready`);
       return containers;
     };
@@ -112,7 +112,7 @@ export class ProjectRun implements AsyncDisposable {
 
   async #observe(step: Step, containers: readonly Container[]): Promise<Facts> {
     const inAll = async (...args: string[]): Promise<Facts[]> => {
-      const reports = await Promise.all(containers.map((each) => execute(each, ['program', ...args])));
+      const reports = await Promise.all(containers.map((each) => runProgram(each, args)));
       const of = (name: string): string[] => reports.filter((_, at) => containers[at]?.service === name);
       return serversOf(step).map(({ name }) => factsOf(name, 'up', of(name)));
     };

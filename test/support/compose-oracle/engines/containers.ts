@@ -1,4 +1,5 @@
-import { buffer } from 'node:stream/consumers';
+import { readFileSync, statSync } from 'node:fs';
+import { runCommand } from '#deploy/local/run.ts';
 import type { Machine } from './engine.ts';
 
 export interface Container {
@@ -31,16 +32,21 @@ export async function containersOf(machines: readonly Machine[], project: string
   return (await Promise.all(machines.map(on))).flat();
 }
 
-/** Runs a command in a container, and returns its output. */
-export async function execute({ id, machine }: Container, command: readonly string[]): Promise<string> {
-  const body = { Cmd: command, AttachStdout: true, AttachStderr: true };
-  const { Id } = await machine.client.call<{ Id: string }>('POST', `/containers/${id}/exec`, { body });
-  return withoutFrames(await buffer(await machine.client.open('POST', `/exec/${Id}/start`, { body: {} })));
+/** Returns the id that the container's first process has on this machine. */
+export async function pidOf({ id, machine }: Container): Promise<number> {
+  const { State } = await machine.client.call<{ State: { Pid: number } }>('GET', `/containers/${id}/json`);
+  if (State.Pid === 0) throw new Error(`container ${id} does not run`);
+  return State.Pid;
 }
 
-/** Each frame of Docker's stream has a header of 8 bytes, which ends with the length. */
-function withoutFrames(stream: Buffer): string {
-  if (stream.length === 0) return '';
-  const end = 8 + stream.readUInt32BE(4);
-  return stream.toString('utf8', 8, end) + withoutFrames(stream.subarray(end));
+/**
+ * Runs image/program with the files, network, user and variables of the container's first process, and returns its
+ * output. By `docker exec`, these calls would need half of a project's processor time.
+ */
+export async function runProgram(container: Container, args: readonly string[]): Promise<string> {
+  const pid = await pidOf(container);
+  const { uid, gid } = statSync(`/proc/${pid}`);
+  const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').slice(0, -1);
+  const enter = [`--target=${pid}`, '--mount', '--net', '--root', `--setuid=${uid}`, `--setgid=${gid}`];
+  return runCommand(['nsenter', ...enter, '/bin/env', '-i', ...variables, '/bin/program', ...args]);
 }

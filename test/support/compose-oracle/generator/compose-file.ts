@@ -34,7 +34,7 @@ export function containerNameOf(history: History, { containerName }: Service): s
 
 function serviceOf(history: History, project: Project, service: Service): object {
   const { name, image, tag, restart, user, replicas, needs, mounts, checkedAt, port } = service;
-  const check = { interval: '5s', start_period: '30s', start_interval: '300ms' };
+  const check = { interval: '30s', start_period: '60s', start_interval: '1s' };
   return {
     image: `${image}:${tag}`,
     command: ['program', service.isOneShot ? 'once' : 'serve'],
