@@ -24,12 +24,26 @@ interface ResolvedImage {
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
+  /** Returns the paths of `VOLUME` in an image (`name@digest`). */
+  volumesOf?(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]>;
   /** Returns the warning that `resolve` gives if only a worker's local tag maps `reference` to this digest. */
   workerWarning?(
     reference: string,
     digest: string,
     auth?: RegistryAuth,
     signal?: AbortSignal,
+  ): Promise<string | undefined>;
+  /** Whether a node that answers has this `name@digest`. */
+  isOnNode?(reference: string, signal: AbortSignal): Promise<boolean>;
+  /** Returns the digest that a build on this node would get for a name in FROM; undefined if only the build can tell. */
+  baseDigest?(
+    name: string,
+    opts: {
+      readonly project: string | undefined;
+      readonly pull: boolean;
+      readonly auth: RegistryAuth | undefined;
+      readonly signal: AbortSignal;
+    },
   ): Promise<string | undefined>;
   /** Throws FORBIDDEN unless the image is of a project that `isOwn` accepts, is shared, or its registry gives it to `auth`. */
   checkUse?(

@@ -111,6 +111,7 @@ deployer:
   - POST /shoal/services/{id}/rollback
   - POST /shoal/services/{id}/run
   - POST /shoal/stacks/{name}/abort
+  - POST /shoal/stacks/{name}/builds
   - POST /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /shoal/stacks/{name}/images
@@ -200,6 +201,11 @@ administrator:
   - GET /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
+  - POST /shoal/survey
+  - GET /shoal/folders/{name}
+  - PUT /shoal/folders/{name}
+  - POST /shoal/folders/{name}/set-aside
+  - POST /shoal/volumes/{name}/merge
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export

@@ -24,6 +24,11 @@ export function deployCommand(): Command {
     .option('--json', 'print the plan and the result as JSON, and all text to standard error', false)
     .option('-d, --detach', 'do not wait until the deployment has ended', false)
     .option('--replace', 'take the place of an unfinished deployment instead of waiting for it', false)
+    .option(
+      '--rebuild <service>',
+      'build its image anew and without the cache, although its sources are unchanged',
+      collectValues,
+    )
     .option('-m, --message <text>', 'a note for "shoal stack history"')
     .option(
       '--observe <duration>',
@@ -42,6 +47,7 @@ function withFileOptions(command: Command): Command {
     .option('--profile <name>', 'also deploy the services of this profile', collectValues)
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
+    .option('--strict', 'refuse every variable that is not set, instead of warning of it', false)
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false);
 }
 
@@ -118,7 +124,14 @@ function addPlan(stack: Command): void {
             plan.error('error: --prune needs a FILE; "shoal deploy" removes such services by default');
           return (await import('./deploy.ts')).deploy(first, { ...opts, dryRun: true }, plan);
         }
-        if (opts.file || opts.profile || opts.envFile || opts.projectDirectory || opts.keepOrphans)
+        if (
+          opts.file ||
+          opts.profile ||
+          opts.envFile ||
+          opts.projectDirectory ||
+          opts.keepOrphans ||
+          opts.strict
+        )
           plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
         await planStackDeploy(first, second, opts, plan);
       },

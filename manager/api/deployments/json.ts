@@ -27,6 +27,22 @@ export interface StackJson {
   readonly Configs?: readonly NamedJson[];
   /** Names of volumes that the stack uses but does not own. They must exist. */
   readonly ExternalVolumes?: readonly string[];
+  /** Services of profiles that are not active. Those that the stack has stay as they are, with what they use. */
+  readonly Inactive?: readonly string[];
+  /** Services that are done, and not restarted, if their tasks exit with 0 during the deployment. */
+  readonly MayEnd?: readonly string[];
+  /** Services whose order start-first also holds for volumes without a name, to which two tasks then write. */
+  readonly StartsFirst?: readonly string[];
+  /** The deployment is refused if the running stack has a value at one of these places. */
+  readonly UnsetVariables?: readonly UnsetVariableJson[];
+}
+
+export interface UnsetVariableJson {
+  readonly Name: string;
+  /** The full name; absent for a key outside the services. */
+  readonly Service?: string;
+  /** The key in the Compose file, such as `environment.SMTP_HOST`. */
+  readonly Key: string;
 }
 
 /** The body of POST /shoal/stacks/{name}/plan and POST /shoal/stacks/{name}/deployments. */
@@ -56,10 +72,14 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Problems: readonly Problem[];
   /** The fields that change, by the full name of the service. */
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
+  /** The full names of the services whose containers would get other settings. Absent if there is none. */
+  readonly NewContainers?: readonly string[];
   /** The full names of the jobs that would run. */
   readonly Jobs: readonly string[];
   /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */
   readonly Routes?: readonly RoutePlan[];
+  /** A line for each volume or host folder that keeps services on one node, or that they do not share. */
+  readonly Places?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly Problem[];
   /** Whether the stack already runs as requested. */

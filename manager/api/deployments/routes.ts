@@ -6,17 +6,22 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import { imagePrefixFor } from '../../access/images/names.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
 import { withAllowedLoopbackPorts } from '../../access/projects/loopback-ports.ts';
+import { scopedView } from '../../access/projects/scoped-view.ts';
 import { refuseProblems } from '../../control/deployments/deployments.ts';
 import type { StackRequest } from '../../control/deployments/request.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
+import { buildsRoute } from './builds.ts';
 import type { AbortedView, StackImagesView, StackPlanView, SubmittedView } from './json.ts';
 import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
 import { listStacks } from './stacks.ts';
 import { findDeployment, nextStatus } from './status.ts';
+import { withSurvey } from './survey.ts';
+
+type Modules = ManagerApiModules & Pick<ClusterApiModules, 'clock'>;
 
 /** Returns the routes that plan, submit, watch and abort deployments of stacks. */
 export function deploymentRoutes(
@@ -32,11 +37,12 @@ export function deploymentRoutes(
       'Lists the stacks with their newest deployments.',
     ),
     imagesRoute({ reads }),
+    buildsRoute({ reads }),
     route(
       'POST /shoal/stacks/{name}/plan',
       'deploy',
       reads(async (_view, request, manager) => {
-        const { plan } = await planned(manager, await stackRequestOf(request), request, plans);
+        const { plan } = await planned({ ...manager, clock }, await stackRequestOf(request), request, plans);
         return json(plan);
       }),
       'Returns what a deployment would change, and why it would be refused; changes nothing.',
@@ -44,7 +50,7 @@ export function deploymentRoutes(
     route(
       'POST /shoal/stacks/{name}/deployments',
       'deploy',
-      writes((manager, request) => submit(manager, request, plans)),
+      writes((manager, request) => submit({ ...manager, clock }, request, plans)),
       'Stores a deployment of `Services`, `Networks`, `Secrets` and `Configs`, which the leader carries out.',
     ),
     route(
@@ -94,17 +100,21 @@ async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
 
 /** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
 async function planned(
-  { control, store }: ManagerApiModules,
+  { control, store, dialer, clock }: Modules,
   wanted: StackRequest,
   { signal, forwardedBy: via, caller }: ApiRequest,
   plans: Mutex,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
   const allowed = withAllowedLoopbackPorts(store.view(), caller, wanted);
-  const pinned = await control.deployments.pinImages(allowed, {
+  const withImages = await control.deployments.pinImages(allowed, {
     signal,
     caller,
     ...(via !== undefined && { via }),
   });
+  const authorise = (): void => void control.checkDeployment(control.deployments.prepare(withImages));
+  const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
+  const view = scopedView(store.view(), caller, 'deploy');
+  const pinned = await withSurvey(view, withImages, opts, { dialer, clock });
   const plan = await plans.run(() => {
     const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
     const copy = store.copy();
@@ -114,7 +124,7 @@ async function planned(
   return { pinned, plan };
 }
 
-async function submit(manager: ManagerApiModules, request: ApiRequest, plans: Mutex): Promise<Reply> {
+async function submit(manager: Modules, request: ApiRequest, plans: Mutex): Promise<Reply> {
   const { deployments } = manager.control;
   const wanted = await stackRequestOf(request);
   if (wanted.unbuilt.length > 0)
