@@ -42,7 +42,7 @@ function serviceOf(history: History, project: Project, service: Service): object
     stop_grace_period: '5s',
     restart,
     user,
-    deploy: replicas > 1 ? { replicas } : undefined,
+    deploy: everHasReplicas(history, name) ? { replicas } : undefined,
     depends_on: maybeObject(Object.entries(needs).map(([other, condition]) => [other, { condition }])),
     healthcheck: checkedAt && { test: `wget -q -O /dev/null http://${checkedAt}:${port}/`, ...check },
     env_file: service.hasEnvFile ? 'service.env' : undefined,
@@ -55,6 +55,11 @@ function serviceOf(history: History, project: Project, service: Service): object
       pre_stop: [{ command: ['sh', '-c', 'echo ran >>/tmp/pre_stop'] }],
     }),
   };
+}
+
+/** Compose replaces all containers of a service that gains or loses `deploy`, but none if only the number changes. */
+function everHasReplicas({ steps }: History, name: string): boolean {
+  return steps.some(({ services }) => services.some((each) => each.name === name && each.replicas > 1));
 }
 
 /** Returns the variables that image/program reads. */
