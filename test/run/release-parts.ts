@@ -44,6 +44,7 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'clients', files: ['release/{clients/*,compose-projects,image-tags,kept-images}'], atOnce: 2 },
   { name: 'compose', files: ['release/compose/*'], atOnce: 2 },
+  { name: 'projects', files: ['release/generated-projects'], usesNewestClients: true },
   { name: 'wordpress', files: ['release/wordpress'], isOnline: true },
   { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
   { name: 'databases', files: ['release/databases'] },

@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { startComposeEngine } from './engines/compose-engine.ts';
-import type { ProjectEngine } from './engines/engine.ts';
+import type { Clients, ProjectEngine } from './engines/engine.ts';
 import type { Facts } from './facts.ts';
 import { filesOf } from './generator/compose-file.ts';
 import type { History } from './generator/project.ts';
@@ -20,16 +20,16 @@ export const RECORDED_COUNT = 200;
 
 /** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */
 export class ComposeAnswers implements AsyncDisposable {
-  readonly #asksDockerd: boolean;
+  readonly #clients: Clients | undefined;
   readonly #known: Map<string, Facts[]>;
   readonly #stack = new AsyncDisposableStack();
   #engine: Promise<ProjectEngine> | undefined;
 
-  /** With `asksDockerd`, a dockerd is started for answers that are not recorded, and they are kept on this machine. */
-  constructor({ asksDockerd }: { readonly asksDockerd: boolean }) {
-    this.#asksDockerd = asksDockerd;
+  /** With `clients`, a dockerd is started for answers that are not recorded, and they are kept on this machine. */
+  constructor(clients?: Clients) {
+    this.#clients = clients;
     const recorded = existsSync(RECORDED) ? brotliDecompressSync(readFileSync(RECORDED)) : '';
-    const collected = asksDockerd && existsSync(COLLECTED) ? readFileSync(COLLECTED) : '';
+    const collected = clients && existsSync(COLLECTED) ? readFileSync(COLLECTED) : '';
     const lines = `${recorded}${collected}`.split('\n').slice(0, -1);
     this.#known = new Map(lines.map((line) => JSON.parse(line) as [string, Facts[]]));
   }
@@ -49,9 +49,9 @@ export class ComposeAnswers implements AsyncDisposable {
   }
 
   async #ask(history: History): Promise<Facts[]> {
-    if (!this.#asksDockerd)
+    if (this.#clients === undefined)
       throw new Error(`seed ${history.seed} has no recorded answer: run "npm run projects -- --record"`);
-    this.#engine ??= startComposeEngine(this.#stack);
+    this.#engine ??= startComposeEngine(this.#stack, this.#clients);
     await using run = new ProjectRun(history, await this.#engine);
     const answer: Facts[] = [];
     for (const step of history.steps) {

@@ -1,9 +1,14 @@
 /* Compares generated Compose projects with `docker compose up`, or records its answers: `npm run projects -- --help`. */
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { Command } from 'commander';
+import { installNewestClients } from '../../run/newest-clients.ts';
 import { interruption } from '../interruption.ts';
 import { ComposeAnswers, RECORDED_COUNT } from './answers.ts';
 import { compareProject, forEachHistory, seedsFrom, type Verdict } from './comparison.ts';
 import { startComposeEngine } from './engines/compose-engine.ts';
+import type { Clients } from './engines/engine.ts';
 import { startShoalEngine } from './engines/shoal-engine.ts';
 import { generateHistory } from './generator/generate.ts';
 import { printHistory } from './print-history.ts';
@@ -21,10 +26,10 @@ const seeds = opts.seeds.split(',').flatMap((range) => {
   return seedsFrom(first, last - first + 1);
 });
 
-async function compare(signal: AbortSignal): Promise<void> {
+async function compare(clients: Clients, signal: AbortSignal): Promise<void> {
   await using stack = new AsyncDisposableStack();
-  const answers = stack.use(new ComposeAnswers({ asksDockerd: true }));
-  const engine = await (opts.dockerd ? startComposeEngine(stack) : startShoalEngine(stack));
+  const answers = stack.use(new ComposeAnswers(clients));
+  const engine = await (opts.dockerd ? startComposeEngine : startShoalEngine)(stack, clients);
   const verdicts: Verdict[] = [];
   await forEachHistory(seeds, async (history) => {
     signal.throwIfAborted();
@@ -36,15 +41,18 @@ async function compare(signal: AbortSignal): Promise<void> {
 }
 
 function summarize(verdicts: readonly Verdict[]): void {
-  const known = Map.groupBy(verdicts.flatMap((verdict) => verdict.known), String);
+  const known = Map.groupBy(
+    verdicts.flatMap((verdict) => verdict.known),
+    String,
+  );
   for (const [text, { length }] of known) console.log(`known, in ${length}: ${text}`);
   const differing = verdicts.filter(({ problem }) => problem !== undefined).map(({ seed }) => seed);
   console.log(`${verdicts.length} projects, ${differing.length} differ ${differing.sort((a, b) => a - b)}`);
   process.exitCode = Math.min(differing.length, 1);
 }
 
-async function record(signal: AbortSignal): Promise<void> {
-  await using answers = new ComposeAnswers({ asksDockerd: true });
+async function record(clients: Clients, signal: AbortSignal): Promise<void> {
+  await using answers = new ComposeAnswers(clients);
   const all = seedsFrom(1, RECORDED_COUNT);
   await forEachHistory(all, (history) => {
     signal.throwIfAborted();
@@ -53,5 +61,10 @@ async function record(signal: AbortSignal): Promise<void> {
   answers.record(all.map(generateHistory));
 }
 
-if (opts.print || seeds.length === 1) for (const seed of seeds) console.log(printHistory(generateHistory(seed)));
-if (!opts.print) await (opts.record ? record : compare)(interruption());
+if (opts.print || seeds.length === 1)
+  for (const seed of seeds) console.log(printHistory(generateHistory(seed)));
+if (!opts.print) {
+  // Debian's Compose has no hooks, and replaces the dependents of each container that it replaces.
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-clients-'));
+  await (opts.record ? record : compare)(await installNewestClients(folder.path), interruption());
+}

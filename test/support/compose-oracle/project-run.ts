@@ -44,7 +44,6 @@ export class ProjectRun implements AsyncDisposable {
       name,
       folder,
       env: { WITNESS: engine.witness.urlOf(name), HOST, PWD: folder, V_PASSED: 'from the shell' },
-      needsNewestCompose: hasHooks(history),
     };
   }
 
@@ -87,7 +86,8 @@ export class ProjectRun implements AsyncDisposable {
   async #crash(step: Step, name: string): Promise<void> {
     const crashing = (await this.#settled(step)).filter(({ service }) => service === name);
     for (const container of crashing) process.kill(await pidOf(container), 'SIGUSR1');
-    const haveStarted = (): boolean => this.#events(name, 'start', this.#eventsSeen).length >= crashing.length;
+    const haveStarted = (): boolean =>
+      this.#events(name, 'start', this.#eventsSeen).length >= crashing.length;
     await waitFor(`${name} starts again`, haveStarted, SETTLE_MS_MAX);
     await this.#settled(step);
   }
@@ -148,10 +148,6 @@ export class ProjectRun implements AsyncDisposable {
       return factsOf(service, name, [`count||${group.length}`, ...group.map(({ facts }) => facts)]);
     });
   }
-}
-
-function hasHooks({ steps }: History): boolean {
-  return steps.some(({ services }) => services.some((service) => service.hasHooks));
 }
 
 /** Returns the answer at an address, asked from the machine `inside` or else from the client. */

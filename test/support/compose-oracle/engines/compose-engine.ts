@@ -9,8 +9,7 @@ import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
 import { uniqueName } from '../../unique-name.ts';
 import { timeLimit } from '../../wait-for.ts';
 import { buildImages } from '../image/images.ts';
-import { type Checkout, fence, type Machine, type ProjectEngine } from './engine.ts';
-import { newestComposeConfig } from './newest-compose.ts';
+import { type Checkout, type Clients, fence, type Machine, type ProjectEngine } from './engine.ts';
 import { Witness } from './witness.ts';
 
 export interface Dockerd extends Machine {
@@ -39,13 +38,15 @@ export async function startDockerd(stack: AsyncDisposableStack): Promise<Dockerd
 }
 
 /** Returns an engine that runs projects by `docker compose up` on a new dockerd, until `stack` ends. */
-export async function startComposeEngine(stack: AsyncDisposableStack): Promise<ProjectEngine> {
-  const DOCKER_CONFIG = await newestComposeConfig();
+export async function startComposeEngine(
+  stack: AsyncDisposableStack,
+  clients: Clients,
+): Promise<ProjectEngine> {
   const dockerd = await startDockerd(stack);
   const docker = stack.use(new DockerCli('compose'));
   await buildImages(join(dockerd.folder, 'images'), (args) => docker.output(dockerd.socket, args));
   const compose = ({ folder, env }: Checkout, ...args: string[]): Promise<DockerAnswer> =>
-    docker.run(dockerd.socket, ['compose', ...args], { cwd: folder, env: { ...env, DOCKER_CONFIG } });
+    docker.run(dockerd.socket, ['compose', ...args], { cwd: folder, env: { ...env, ...clients } });
   return {
     machines: [dockerd],
     witness: stack.use(await Witness.start(dockerd.gateway)),

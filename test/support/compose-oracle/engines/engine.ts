@@ -10,13 +10,14 @@ export interface Machine {
   readonly client: EngineClient;
 }
 
+/** Variables that choose other clients than those of the tests, as installNewestClients() returns them. */
+export type Clients = Readonly<Record<string, string>>;
+
 /** A project's folder, and the variables of its user's shell. */
 export interface Checkout {
   readonly name: string;
   readonly folder: string;
   readonly env: Readonly<Record<string, string>>;
-  /** Debian's Compose does not know all of its keys. */
-  readonly needsNewestCompose: boolean;
 }
 
 /** The outcome of `docker compose up` or `shoal deploy`. */
@@ -48,5 +49,12 @@ export async function fence({ address, namespace }: Pick<Machine, 'address' | 'n
   const chains = ['output', 'forward'].map(
     (hook) => `chain ${hook} { type filter hook ${hook} priority 0; ${rule}; };`,
   );
-  await runCommand(['ip', 'netns', 'exec', namespace, '/usr/sbin/nft', `table ip fence { ${chains.join(' ')} }`]);
+  await runCommand([
+    'ip',
+    'netns',
+    'exec',
+    namespace,
+    '/usr/sbin/nft',
+    `table ip fence { ${chains.join(' ')} }`,
+  ]);
 }

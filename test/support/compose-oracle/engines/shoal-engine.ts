@@ -7,8 +7,7 @@ import { formatProblem, shortName } from '#manager/control/deployments/problems.
 import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
 import { OpenCluster } from '../../e2e/e2e-cluster.ts';
 import { buildImages } from '../image/images.ts';
-import { fence, type Machine, type ProjectEngine, type Report } from './engine.ts';
-import { newestComposeConfig } from './newest-compose.ts';
+import { type Clients, fence, type Machine, type ProjectEngine, type Report } from './engine.ts';
 import { SeparateDisks } from './separate-disks.ts';
 import { Witness } from './witness.ts';
 
@@ -16,7 +15,10 @@ import { Witness } from './witness.ts';
 const OBSERVE = '2s';
 
 /** Returns an engine that runs projects by `shoal deploy` on three new nodes with separate disks, until `stack` ends. */
-export async function startShoalEngine(stack: AsyncDisposableStack): Promise<ProjectEngine> {
+export async function startShoalEngine(
+  stack: AsyncDisposableStack,
+  clients: Clients = {},
+): Promise<ProjectEngine> {
   const { program, projectsFolder, hostFolder } = stack.use(new SeparateDisks());
   const cluster = await OpenCluster.start({ managers: 1, workers: 2, program });
   stack.defer(async () => {
@@ -33,10 +35,12 @@ export async function startShoalEngine(stack: AsyncDisposableStack): Promise<Pro
     witness: stack.use(await Witness.start(hostAddress(cluster.local.lan))),
     projectsFolder,
     hostFolder,
-    async up({ name, folder, env, needsNewestCompose }) {
-      const config = needsNewestCompose ? { DOCKER_CONFIG: await newestComposeConfig() } : {};
+    async up({ name, folder, env }) {
       const args = ['deploy', '--yes', '--json', '--observe', OBSERVE];
-      return reportOf(name, await docker.runShoal(socket, args, { cwd: folder, env: { ...env, ...config } }));
+      return reportOf(
+        name,
+        await docker.runShoal(socket, args, { cwd: folder, env: { ...env, ...clients } }),
+      );
     },
     down: async ({ name }) => void (await docker.run(socket, ['stack', 'rm', name])),
   };

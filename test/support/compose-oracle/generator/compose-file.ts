@@ -19,7 +19,10 @@ export function filesOf(history: History, project: Project): Record<string, stri
     volumes: maybeObject(volumes.map(({ source }) => [source, {}])),
     networks: services.some(({ networks }) => networks.includes('back')) ? { back: {} } : undefined,
   };
-  return { ...project.files, 'compose.yaml': stringify(file, { version: '1.1', aliasDuplicateObjects: false }) };
+  return {
+    ...project.files,
+    'compose.yaml': stringify(file, { version: '1.1', aliasDuplicateObjects: false }),
+  };
 }
 
 /** Returns the paths at which a service's program looks for files. */
@@ -94,7 +97,9 @@ function networkKeysOf(history: History, { services }: Project, service: Service
   const isDefault = alias === undefined && networks.join() === 'default';
   return {
     container_name: containerNameOf(history, service),
-    networks: isDefault ? undefined : maybeObject(networks.map((each) => [each, { aliases: alias && [alias] }])),
+    networks: isDefault
+      ? undefined
+      : maybeObject(networks.map((each) => [each, { aliases: alias && [alias] }])),
     ports: maybeList(published.map(portOf)),
   };
 }

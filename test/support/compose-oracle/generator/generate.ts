@@ -19,7 +19,9 @@ export function generateHistory(seed: number): History {
   const services: Service[] = [];
   for (let left = choices.between(2, SERVICES_MAX); left > 0; left--)
     services.push(chooseService(draft, services, services.length));
-  const steps: Step[] = [{ title: 'first version', services, files: { ...PROJECT_FILES, ...variableFiles(1) } }];
+  const steps: Step[] = [
+    { title: 'first version', services, files: { ...PROJECT_FILES, ...variableFiles(1) } },
+  ];
   for (let index = 0; index < CHANGE_COUNT; index++) {
     const { services, files } = steps[index] as Step;
     steps.push(chooseChange({ ...draft, project: { services, files }, number: SERVICES_MAX + index }));

@@ -18,16 +18,29 @@ VOLUME ${IMAGE_VOLUME}
 `;
 
 /** Builds the images of generated projects, with the new folder `context`. */
-export async function buildImages(context: string, docker: (args: string[]) => Promise<unknown>): Promise<void> {
+export async function buildImages(
+  context: string,
+  docker: (args: string[]) => Promise<unknown>,
+): Promise<void> {
   writeContext(context);
   for (const tag of [1, 2])
     for (const image of ['plain', 'volume'])
-      await docker(['build', '-q', '-t', `${image}:${tag}`, '--target', image, `--build-arg=TAG=${tag}`, context]);
+      await docker([
+        'build',
+        '-q',
+        '-t',
+        `${image}:${tag}`,
+        '--target',
+        image,
+        `--build-arg=TAG=${tag}`,
+        context,
+      ]);
 }
 
 function writeContext(context: string): void {
   const bin = join(context, 'root/bin');
-  for (const folder of ['root/bin', 'root/tmp', 'seed']) mkdirSync(join(context, folder), { recursive: true });
+  for (const folder of ['root/bin', 'root/tmp', 'seed'])
+    mkdirSync(join(context, folder), { recursive: true });
   chmodSync(join(context, 'root/tmp'), 0o1777);
   copyFileSync(BUSYBOX, join(bin, 'busybox'));
   copyFileSync(PROGRAM, join(bin, 'program'));

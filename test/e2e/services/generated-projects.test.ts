@@ -1,0 +1,13 @@
+import test from 'ava';
+import { ComposeAnswers } from '#test/support/compose-oracle/answers.ts';
+import { problemsOf } from '#test/support/compose-oracle/comparison.ts';
+import { startShoalEngine } from '#test/support/compose-oracle/engines/shoal-engine.ts';
+
+/** Together they have each kind of mount but tmpfs, replicas and a one-shot service. They need no newer Compose than Debian has. */
+const SEEDS = [41, 166];
+
+test('programs of generated projects see on three nodes what they see under docker compose up', async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const answers = stack.use(new ComposeAnswers());
+  t.is(await problemsOf(SEEDS, { engine: await startShoalEngine(stack), answers }), '');
+});
