@@ -86,5 +86,9 @@ async function firstProblemOf(
 function printProblem(step: string, lines: readonly string[], { text }: Report): string {
   const more = lines.length > DIFFERENCES_SHOWN ? [`and ${lines.length - DIFFERENCES_SHOWN} more`] : [];
   const output = text.trimEnd().replace(/^/gm, '    | ');
-  return [`${step}:`, ...lines.slice(0, DIFFERENCES_SHOWN), ...more].join('\n  ') + `\n${output}`;
+  return [
+    `${step}:`,
+    ...[...lines.slice(0, DIFFERENCES_SHOWN), ...more].map((line) => `  ${line}`),
+    output,
+  ].join('\n');
 }

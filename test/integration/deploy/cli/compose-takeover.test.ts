@@ -72,7 +72,7 @@ function byName(objects: readonly NamedJson[] = []): NamedJson[] {
   return objects.toSorted((a, b) => a.Name.localeCompare(b.Name));
 }
 
-/** Returns the normal forms with names in place of ids, and without the order of updates, whose default differs. */
+/** Returns the normal forms with names in place of ids, and without the order of updates and the rule of names, whose defaults differ. */
 function effectsOf(specs: readonly NamedJson[], networkNames: ReadonlyMap<string, string>): object[] {
   return byName(specs).map((json) => {
     const text = JSON.stringify(json)
@@ -80,6 +80,7 @@ function effectsOf(specs: readonly NamedJson[], networkNames: ReadonlyMap<string
       .replace(/"(Secret|Config)ID":"\w+",/g, '')
       .replace(/"(Secret|Config)Name":("[^"]+")/g, '"$1ID":$2');
     const { update, rollback, ...spec } = normalSpecOf(decodeBody(serviceSpec, JSON.parse(text)));
-    return { ...spec, update: { ...update, order: '' }, rollback: { ...rollback, order: '' } };
+    const labels = { ...spec.labels, 'shoal.names': '' };
+    return { ...spec, labels, update: { ...update, order: '' }, rollback: { ...rollback, order: '' } };
   });
 }

@@ -92,8 +92,9 @@ configs: {inline: {content: "$$1 \${TAG}"}}
   const { name, stack, problems, warnings } = await loadStack({ cwd, env: { ...env, FROM_SHELL: 's' } });
   t.is(name, 'shop');
   t.deepEqual(problems, []);
-  t.deepEqual(placesOf(warnings), ['web ports']);
-  const { task, endpoint } = specOf(stack, 'web');
+  t.deepEqual(warnings, []);
+  const { task, endpoint, labels } = specOf(stack, 'web');
+  t.like(labels, { 'shoal.ports.loopback': '127.0.0.1:9000:90' });
   t.like(task.container, {
     image: 'web:2',
     env: ['ABSENT', 'FROM_FILE=1', 'FROM_SHELL=s'],

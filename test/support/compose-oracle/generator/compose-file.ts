@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose files have placeholders of their own
 /* Writes the model of a project as its user would. The shell sets WITNESS, HOST, PWD and V_PASSED. */
 import { stringify } from 'yaml';
 import { IMAGE_VOLUME } from './mounts.ts';

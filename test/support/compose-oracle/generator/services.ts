@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose files have placeholders of their own
 import type { Choices } from '../../builds/generator/choices.ts';
 import { type Source, withMount } from './mounts.ts';
 import type { Condition, Mount, Service } from './project.ts';

@@ -35,6 +35,7 @@ test("plan lines: have the file's keys and units", async (t) => {
   const after = service('web', { container, task, Labels: { tier: 'a' }, ...publishing(8080) });
   t.deepEqual((await linesBetween([service('web')], [after])).slice(2, -1), [
     '+ ports: 8080:80',
+    '+ deploy.labels.shoal.volume.shared: true',
     '+ deploy.labels.tier: a',
     "+ command: serve 'two words'",
     '+ dns_opt: ndots:1',
@@ -142,6 +143,7 @@ test("plan lines: a project's folder has its path and the version of its files",
   };
   const changes = (lines: string[]) => lines.filter((line) => /^[+-]/.test(line));
   t.deepEqual(changes(await linesBetween([service('web')], [withFiles('1-ab')])), [
+    '+ deploy.labels.shoal.volume.shared: true',
     '+ volumes: ./app/conf:/conf',
     '+ files in ./app/conf: 1 (ab)',
   ]);
