@@ -8,7 +8,7 @@ import { splitOnce } from './values.ts';
 
 const COMPLETED = 'service_completed_successfully';
 
-/** Whether another service waits for the end of this one, which makes it a job. */
+/** Whether another service waits for the end of this one. */
 export function isAwaitedToComplete(model: ComposeModel, name: string): boolean {
   return servicesOf(model).some(([, { depends_on }]) => entryOf(depends_on, name)?.condition === COMPLETED);
 }

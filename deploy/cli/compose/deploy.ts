@@ -11,9 +11,28 @@ import { readFraction, readInteger, readNanoseconds } from './values.ts';
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job'];
 
-function modeNameOf({ project, name, service }: ServiceContext): string {
-  const mode = service.deploy?.mode ?? 'replicated';
-  return isAwaitedToComplete(project.model, name) && !mode.endsWith('-job') ? `${mode}-job` : mode;
+type Subject = Pick<ServiceContext, 'project' | 'name' | 'service'>;
+
+/**
+ * Whether a service becomes a job: if the file says so, or another service waits for its end. The mode of a service cannot
+ * change, so a step that has gained or lost such a dependent keeps the one that it has.
+ */
+export function becomesJob({ project, name, service }: Subject): boolean {
+  if (service.deploy?.mode?.endsWith('-job')) return true;
+  const running = project.running.services.get(serviceNameOf(project, name));
+  const keepsMode = running !== undefined && service.deploy?.mode === undefined && isStep(service);
+  return keepsMode ? running.isJob : isAwaitedToComplete(project.model, name);
+}
+
+/** Whether a service is not started again after an exit with 0 in its deployment. */
+function isStep({ restart, deploy }: ComposeService): boolean {
+  if (restart === undefined && deploy === undefined) return true;
+  return /^(no|false|on-failure)/.test(deploy?.restart_policy?.condition ?? restart ?? '');
+}
+
+function modeNameOf(context: Subject): string {
+  const mode = context.service.deploy?.mode ?? 'replicated';
+  return becomesJob(context) && !mode.endsWith('-job') ? `${mode}-job` : mode;
 }
 
 export function modeOf(context: ServiceContext): Json {
@@ -27,6 +46,15 @@ export function modeOf(context: ServiceContext): Json {
     context.refuse(
       'deploy.replicas',
       'a global service has one task on each node: remove the number of replicas',
+    );
+  if (
+    mode.endsWith('-job') &&
+    mode !== deploy?.mode &&
+    !isAwaitedToComplete(context.project.model, context.name)
+  )
+    context.warn(
+      'deploy.mode',
+      `it stays a job, so the deployment waits for its end. If it should keep running, first run "docker service rm ${serviceNameOf(context.project, context.name)}"`,
     );
   if (mode === 'global') return { Global: {} };
   if (mode === 'global-job') return { GlobalJob: {} };
@@ -106,7 +134,7 @@ export function restartPolicyOf(context: ServiceContext): Json | undefined {
 export function startsOf(project: Project): Pick<StackJson, 'MayEnd' | 'StartsFirst'> {
   const namesOf = (isChosen: (service: ComposeService) => boolean): string[] =>
     servicesOf(project.model)
-      .filter(([name, service]) => isChosen(service) && !isAwaitedToComplete(project.model, name))
+      .filter(([name, service]) => isChosen(service) && !becomesJob({ project, name, service }))
       .map(([name]) => serviceNameOf(project, name));
   return {
     MayEnd: namesOf(({ restart, deploy }) => restart === undefined && deploy === undefined),

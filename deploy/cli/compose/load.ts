@@ -25,7 +25,7 @@ export interface LoadedStack extends Translation {
   readonly running: StackState;
 }
 
-type StateReader = (stack: string) => Promise<StackState>;
+type StateReader = (stack: string, withVolumes: boolean) => Promise<StackState>;
 
 /** Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. */
 export async function loadStack(
@@ -112,7 +112,10 @@ async function projectOf(
   const [relativeBinds, variables, running] = await Promise.all([
     files.relativeBinds(model),
     files.variables(data.flatMap(({ environment }) => environment ?? [])),
-    mounts.some(({ mount }) => mount.type === 'bind') ? stateOf(stack) : NEW_STACK,
+    stateOf(
+      stack,
+      mounts.some(({ mount }) => mount.type === 'bind'),
+    ),
   ]);
   const facts = {
     stack,

@@ -3,7 +3,7 @@ import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { sharesNamespace } from './container.ts';
-import { isAwaitedToComplete } from './dependencies.ts';
+import { becomesJob } from './deploy.ts';
 import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
 import {
   objectNameOf,
@@ -114,11 +114,10 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
  * Returns the label by which the names of a service follow the rules of Compose, unless the file sets it. Jobs do not get it:
  * they serve no requests, and a new label would stop a run in progress.
  */
-export function nameLabelOf({ project, name, service }: ServiceContext): LabelMap {
+export function nameLabelOf(context: ServiceContext): LabelMap {
   const { label } = SERVICE_SETTINGS.nameRules;
-  const { mode = '', labels = {} } = service.deploy ?? {};
-  const isJob = mode.endsWith('-job') || isAwaitedToComplete(project.model, name);
-  return isJob || label in labels ? {} : { [label]: 'compose' };
+  const { labels = {} } = context.service.deploy ?? {};
+  return becomesJob(context) || label in labels ? {} : { [label]: 'compose' };
 }
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {

@@ -105,8 +105,8 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   const checked = requireManager(client);
   // An error in the files comes first: it needs no daemon.
   checked.catch(() => undefined);
-  const read = await loadStack(loadOptsOf(name, opts), (stack) =>
-    checked.then(() => stackStateOf(stack, client)),
+  const read = await loadStack(loadOptsOf(name, opts), (stack, withVolumes) =>
+    checked.then(() => stackStateOf(stack, withVolumes, client)),
   );
   await checked;
   const modules = watchModules(new StackClient(read.name, client), opts);

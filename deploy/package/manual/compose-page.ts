@@ -90,7 +90,8 @@ a loopback address is refused. Services of the same network need no published po
 - A service without \`restart\` and \`deploy\` is done if it exits with 0 during its deployment, and runs again only when it changes. One that fails,
   or ends later, is restarted as in Docker Swarm. So give a step that takes longer than the deployment \`restart: "no"\`.
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](updates.md#volumes-without-a-name).
-- A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs).
+- A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs). A step that gains or loses such a
+  dependent later keeps the mode that it has.
 - In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable
   volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, reservations or \`max_replicas_per_node\`. Set
   \`deploy.update_config.order: stop-first\` for a program that must never run twice, such as a scheduler of tasks.

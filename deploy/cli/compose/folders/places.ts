@@ -48,15 +48,16 @@ export interface InVolume extends Mounted {
   readonly owner?: string | undefined;
 }
 
-/** What the cluster has of a stack, as far as its folders depend on it. */
+/** What the cluster has of a stack, as far as the translation of its files depends on it. */
 export interface StackState {
-  /** The mounts of its services, by their full names. */
+  /** Its services, by their full names. */
   readonly services: ReadonlyMap<string, RunningService>;
   /** The sizes of all volumes by their names, with the folders that they stand for. */
   readonly volumes: ReadonlyMap<string, { readonly folder?: string | undefined; readonly sizeBytes: number }>;
 }
 
 interface RunningService {
+  readonly isJob: boolean;
   readonly mounts: readonly RunningMount[];
   readonly configTargets: readonly string[];
 }

@@ -10,6 +10,7 @@ import { PLAN_PATIENCE_MS } from '../stack-client.ts';
 interface ServiceJson {
   readonly Spec: {
     readonly Name: string;
+    readonly Mode: object;
     readonly TaskTemplate: {
       readonly ContainerSpec?: {
         readonly Mounts?: readonly RunningMount[];
@@ -19,19 +20,24 @@ interface ServiceJson {
   };
 }
 
-/** Asks a manager for the mounts and volumes of a stack. */
-export async function stackStateOf(stack: string, client: Pick<EngineClient, 'call'>): Promise<StackState> {
+/** Asks a manager for the services of a stack and, if binds depend on them, the volumes. */
+export async function stackStateOf(
+  stack: string,
+  withVolumes: boolean,
+  client: Pick<EngineClient, 'call'>,
+): Promise<StackState> {
   const get = <T>(path: string, query: Record<string, string> = {}): Promise<T> =>
     withRetries(() => client.call<T>('GET', path, { query }), { patienceMs: PLAN_PATIENCE_MS }, systemClock);
   const [services, volumes] = await Promise.all([
     get<ServiceJson[]>('/services', { filters: JSON.stringify({ label: [`${STACK_LABEL}=${stack}`] }) }),
-    get<VolumeView[]>('/shoal/volumes'),
+    withVolumes ? get<VolumeView[]>('/shoal/volumes') : [],
   ]);
   return {
     services: new Map(
-      services.map(({ Spec: { Name, TaskTemplate } }) => {
+      services.map(({ Spec: { Name, Mode, TaskTemplate } }) => {
         const { Mounts: mounts = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
-        return [Name, { mounts, configTargets: Configs.flatMap(({ File }) => File?.Name ?? []) }];
+        const isJob = 'ReplicatedJob' in Mode || 'GlobalJob' in Mode;
+        return [Name, { isJob, mounts, configTargets: Configs.flatMap(({ File }) => File?.Name ?? []) }];
       }),
     ),
     volumes: new Map(

@@ -58,7 +58,10 @@ function stateOf({ Services }: StackJson, sizeBytes = 1): StackState {
     ({ Source = '', VolumeOptions }) =>
       [Source, { folder: VolumeOptions?.Labels?.['shoal.volume.folder'], sizeBytes }] as const,
   );
-  return { services: new Map([['shop_web', { mounts, configTargets: [] }]]), volumes: new Map(volumes) };
+  return {
+    services: new Map([['shop_web', { isJob: false, mounts, configTargets: [] }]]),
+    volumes: new Map(volumes),
+  };
 }
 
 test('folders: a missing folder becomes a volume, and a path in it a subpath', async (t) => {
@@ -176,7 +179,7 @@ test('folders: what a stack of 0.4.0 runs as a bind or as configs stays so', asy
   const mounts = [{ Type: 'bind', Source: join(directory, 'pg') }];
   const running = {
     ...NEW_STACK,
-    services: new Map([['shop_web', { mounts, configTargets: ['/m/acme.json'] }]]),
+    services: new Map([['shop_web', { isJob: false, mounts, configTargets: ['/m/acme.json'] }]]),
   };
   const { spec, said } = await deployed(
     directory,

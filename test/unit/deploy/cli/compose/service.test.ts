@@ -334,3 +334,21 @@ test("volumes: a bind of Docker's socket gets the advice to use shoal.api", (t) 
   t.regex(warningsOf('/var/run/docker.sock').join(), /set "shoal.api: viewer".*instead of at \/s\./);
   t.deepEqual(warningsOf('/run/shoal/docker.sock'), []);
 });
+
+test('a step that gains or loses a dependent keeps its mode; a service that always restarts does not', (t) => {
+  const modeOf = (step: object, isAwaited: boolean, isJob: boolean) => {
+    const depends_on = isAwaited ? { step: { condition: 'service_completed_successfully' } } : {};
+    const services = { step: { image: 'step', ...step }, web: { image: 'web', depends_on } };
+    const running = {
+      services: new Map([['shop_step', { isJob, mounts: [], configTargets: [] }]]),
+      volumes: new Map(),
+    };
+    const { stack, warnings } = translated({ services }, { running });
+    return [specOf(stack, 'step').mode.kind, ...placesOf(warnings)];
+  };
+  for (const step of [{}, { restart: 'no' }, { restart: 'on-failure:3' }]) {
+    t.deepEqual(modeOf(step, true, false), ['replicated']);
+    t.deepEqual(modeOf(step, false, true), ['replicated-job', 'step deploy.mode']);
+  }
+  t.deepEqual(modeOf({ restart: 'always' }, false, true), ['replicated']);
+});
