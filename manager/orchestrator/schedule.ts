@@ -15,6 +15,7 @@ import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 import { nextGeneration } from './volumes/operations/operation.ts';
 import { pinOf } from './volumes/pins.ts';
 import { rowOf } from './volumes/records.ts';
+import { groupPinOf } from './volumes/spec-groups.ts';
 
 /**
  * Assigns pending tasks to nodes, and gives new volumes the node of their first task. If a task finds no node, writes the
@@ -50,7 +51,7 @@ function applyPins(
   const [free, pins] = [[] as Task[], new Map<TaskId, Pin>()];
   const held: { task: Task; reason: string }[] = [];
   for (const task of pending) {
-    const pin = withJoins(view, task, pinOf(view, task));
+    const pin = withJoins(view, task, pinOf(view, task)) ?? groupPinOf(view, task);
     if (typeof pin === 'string') held.push({ task, reason: pin });
     else free.push(task);
     if (typeof pin === 'object') pins.set(task.id, pin);

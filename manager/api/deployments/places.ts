@@ -5,13 +5,14 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { hostFoldersOf, hostFoldersText, isWithin, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
-import { commonMountsOf, gathersAt, isFollowable } from '../../control/deployments/places/shared-volumes.ts';
+import { gathersAt, isFollowable } from '../../control/deployments/places/shared-volumes.ts';
 import { nodesOfTasks } from '../../control/deployments/places/ties.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { shortName } from '../../control/deployments/problems.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { FREEING_LABEL } from '../../orchestrator/volumes/host-folders.ts';
 import { hasSeveralTasks, spreadingOf } from '../../orchestrator/volumes/sharing.ts';
+import { commonMountsOf } from '../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { Outline } from './outline.ts';
 

@@ -5,8 +5,9 @@ import type { Pin } from '#scheduler/place.ts';
 import { SERVICE } from '../../access/policy/service.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
+import { hostFolderPinOf } from '../volumes/host-folders.ts';
 import { settingsOfTask, wantedHostOf } from './joins.ts';
-import { partnerVolumeOf } from './partners.ts';
+import { partnersOf, partnerVolumeOf } from './partners.ts';
 
 /* Decides on which node a task must run that joins another or is joined, or why it must wait. */
 
@@ -17,7 +18,9 @@ export function withJoins(view: StoreView, task: Task, ofVolumes: Verdict): Verd
   if (typeof ofVolumes === 'string') return ofVolumes;
   const { joins } = settingsOfTask(view, task);
   if (joins !== undefined) return pinAtHost(view, task, joins.service, ofVolumes);
-  return ofVolumes?.required ? ofVolumes : (pinAtPartnersData(view, task) ?? ofVolumes);
+  return ofVolumes?.required
+    ? ofVolumes
+    : (pinAtPartnersFolder(view, task) ?? pinAtPartnersData(view, task) ?? ofVolumes);
 }
 
 function pinAtHost(view: StoreView, task: Task, name: string, ofVolumes: Pin | undefined): Verdict {
@@ -34,6 +37,12 @@ function pinAtHost(view: StoreView, task: Task, name: string, ofVolumes: Pin | u
     required: { reason, remedy: `give ${name} a placement that suits both services` },
     ignoresAvailability: true,
   };
+}
+
+function pinAtPartnersFolder(view: StoreView, task: Task): Verdict {
+  return partnersOf(view, task)
+    .map((partner) => hostFolderPinOf(view, partner))
+    .find((pin) => pin !== undefined);
 }
 
 function pinAtPartnersData(view: StoreView, task: Task): Pin | undefined {

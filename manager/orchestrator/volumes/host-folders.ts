@@ -13,7 +13,10 @@ export const FREEING_LABEL = `${PLACE_SETTINGS.followsHostFolders.label}=false`;
 const WAY_OFF = 'copy the folder, and deploy with a constraint for the other node';
 
 /** Returns the node for a pending task that host folders tie, or why it must wait; undefined for other tasks. */
-export function hostFolderPinOf(view: StoreView, { serviceId, specVersion }: Task): Pin | string | undefined {
+export function hostFolderPinOf(
+  view: StoreView,
+  { serviceId, specVersion }: Pick<Task, 'serviceId' | 'specVersion'>,
+): Pin | string | undefined {
   const service = view.services.get(serviceId);
   const nodeId = service && tiedNodeOf(service.spec);
   if (service === undefined || nodeId === undefined) return undefined;

@@ -1,13 +1,13 @@
-import type { ServiceId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { hostFoldersText, tieConstraintOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
-import { type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { normalTaskOf } from '../../../orchestrator/deployments/normal-spec.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { isWhollyBound, managersKnowSharing, sharesVolumes } from '../../../orchestrator/volumes/sharing.ts';
+import { commonMountsOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { shortName } from '../problems.ts';
 import type { StackDraft } from '../stack-draft.ts';
@@ -15,13 +15,6 @@ import type { StackDraft } from '../stack-draft.ts';
 /* Under Compose, all containers that name a volume have the same files. On a cluster they must run on one node for that. */
 
 const { label: SHARED } = PLACE_SETTINGS.sharesVolumes;
-
-/** Returns the mounts of volumes that are plain folders, with one name for all replicas. */
-export function commonMountsOf({ name, labels = {}, task }: ServiceSpec): NamedMount[] {
-  const revision = { serviceId: name as ServiceId, serviceName: name, serviceLabels: labels, task };
-  const second = namedMountsOf(revision, 2).map(({ source }) => source);
-  return namedMountsOf(revision, 1).filter(({ source }) => second.includes(source));
-}
 
 /** A label of the service replaces no task, as one of the mount would. */
 export function withSharedVolumes(view: StoreView, spec: ServiceSpec): ServiceSpec {
@@ -52,25 +45,6 @@ export function gathersAt(view: StoreView, spec: ServiceSpec, mount: NamedMount)
 /** Returns the names of the volumes at whose data a service runs. */
 export function gatheringVolumesOf(view: StoreView, spec: ServiceSpec): string[] {
   return commonMountsOf(spec).flatMap((mount) => (gathersAt(view, spec, mount) ? mount.source : []));
-}
-
-/** Returns the services in groups: two that have a key in common are in the same one. */
-export function groupsOf(
-  specs: readonly ServiceSpec[],
-  keysOf: (spec: ServiceSpec) => readonly string[],
-): ServiceSpec[][] {
-  let groups: { readonly specs: ServiceSpec[]; readonly keys: Set<string> }[] = [];
-  for (const spec of specs) {
-    const keys = keysOf(spec);
-    if (keys.length === 0) continue;
-    const met = groups.filter((group) => keys.some((key) => group.keys.has(key)));
-    const joined = {
-      specs: [...met.flatMap((group) => group.specs), spec],
-      keys: new Set([...met.flatMap((group) => [...group.keys]), ...keys]),
-    };
-    groups = [...groups.filter((group) => !met.includes(group)), joined];
-  }
-  return groups.map((group) => group.specs);
 }
 
 /** Refuses services that share volumes if each has a suitable node, but no node suits all. */

@@ -16,10 +16,11 @@ import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
 import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
-import { gatheringVolumesOf, groupsOf } from './shared-volumes.ts';
+import { gatheringVolumesOf } from './shared-volumes.ts';
 import type { Survey } from './survey.ts';
 
 /*
