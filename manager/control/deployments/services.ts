@@ -2,9 +2,11 @@ import { invalid } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { NetworkAttachmentConfig, SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import { refuseCycle } from '../../orchestrator/dependencies/cycles.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
+import { changesTasks } from '../../orchestrator/deployments/wanted-spec.ts';
 import { secretAndConfigExpectations } from '../secrets-and-configs.ts';
 import { SPEC_CHECKS } from '../service-checks.ts';
 import { withNetworkId } from '../service-networks.ts';
@@ -118,5 +120,24 @@ export function checkDependencies(
           place,
           `service ${shortName(stack, service)} is neither in the file nor in the swarm: add it, or remove the dependency`,
         );
+  }
+}
+
+/** A service gets its new spec only when the one whose namespaces it shares runs, and until then follows that one with its old spec. */
+export function warnOfSecondStarts(
+  { view, findings, stack }: StackDraft,
+  specs: readonly ServiceSpec[],
+): void {
+  const replaced = specs.filter((spec) => {
+    const present = view.services.byName(spec.name);
+    return present !== undefined && !isJob(spec.mode) && changesTasks(present, spec);
+  });
+  for (const { name } of replaced) {
+    const { joins } = settingsOf(view.services.byName(name)?.spec);
+    const host = replaced.find((other) => joins?.fullNames.includes(other.name));
+    if (host !== undefined)
+      findings.warnings.push(
+        `service ${shortName(stack, name)}: its tasks are replaced twice: with that of ${shortName(stack, host.name)}, whose namespaces they share, and then for their own change`,
+      );
   }
 }

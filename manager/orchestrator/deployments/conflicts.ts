@@ -1,6 +1,7 @@
 import { areOfOneProject } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
@@ -9,6 +10,7 @@ import { type RouteBook, routesOfOthers } from '../routes/book.ts';
 import { isSamePort } from './readiness.ts';
 import { stackOf } from './stack.ts';
 import type { StepInput } from './step.ts';
+import { changesTasks } from './wanted-spec.ts';
 
 /* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
 
@@ -91,10 +93,13 @@ export function isPublishedBy(specs: readonly ServiceSpec[], port: PortConfig): 
 
 /**
  * Whether a service that is going to be removed must be removed before another one gets `spec`: the other one takes over its
- * port or its volume, as after a service was renamed. Two databases must not run on the same data.
+ * port or its volume, as after a service was renamed. Two databases must not run on the same data. Nor should a service
+ * that shares the other one's namespaces start once more in those of its new task.
  */
 export function mustMakeWay({ services }: StoreView, leaving: Service, spec: ServiceSpec): boolean {
   const present = services.byName(spec.name)?.spec;
+  const isHost = settingsOf(leaving.spec).joins?.fullNames.includes(spec.name);
+  if (isHost && present !== undefined && changesTasks({ spec: present }, spec)) return true;
   const isNewPort = (port: PortConfig): boolean =>
     isPublishedBy([spec], port) && !isPublishedBy(present ? [present] : [], port);
   if (portsOf(leaving.spec).some(isNewPort)) return true;

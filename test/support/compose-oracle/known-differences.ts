@@ -1,4 +1,5 @@
 /* The only differences from `docker compose up` that pass. Each needs its evidence in Shoal's plan. */
+import { isDeepStrictEqual } from 'node:util';
 import type { Report } from './engines/engine.ts';
 import type { Difference } from './facts.ts';
 import { isWithin, projectPathOf, type Service, type Step } from './generator/project.ts';
@@ -21,7 +22,7 @@ const KNOWN: Readonly<Record<string, Rule>> = {
     kind === 'count' &&
     found === undefined &&
     service.isOneShot &&
-    steps.at(-2)?.services.includes(service) === true &&
+    steps.at(-2)?.services.some((before) => isDeepStrictEqual(before, service)) === true &&
     !reports.at(-1)?.started.includes(service.name),
 
   'a changed file replaces the tasks that mount its folder, and the plan lists them': (
@@ -45,6 +46,21 @@ const KNOWN: Readonly<Record<string, Rule>> = {
     return kind === 'file' && /\/(edited|removed)\.txt$/.test(path) && hasChanged && warnsOf(path, past);
   },
 
+  'a changed service that shares the network of another changed one is replaced twice, with a warning': (
+    { kind, expected, found },
+    { name },
+    { reports },
+  ) =>
+    kind === 'count' &&
+    Number(found) === 2 * Number(expected) &&
+    warnsOf(`service ${name}: its tasks are replaced twice`, { reports: reports.slice(-1) }),
+
+  'pre_stop runs for each task that the plan replaces, where Compose leaves it out': (
+    { subject, found },
+    service,
+    past,
+  ) => subject === 'pre_stop' && /^ran( & ran)*$/.test(found ?? '') && isPlanned(service, past),
+
   'a single file cannot be written to, with a warning': ({ kind, subject }, service, past) =>
     (kind === 'file' || kind === 'writable') &&
     projectPathOf(service, subject) === 'app.conf' &&
@@ -61,8 +77,8 @@ function isPlanned({ name }: Service, { reports }: Past): boolean {
   return reports.at(-1)?.started.includes(name) === true;
 }
 
-function warnsOf(path: string, { reports }: Past): boolean {
-  return reports.some(({ warnings }) => warnings.some((warning) => warning.includes(path)));
+function warnsOf(text: string, { reports }: Pick<Past, 'reports'>): boolean {
+  return reports.some(({ warnings }) => warnings.some((warning) => warning.includes(text)));
 }
 
 /** The tasks of a shared network namespace are replaced together. */

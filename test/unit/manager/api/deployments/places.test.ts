@@ -238,3 +238,40 @@ test('places: a plain container that writes to new data is refused, with the com
   await lab.deploy({ Services: [user('db', UPLOADS)] });
   t.is(problems(UPLOADS, { volumes: ['shop_uploads'] }), '', 'what the stack mounts already passes');
 });
+
+test('places: the first task goes to a node that suits the services which follow it', async (t) => {
+  const after = (labels: object) => ({ 'shoal.depends-on': 'first:healthy', ...labels });
+  const joining = after({ 'shoal.join.service': 'first' });
+  for (const on of ['w1', 'w2'])
+    for (const Services of [
+      [user('first', UPLOADS), user('later', UPLOADS, { on, Labels: after({}) })],
+      [service('first'), user('later', bind('/srv/a'), { on, Labels: joining })],
+    ]) {
+      await using lab = await openLab();
+      await lab.deploy({ Services });
+      t.deepEqual(
+        [...lab.view.tasks.all()].map(({ nodeId }) => nodeId),
+        [on, on],
+      );
+    }
+});
+
+test('places: a service that shares namespaces starts again only if the plan says so', async (t) => {
+  await using lab = await openLab();
+  const Labels = { 'shoal.depends-on': 'vpn:started', 'shoal.join.service': 'vpn' };
+  const pair = (version: number): [NamedJson, NamedJson] => {
+    const container = { Env: [`V=${version}`] };
+    return [service('vpn', { container }), service('app', { container, Labels })];
+  };
+  await lab.deploy({ Services: pair(1) });
+  t.regex(
+    String((await lab.plan({ Services: pair(2) })).Warnings),
+    /^service app: its tasks are replaced twice/,
+  );
+  await lab.deploy({ Services: [pair(2)[0]] });
+  const changed = lab.view.deployments.byStack('shop').at(-1)?.status.changed;
+  t.deepEqual(
+    changed?.map(({ name, action }) => `${action} ${name}`),
+    ['remove shop_app', 'update shop_vpn'],
+  );
+});
