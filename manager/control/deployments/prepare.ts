@@ -13,7 +13,7 @@ import { checkPorts } from './ports.ts';
 import { Findings, type Problem } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
-import { checkDependencies, prepareServices, warnOfSecondStarts } from './services.ts';
+import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
 import type { StackDraft } from './stack-draft.ts';
 import { prepareStarts } from './starts.ts';
 import { checkUnsetVariables } from './unset-variables.ts';
@@ -49,7 +49,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const services = withPlaces(draft, storable, staying, request.survey);
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
-  warnOfSecondStarts(draft, services);
+  warnOfJoiners(draft, services);
   checkPorts(draft, request.services, staying);
   checkVolumes(draft, request, staying);
   checkSizes(draft, services, staying);

@@ -123,21 +123,23 @@ export function checkDependencies(
   }
 }
 
-/** A service gets its new spec only when the one whose namespaces it shares runs, and until then follows that one with its old spec. */
-export function warnOfSecondStarts(
-  { view, findings, stack }: StackDraft,
-  specs: readonly ServiceSpec[],
-): void {
-  const replaced = specs.filter((spec) => {
-    const present = view.services.byName(spec.name);
-    return present !== undefined && !isJob(spec.mode) && changesTasks(present, spec);
-  });
-  for (const { name } of replaced) {
-    const { joins } = settingsOf(view.services.byName(name)?.spec);
-    const host = replaced.find((other) => joins?.fullNames.includes(other.name));
-    if (host !== undefined)
-      findings.warnings.push(
-        `service ${shortName(stack, name)}: its tasks are replaced twice: with that of ${shortName(stack, host.name)}, whose namespaces they share, and then for their own change`,
-      );
+/** Names the services whose tasks follow the new task of another one. Their own new spec is written only when that one runs. */
+export function warnOfJoiners({ view, findings, stack }: StackDraft, specs: readonly ServiceSpec[]): void {
+  const changing = new Set<string>();
+  const hosts = new Map<string, readonly string[]>();
+  for (const spec of specs) {
+    const present = isJob(spec.mode) ? undefined : view.services.byName(spec.name);
+    if (present !== undefined && changesTasks(present, spec)) changing.add(spec.name);
+    hosts.set(spec.name, settingsOf(present?.spec).joins?.fullNames ?? []);
   }
+  // The loop also visits the names that it adds.
+  const replaced = new Set(changing);
+  for (const host of replaced)
+    for (const [name] of [...hosts].filter(([, names]) => names.includes(host))) {
+      replaced.add(name);
+      const again = changing.has(name) ? ', and once more for their own change' : '';
+      findings.warnings.push(
+        `service ${shortName(stack, name)}: its tasks are replaced with that of ${shortName(stack, host)}, whose namespaces they share${again}`,
+      );
+    }
 }

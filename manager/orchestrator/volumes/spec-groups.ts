@@ -61,6 +61,11 @@ export function groupPinOf(view: StoreView, { serviceId, slot }: Task): Pin | un
   return node && { nodeId: node.id };
 }
 
+/** Returns the keys by which `groupsOf` puts services that share namespaces into one group. */
+export function joinKeysOf(spec: ServiceSpec): string[] {
+  return [spec.name, ...(settingsOf(spec).joins?.fullNames ?? [])].map((name) => `service ${name}`);
+}
+
 function sharedVolumesOf(spec: ServiceSpec): string[] {
   return sharesVolumes(spec) ? commonMountsOf(spec).map(({ source }) => source) : [];
 }
@@ -68,10 +73,7 @@ function sharedVolumesOf(spec: ServiceSpec): string[] {
 const groupsByName = memoize(
   new WeakMap<DeploymentSpec, ReadonlyMap<string, ServiceSpec[]>>(),
   ({ services }) => {
-    const keysOf = (spec: ServiceSpec): string[] => [
-      ...[spec.name, ...(settingsOf(spec).joins?.fullNames ?? [])].map((name) => `service ${name}`),
-      ...sharedVolumesOf(spec),
-    ];
+    const keysOf = (spec: ServiceSpec): string[] => [...joinKeysOf(spec), ...sharedVolumesOf(spec)];
     const groups = groupsOf(services, keysOf).filter(({ length }) => length > 1);
     return new Map(groups.flatMap((group) => group.map(({ name }) => [name, group])));
   },

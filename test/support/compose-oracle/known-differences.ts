@@ -43,17 +43,25 @@ const KNOWN: Readonly<Record<string, Rule>> = {
   ) => {
     const path = projectPathOf(service, subject) ?? '';
     const hasChanged = past.steps.some(({ files }) => files[path] !== past.steps[0]?.files[path]);
-    return kind === 'file' && /\/(edited|removed)\.txt$/.test(path) && hasChanged && warnsOf(path, past);
+    const isRemoved = past.steps.at(-1)?.files[path] === undefined;
+    const isNamed = warnsOf(path, past) || (isRemoved && warnsOf('unless a task has changed them', past));
+    return kind === 'file' && /\/(edited|removed)\.txt$/.test(path) && hasChanged && isNamed;
   },
 
-  'a changed service that shares the network of another changed one is replaced twice, with a warning': (
-    { kind, expected, found },
-    { name },
+  'a service is replaced with the one whose network it shares, with a warning': (
+    { kind, found },
+    { name, replicas },
     { reports },
-  ) =>
-    kind === 'count' &&
-    Number(found) === 2 * Number(expected) &&
-    warnsOf(`service ${name}: its tasks are replaced twice`, { reports: reports.slice(-1) }),
+  ) => {
+    const warning = reports
+      .at(-1)
+      ?.warnings.find((each) => each.startsWith(`service ${name}: its tasks are replaced`));
+    return (
+      kind === 'count' &&
+      warning !== undefined &&
+      Number(found) === replicas * (warning.includes('once more') ? 2 : 1)
+    );
+  },
 
   'pre_stop runs for each task that the plan replaces, where Compose leaves it out': (
     { subject, found },
@@ -77,7 +85,7 @@ function isPlanned({ name }: Service, { reports }: Past): boolean {
   return reports.at(-1)?.started.includes(name) === true;
 }
 
-function warnsOf(text: string, { reports }: Pick<Past, 'reports'>): boolean {
+function warnsOf(text: string, { reports }: Past): boolean {
   return reports.some(({ warnings }) => warnings.some((warning) => warning.includes(text)));
 }
 

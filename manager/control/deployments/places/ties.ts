@@ -16,7 +16,7 @@ import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
 import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
-import { groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
+import { groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
@@ -97,6 +97,7 @@ class Ties {
     const keysOf = (spec: ServiceSpec): string[] => [
       ...this.#foldersOf(spec),
       ...gatheringVolumesOf(this.#view, spec),
+      ...joinKeysOf(spec),
     ];
     for (const group of groupsOf(this.#specs, keysOf)) this.#tieGroup(group);
     return this.#ties;
@@ -158,7 +159,7 @@ class Ties {
     return { nodeIds: nodesOfTasks(view, service.spec), isTied: false };
   }
 
-  /** Returns false if no node suits all. `companions` share volumes with the services. */
+  /** Returns false if no node suits all. `companions` share volumes or namespaces with the services. */
   #tieTogether(
     specs: readonly ServiceSpec[],
     companions: readonly ServiceSpec[],
@@ -178,6 +179,7 @@ class Ties {
       all
         .flatMap((spec) => gatheringVolumesOf(this.#view, spec))
         .flatMap((name) => this.#view.volumes.get(name)?.data?.nodeId ?? []),
+      companions.flatMap((spec) => nodesOfTasks(this.#view, spec)),
       suitable,
     ]
       .map((ids) => ids.filter((id) => suitable.includes(id)))

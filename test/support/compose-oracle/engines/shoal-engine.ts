@@ -62,7 +62,8 @@ function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
   return {
     succeeded: code === 0,
     text: err,
-    warnings: [...Warnings, ...Dangers.map(formatProblem)],
+    // Nodes find conflicts of files during the deployment, so the plan lacks these warnings.
+    warnings: [...Warnings, ...Dangers.map(formatProblem), ...(err.match(/^Warning: .*/gm) ?? [])],
     started: [...starting.map(({ Name }) => Name), ...Jobs].map((name) => shortName(stack, name)),
   };
 }

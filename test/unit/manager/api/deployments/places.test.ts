@@ -266,7 +266,7 @@ test('places: a service that shares namespaces starts again only if the plan say
   await lab.deploy({ Services: pair(1) });
   t.regex(
     String((await lab.plan({ Services: pair(2) })).Warnings),
-    /^service app: its tasks are replaced twice/,
+    /^service app: its tasks are replaced with that of vpn.*once more/,
   );
   await lab.deploy({ Services: [pair(2)[0]] });
   const changed = lab.view.deployments.byStack('shop').at(-1)?.status.changed;
@@ -274,4 +274,17 @@ test('places: a service that shares namespaces starts again only if the plan say
     changed?.map(({ name, action }) => `${action} ${name}`),
     ['remove shop_app', 'update shop_vpn'],
   );
+});
+
+test('places: a new service with a host folder is tied to the node of the one whose namespaces it shares', async (t) => {
+  for (const on of ['w1', 'w2']) {
+    await using lab = await openLab();
+    await lab.deploy({
+      Services: [service('vpn', { task: { Placement: { Constraints: [`node.id==${on}`] } } })],
+    });
+    await lab.deploy({
+      Services: [service('vpn'), user('app', bind('/srv/a'), { Labels: { 'shoal.join.service': 'vpn' } })],
+    });
+    t.deepEqual(nodesOf(lab), [on, on]);
+  }
 });
