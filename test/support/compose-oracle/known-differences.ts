@@ -63,11 +63,14 @@ const KNOWN: Readonly<Record<string, Rule>> = {
     );
   },
 
-  'pre_stop runs for each task that the plan replaces, where Compose leaves it out': (
+  'pre_stop runs for each task that the plan stops, where docker compose up leaves it out': (
     { subject, found },
     service,
     past,
-  ) => subject === 'pre_stop' && /^ran( & ran)*$/.test(found ?? '') && isPlanned(service, past),
+  ) =>
+    subject === 'pre_stop' &&
+    /^ran( & ran)*$/.test(found ?? '') &&
+    past.reports.at(-1)?.changed.includes(service.name) === true,
 
   'a single file cannot be written to, with a warning': ({ kind, subject }, service, past) =>
     (kind === 'file' || kind === 'writable') &&
@@ -77,7 +80,9 @@ const KNOWN: Readonly<Record<string, Rule>> = {
 
 /** Returns the description of a known difference; undefined for all others. */
 export function explanationOf(difference: Difference, past: Past): string | undefined {
-  const service = past.steps.at(-1)?.services.find(({ name }) => name === difference.service);
+  const service = past.steps
+    .flatMap(({ services }) => services)
+    .findLast(({ name }) => name === difference.service);
   return service && Object.entries(KNOWN).find(([, applies]) => applies(difference, service, past))?.[0];
 }
 
