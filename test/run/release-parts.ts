@@ -81,7 +81,7 @@ export function jobsOfPart(part: Part, files: readonly SourceFile[], env: Job['e
 export function filesWithoutPart(files: readonly SourceFile[]): string[] {
   return files
     .filter((file) => isReleaseFile(file) || hasFullForm(file))
-    .filter((file) => !PARTS.some((part) => !part.usesNewestClients && isInPart(file, part)))
+    .filter((file) => !PARTS.some((part) => part.name !== 'newest-clients' && isInPart(file, part)))
     .map(({ path }) => path);
 }
 

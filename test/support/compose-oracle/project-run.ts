@@ -103,7 +103,7 @@ export class ProjectRun implements AsyncDisposable {
       const found = containers.map(({ service, isUp }) => (isUp ? service : `${service} (not up)`));
       if (found.sort().join() !== wanted.sort().join()) throw new Error(`found ${found.join(', ')}`);
       for (const container of containers)
-        if (!existsSync(`/proc/${await pidOf(container)}/root/tmp/ready`))
+        if (!existsSync(join(`/proc/${await pidOf(container)}/root`, 'tmp/ready')))
           throw new Error(`${container.service} is not ready`);
       return containers;
     };
