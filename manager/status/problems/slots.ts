@@ -17,6 +17,7 @@ import {
   newestOf,
   type Slot,
 } from '../../orchestrator/slots.ts';
+import { decideRestart } from '../../orchestrator/succession.ts';
 import { isReplaceable } from '../../orchestrator/update-progress.ts';
 import { obstacleKeyOf } from './nodes.ts';
 
@@ -58,7 +59,8 @@ export function doubtfulSlots(state: ServiceState): Slot[] {
 }
 
 /** Returns the last failure of a slot whose tasks keep failing. */
-export function crashLoopOf({ service }: ServiceState, slot: Slot, nowMs: number): CrashLoop | undefined {
+export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): CrashLoop | undefined {
+  const { service } = state;
   const newest = newestOf(slot);
   const { attempt: restarts = 0 } = newest;
   if (restarts < FAILURES_MIN || hasSucceeded(service, newest)) return undefined;
@@ -66,7 +68,10 @@ export function crashLoopOf({ service }: ServiceState, slot: Slot, nowMs: number
   const failed = listed.slice(-FAILURES_MIN);
   // With a short task history, the successor's creation dates the last failure.
   const fromMs = failed[0] === undefined ? newest.createdAtMs : endedAtMs(failed[0]);
-  if (nowMs - fromMs > FAILURES_WINDOW_MS || !isActive(newest)) return undefined;
+  // A task that is rejected before its start gets its successor only after the restart delay.
+  const goesOn =
+    isActive(newest) || (endedByItself(newest) && decideRestart(state, slot, nowMs).kind !== 'never');
+  if (nowMs - fromMs > FAILURES_WINDOW_MS || !goesOn) return undefined;
   const neededMs = Math.max(RECOVERED_MS, ...failed.map((task) => 2 * ranMs(task, endedAtMs(task))));
   if (ranMs(newest, nowMs) >= neededMs) return undefined;
   return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts };

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { findProblems } from '#manager/status/problems/find.ts';
-import { LOGIN_REFUSED_ERROR } from '#proto/types/states.ts';
+import type { Task } from '#proto/types/objects.ts';
+import { LOGIN_REFUSED_ERROR, TaskState } from '#proto/types/states.ts';
 import { deployed, spec } from '../orchestrator/deployments/simulated-stack.ts';
 
 test('status: a refused login is named with its remedy, until a task runs', (t) => {
@@ -18,6 +19,10 @@ test('status: a refused login is named with its remedy, until a task runs', (t) 
       next: 'docker login docker.io && docker service update --with-registry-auth shop_web',
     },
   ]);
-  sim.advance(55_000);
+  const held = sim.tasksOf('web').find(({ desired }) => desired === TaskState.Ready) as Task;
+  sim.report(held, { state: TaskState.Rejected, error: `pull access denied${LOGIN_REFUSED_ERROR}` });
+  sim.advance(1);
+  t.like(problems(), [{ kind: 'login-refused' }], 'also while the slot waits for its next task');
+  sim.advance(120_000);
   t.false(problems().some(({ kind }) => kind === 'login-refused'));
 });
