@@ -50,7 +50,13 @@ export async function loadStack(
     .map((name) => serviceNameOf(project, name));
   return {
     ...translation,
-    stack: { ...translation.stack, ...startsOf(project), Inactive, UnsetVariables },
+    stack: {
+      ...translation.stack,
+      ...startsOf(project),
+      Inactive,
+      UnsetVariables,
+      Directory: project.directory,
+    },
     name: project.stack,
     directory: project.directory,
     uploads,

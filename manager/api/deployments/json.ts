@@ -33,6 +33,8 @@ export interface StackJson {
   readonly MayEnd?: readonly string[];
   /** Services whose order start-first also holds for volumes without a name, to which two tasks then write. */
   readonly StartsFirst?: readonly string[];
+  /** The project's folder on the client. The deployment is refused while a container outside services writes to a part that it copies. */
+  readonly Directory?: string;
   /** The deployment is refused if the running stack has a value at one of these places. */
   readonly UnsetVariables?: readonly UnsetVariableJson[];
 }

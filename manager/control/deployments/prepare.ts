@@ -46,7 +46,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const wanted = prepareServices(draft, request, { secret: secret.used, config: config.used });
   const { services: storable, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
-  const services = withPlaces(draft, storable, staying, request.survey);
+  const services = withPlaces(draft, storable, staying, request);
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);

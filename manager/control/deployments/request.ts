@@ -23,6 +23,8 @@ export interface StackRequest {
   /** The names of the services whose owner has asked for the order start-first. */
   readonly startsFirst?: readonly string[];
   readonly unsetVariables?: readonly UnsetVariable[];
+  /** The project's folder on the client, which may run on a node. */
+  readonly directory?: string | undefined;
   /** By the name and digest of each image; absent until the images are pinned. */
   readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;

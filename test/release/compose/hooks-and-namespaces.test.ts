@@ -18,7 +18,7 @@ class Project {
     this.#cluster = cluster;
     this.#stack = stack;
     this.#out = join(cluster.folder, 'out');
-    mkdirSync(this.#out);
+    for (const folder of [this.#out, join(cluster.folder, 'project')]) mkdirSync(folder);
   }
 
   /** A service on m1 that has the test's folder as /out. */
@@ -28,7 +28,7 @@ class Project {
   }
 
   tryDeploy(services: object, others: object = {}): Promise<DockerAnswer> {
-    const file = join(this.#cluster.folder, 'compose.yaml');
+    const file = join(this.#cluster.folder, 'project/compose.yaml');
     writeFileSync(file, JSON.stringify({ name: this.#stack, services, ...others }));
     return this.#cluster.tryShoal('m1', ['deploy', '-f', file, '--yes', '--observe', '0s']);
   }

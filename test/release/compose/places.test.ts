@@ -1,5 +1,5 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import test from 'ava';
 import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { JOURNAL_IMAGE, otherWorker, VolumeLab } from '#test/support/e2e/volume-lab.ts';
@@ -29,7 +29,8 @@ function fileOf(stack: string, mount: string, deploy: object = {}, more: object 
     deploy: { placement: { constraints: ['node.role==worker'] }, ...deploy },
     ...more,
   };
-  const file = join(lab.folder, `${stack}.yaml`);
+  const file = join(lab.folder, 'project', `${stack}.yaml`);
+  mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, JSON.stringify({ services: { web }, volumes: { files: {} } }));
   return file;
 }
@@ -111,6 +112,16 @@ test.serial(
     t.deepEqual((await lab.running('both_web', 2)).journal, [node, node, node, node, other, other]);
   },
 );
+
+test.serial("a project's folder is not copied while a plain container writes to it", async (t) => {
+  const file = fileOf('copied', './db');
+  await lab.docker('m1', 'run', '-d', '--name', 'local', '-v', `${dirname(file)}/db:/data`, JOURNAL_IMAGE);
+  await t.throwsAsync(deploy('copied', file), {
+    message: /container local on m1 writes to the project's folder/,
+  });
+  await lab.docker('m1', 'stop', 'local');
+  t.regex(await deploy('copied', file), /succeeded/);
+});
 
 test.serial(
   'host folder: is refused beside a plain container, then keeps its task on a drained node',

@@ -1,9 +1,10 @@
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { StackRequest } from '../request.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { checkCommonNode, withSharedVolumes } from './shared-volumes.ts';
 import { checkStorage } from './storage.ts';
-import { NO_SURVEY, type Survey } from './survey.ts';
+import { NO_SURVEY } from './survey.ts';
 import { withTies } from './ties.ts';
 import { checkPlainWriters } from './writers.ts';
 
@@ -12,13 +13,13 @@ export function withPlaces(
   draft: StackDraft,
   specs: readonly ServiceSpec[],
   staying: readonly Service[],
-  survey: Survey = NO_SURVEY,
+  { survey = NO_SURVEY, directory }: StackRequest,
 ): ServiceSpec[] {
   const others = staying.map(({ spec }) => spec);
   const sharing = specs.map((spec) => withSharedVolumes(draft.view, spec));
   const placed = withTies(draft, sharing, others, survey);
   checkCommonNode(draft, placed, others);
   checkStorage(draft, specs, survey);
-  checkPlainWriters(draft, specs, survey);
+  checkPlainWriters(draft, specs, survey, directory);
   return placed;
 }

@@ -19,6 +19,8 @@ export interface NewData {
   readonly service: string;
   readonly volumes: readonly string[];
   readonly paths: readonly string[];
+  /** The folders of the project that fill these volumes, such as `./db`. */
+  readonly folders: readonly string[];
 }
 
 /** Leaves out what the stack mounts already: refusing would not end a second writer, and only block repairs. */
@@ -31,6 +33,9 @@ export function newDataOf(view: StoreView, stack: string, specs: readonly Servic
       service: spec.name,
       volumes: writtenVolumesOf(spec).filter(isNew),
       paths: writtenPathsOf(spec).filter(isNew),
+      folders: volumeMountsOf(spec).flatMap(
+        ({ source, volume }) => (isNew(source) && volumeSettingsOf(volume).folder) || [],
+      ),
     }))
     .filter(({ volumes, paths }) => volumes.length + paths.length > 0);
 }
@@ -46,14 +51,19 @@ function writtenPathsOf(spec: ServiceSpec): string[] {
   return hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []));
 }
 
-export function checkPlainWriters(draft: StackDraft, specs: readonly ServiceSpec[], survey: Survey): void {
+export function checkPlainWriters(
+  draft: StackDraft,
+  specs: readonly ServiceSpec[],
+  survey: Survey,
+  directory: string | undefined,
+): void {
   const { view, stack, findings } = draft;
   const containers = survey.nodes.flatMap(({ nodeId, containers }) =>
     containers.map((each) => ({ ...each, nodeId })),
   );
   for (const data of newDataOf(view, stack, specs))
     for (const container of containers) {
-      const conflict = conflictOf(view, stack, data, container);
+      const conflict = conflictOf(view, data, container) ?? copyConflictOf(stack, directory, data, container);
       if (conflict === undefined) continue;
       const node = nodeNameOf(view.nodes, container.nodeId);
       const who = survey.isConfined ? 'a container outside services' : `container ${container.name}`;
@@ -66,21 +76,34 @@ export function checkPlainWriters(draft: StackDraft, specs: readonly ServiceSpec
     }
 }
 
-function conflictOf(
-  view: StoreView,
-  stack: string,
-  data: NewData,
-  container: PlainContainer,
-): { readonly what: string; readonly more: string } | undefined {
+interface Conflict {
+  readonly what: string;
+  readonly more: string;
+}
+
+function conflictOf(view: StoreView, data: NewData, container: PlainContainer): Conflict | undefined {
   const isOverlapping = (name: string): boolean => volumeSettingsOf(view.volumes.get(name)).allowsOverlap;
   const volume = data.volumes.find((name) => container.volumes.includes(name) && !isOverlapping(name));
   const kept = '; the service then continues with that data. If both may write, give';
   if (volume !== undefined)
     return { what: `volume ${volume}`, more: `${kept} the volume the label shoal.volume.overlap=true` };
   const path = data.paths.find((own) => container.paths.some((other) => isWithin(other, own)));
-  if (path !== undefined)
-    return { what: `host folder ${path}`, more: `${kept} the service ${FREEING_LABEL} in deploy.labels` };
-  const folder = data.volumes.length > 0 ? relativeFolderOf(stack, data.service, container) : undefined;
+  if (path === undefined) return undefined;
+  return { what: `host folder ${path}`, more: `${kept} the service ${FREEING_LABEL} in deploy.labels` };
+}
+
+/** Finds a container that writes to the client's own folder, or to another checkout of the project. */
+function copyConflictOf(
+  stack: string,
+  directory: string | undefined,
+  data: NewData,
+  container: PlainContainer,
+): Conflict | undefined {
+  const copied =
+    directory === undefined ? [] : data.folders.map((each) => normalPath(`${directory}/${each}`));
+  const folder =
+    copied.find((own) => container.paths.some((other) => isWithin(other, own))) ??
+    (data.volumes.length > 0 ? relativeFolderOf(stack, data.service, container) : undefined);
   return folder === undefined
     ? undefined
     : { what: `the project's folder ${folder}`, more: ', so that its files are copied at rest' };

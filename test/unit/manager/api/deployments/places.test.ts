@@ -222,7 +222,11 @@ test('places: a plain container that writes to new data is refused, with the com
   const problems = (mount: object, writes: object): string => {
     const containers = [{ name: 'shop-db-1', labels, volumes: [], paths: [], ...writes }];
     return String(
-      surveyed(lab, { Services: [user('db', mount)] }, { w1: { containers } }).problems?.map(formatProblem),
+      surveyed(
+        lab,
+        { Services: [user('db', mount)], Directory: '/opt/blog' },
+        { w1: { containers } },
+      ).problems?.map(formatProblem),
     );
   };
   t.regex(
@@ -234,6 +238,9 @@ test('places: a plain container that writes to new data is refused, with the com
     /host folder \/srv\/db: run "docker stop shop-db-1"/,
   );
   t.regex(problems(UPLOADS, { paths: ['/opt/shop/db'] }), /the project's folder \/opt\/shop\/db/);
+  const copied = { ...UPLOADS, VolumeOptions: { Labels: { 'shoal.volume.folder': './db' } } };
+  t.regex(problems(copied, { paths: ['/opt/blog/db'], labels: {} }), /the project's folder \/opt\/blog\/db:/);
+  t.is(problems(copied, { paths: ['/opt/blog/logs'], labels: {} }), '');
   t.is(problems(bind('/srv/db'), { paths: ['/srv/db2'] }), '');
   await lab.deploy({ Services: [user('db', UPLOADS)] });
   t.is(problems(UPLOADS, { volumes: ['shop_uploads'] }), '', 'what the stack mounts already passes');
