@@ -1,3 +1,5 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { certificateWarnings } from '../../certificates/status.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
 import { Findings, type Problem } from '../../control/deployments/problems.ts';
@@ -7,6 +9,7 @@ import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
 import { newObstacles } from '../../leader/volume-forecast.ts';
 import { changesTasks } from '../../orchestrator/deployments/wanted-spec.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
+import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { routeDangers, routePlans } from '../ingress/plan.ts';
@@ -105,18 +108,31 @@ async function taskEffects(
   const { isComplete, problems } = await forecastStack(copy, prepared, outline, signal);
   const Interrupted = interruptions();
   const after = copy.view();
+  const affected = [...new Set([...ids, ...servicesMovingWith(before, after, ids)])];
   const used = new Set(
-    [before, after].flatMap(({ volumes }) => ids.flatMap((id) => volumes.byService(id))).map(({ id }) => id),
+    [before, after]
+      .flatMap(({ volumes }) => affected.flatMap((id) => volumes.byService(id)))
+      .map(({ id }) => id),
   );
   const obstacles = await newObstacles(before, after, copy.nowMs);
   const volumes = volumeDifferences(before, after, obstacles).filter(({ Name }) => used.has(Name));
   return {
-    Services: serviceDifferences(before, after, ids),
+    Services: serviceDifferences(before, after, affected),
     ...(volumes.length > 0 && { Volumes: volumes }),
     ...(Interrupted.length > 0 && { Interrupted }),
     Complete: isComplete,
     Problems: problems,
   };
+}
+
+/** Returns the services that must follow if these take a volume to another node. */
+function servicesMovingWith(before: StoreView, after: StoreView, ids: readonly ServiceId[]): ServiceId[] {
+  const hasMoved = ({ id, data }: Volume): boolean =>
+    (before.volumes.get(id)?.data?.nodeId ?? data?.nodeId) !== data?.nodeId;
+  const moved = new Set(ids.flatMap((id) => after.volumes.byService(id)).filter(hasMoved));
+  return [...moved]
+    .flatMap((volume) => nextTasksOf(after, groupOf(after, volume)))
+    .map(({ serviceId }) => serviceId);
 }
 
 /** During an upgrade, nodes of an older release may be unable to read the deployment or one of its services. */

@@ -68,9 +68,18 @@ const KNOWN: Readonly<Record<string, Rule>> = {
     service,
     past,
   ) =>
-    subject === 'pre_stop' &&
-    /^ran( & ran)*$/.test(found ?? '') &&
-    past.reports.at(-1)?.changed.includes(service.name) === true,
+    subject === 'pre_stop' && /^ran( & ran)*$/.test(found ?? '') && actionsOf(service.name, past).length > 0,
+
+  'services stop while their volume moves to a new user, and the plan lists them': (
+    { moment, kind, subject, found },
+    { name, replicas },
+    past,
+  ) =>
+    kind === 'count'
+      ? found === String(replicas) && actionsOf(name, past).includes('move')
+      : moment === 'start' &&
+        kind === 'name' &&
+        actionsOf(subject.split(':')[0] ?? '', past).includes('move'),
 
   'a single file cannot be written to, with a warning': ({ kind, subject }, service, past) =>
     (kind === 'file' || kind === 'writable') &&
@@ -88,6 +97,10 @@ export function explanationOf(difference: Difference, past: Past): string | unde
 
 function isPlanned({ name }: Service, { reports }: Past): boolean {
   return reports.at(-1)?.started.includes(name) === true;
+}
+
+function actionsOf(service: string, { reports }: Past): readonly string[] {
+  return reports.at(-1)?.actions.get(service) ?? [];
 }
 
 function warnsOf(text: string, { reports }: Past): boolean {

@@ -49,7 +49,7 @@ export class ProjectRun implements AsyncDisposable {
 
   /** Brings a version up, lets each server write to its mounts, and returns what all programs have seen. */
   async take(step: Step): Promise<Outcome> {
-    let report: Report = { succeeded: false, text: '', warnings: [], started: [], changed: [] };
+    let report: Report = { succeeded: false, text: '', warnings: [], started: [], actions: new Map() };
     try {
       if (step.crashed !== undefined) await this.#crash(step, step.crashed);
       this.#writeFiles(filesOf(this.#history, step));

@@ -54,7 +54,7 @@ export async function startComposeEngine(
     hostFolder: join(dockerd.folder, 'host'),
     async up(checkout) {
       const { code, out, err } = await compose(checkout, 'up', '--detach', '--remove-orphans');
-      return { succeeded: code === 0, text: out + err, warnings: [], started: [], changed: [] };
+      return { succeeded: code === 0, text: out + err, warnings: [], started: [], actions: new Map() };
     },
     down: async (checkout) => void (await compose(checkout, 'down', '--volumes', '--remove-orphans')),
   };

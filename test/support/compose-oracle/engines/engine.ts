@@ -29,8 +29,8 @@ export interface Report {
   readonly warnings: readonly string[];
   /** The services of which Shoal's plan starts or replaces a task. */
   readonly started: readonly string[];
-  /** Those of which it changes any task. */
-  readonly changed: readonly string[];
+  /** What it does with the tasks of each service. */
+  readonly actions: ReadonlyMap<string, readonly string[]>;
 }
 
 /** Runs Compose projects. It has the images, and its containers reach the witness. */

@@ -65,6 +65,8 @@ function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
     // Nodes find conflicts of files during the deployment, so the plan lacks these warnings.
     warnings: [...Warnings, ...Dangers.map(formatProblem), ...(err.match(/^Warning: .*/gm) ?? [])],
     started: [...starting.map(({ Name }) => Name), ...Jobs].map((name) => shortName(stack, name)),
-    changed: Services.filter(({ Tasks }) => Tasks.length > 0).map(({ Name }) => shortName(stack, Name)),
+    actions: new Map(
+      Services.map(({ Name, Tasks }) => [shortName(stack, Name), Tasks.map(({ Action }) => Action)]),
+    ),
   };
 }

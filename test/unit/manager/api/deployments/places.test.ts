@@ -295,3 +295,11 @@ test('places: a new service with a host folder is tied to the node of the one wh
     t.deepEqual(nodesOf(lab), [on, on]);
   }
 });
+
+test('places: the plan names the unchanged services that move with a volume', async (t) => {
+  await using lab = await openLab();
+  await lab.deploy({ Services: [user('web', UPLOADS)] });
+  const on = nodesOf(lab)[0] === 'w1' ? 'w2' : 'w1';
+  const { Services } = await lab.plan({ Services: [user('web', UPLOADS), user('worker', UPLOADS, { on })] });
+  t.like(Services[0], { Name: 'shop_web', Action: 'none', Tasks: [{ Action: 'move', To: on }] });
+});
