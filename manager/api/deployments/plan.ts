@@ -7,6 +7,7 @@ import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { withSourcesOf } from '../../control/stacks/built-images.ts';
 import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
 import { newObstacles } from '../../leader/volume-forecast.ts';
+import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
 import { changesTasks } from '../../orchestrator/deployments/wanted-spec.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
@@ -108,7 +109,8 @@ async function taskEffects(
   const { isComplete, problems } = await forecastStack(copy, prepared, outline, signal);
   const Interrupted = interruptions();
   const after = copy.view();
-  const affected = [...new Set([...ids, ...servicesMovingWith(before, after, ids)])];
+  const sharing = withPartners(after, ids);
+  const affected = withPartners(after, [...sharing, ...servicesMovingWith(before, after, sharing)]);
   const used = new Set(
     [before, after]
       .flatMap(({ volumes }) => affected.flatMap((id) => volumes.byService(id)))
@@ -123,6 +125,15 @@ async function taskEffects(
     Complete: isComplete,
     Problems: problems,
   };
+}
+
+/** Adds the services that share namespaces, and so a node, with these. */
+function withPartners(view: StoreView, ids: readonly ServiceId[]): ServiceId[] {
+  const group = sharingGroupOf(
+    view,
+    ids.flatMap((id) => view.services.get(id) ?? []),
+  );
+  return [...new Set([...ids, ...group.map(({ id }) => id)])];
 }
 
 /** Returns the services that must follow if these take a volume to another node. */

@@ -303,3 +303,17 @@ test('places: the plan names the unchanged services that move with a volume', as
   const { Services } = await lab.plan({ Services: [user('web', UPLOADS), user('worker', UPLOADS, { on })] });
   t.like(Services[0], { Name: 'shop_web', Action: 'none', Tasks: [{ Action: 'move', To: on }] });
 });
+
+test('places: the plan names the unchanged service that moves to the volume of a new joiner', async (t) => {
+  await using lab = await openLab();
+  await lab.deploy({ Services: [service('vpn')] });
+  const on = nodesOf(lab)[0] === 'w1' ? 'w2' : 'w1';
+  const old = [service('vpn'), user('web', UPLOADS, { on })];
+  await lab.deploy({ Services: old });
+  const joiner = user('app', UPLOADS, { Labels: { 'shoal.join.service': 'vpn' } });
+  const { Services } = await lab.plan({ Services: [...old, joiner] });
+  t.like(
+    Services.find(({ Name }) => Name === 'shop_vpn'),
+    { Tasks: [{ Action: 'move', To: on }] },
+  );
+});
