@@ -29,6 +29,7 @@ import type {
 } from './node-network.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange, withRoutes } from './plan/choose.ts';
 import type { Directory } from './plan/directory.ts';
+import { narrowListenersOf } from './plan/listeners.ts';
 import { checkBridge } from './plan/local.ts';
 import type { InstanceNames } from './plan/names.ts';
 import { meshAddressOf, RESOLVER_ADDRESS } from './plan/sandbox.ts';
@@ -234,15 +235,26 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return inboundConnections(pid, { tcp: new Set(ports), sctp: new Set() }, isNode);
   }
 
+  async reachListeners(containerId: string, pid: number, ports: readonly number[]): Promise<void> {
+    const before = this.#wanted.sandboxes.get(containerId);
+    if (before === undefined) return;
+    const known = before.narrowListeners ?? [];
+    const unknown = ports.filter((port) => !known.some((each) => each.port === port));
+    const found = narrowListenersOf(before, openSockets(pid, 'tcp'), unknown);
+    if (found.length > 0) await this.#extend(before, { ...before, narrowListeners: [...known, ...found] });
+  }
+
   whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined {
     const sockets = openSockets(pid, 'tcp');
     // In the host's network, requests go to the node's address; otherwise to an address that the program does not know.
-    const reached = this.#wanted.sandboxes.has(containerId) ? ['all'] : ['all', 'one'];
+    const sandbox = this.#wanted.sandboxes.get(containerId);
+    const reached = sandbox === undefined ? ['all', 'one'] : ['all'];
     for (const port of ports) {
       const bindings = sockets.filter((one) => one.port === port).map(({ address }) => bindingOf(address));
       if (bindings.length === 0) return `nothing listens on port ${port}/tcp`;
       if (bindings.some((binding) => reached.includes(binding))) continue;
-      const where = bindings.includes('one') ? 'one address' : 'localhost';
+      if (sandbox?.narrowListeners?.some((each) => each.port === port)) continue;
+      const where = bindings.includes('one') ? 'an address that routes do not reach' : 'localhost';
       return `port ${port}/tcp is open only at ${where}: let the program listen on 0.0.0.0`;
     }
     return undefined;

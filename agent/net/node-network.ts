@@ -186,6 +186,8 @@ export interface NodeNetwork extends AsyncDisposable {
   detach(containerId: string, networkId: string): Promise<Sandbox>;
   /** Gives a running container mesh addresses for the HTTP routes of a service. Its connections and its way out stay. */
   admitRoutes(containerId: string, serviceId: string): Promise<Sandbox>;
+  /** Leads routes to a program that listens on these TCP ports only at the container's address on one of its networks. */
+  reachListeners(containerId: string, pid: number, ports: readonly number[]): Promise<void>;
   /** Returns why ingress nodes cannot connect to these TCP ports of a container; undefined if they can. */
   whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined;
   /** Counts the connections of ingress nodes to these TCP ports; in the host's network, those of all clients. */

@@ -19,7 +19,7 @@ const WITHOUT_NETWORK =
 export interface ContainerRoutesModules {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
   readonly containers: Pick<Containers, 'imagePorts' | 'admitRoutes'>;
-  readonly network: Pick<NodeNetwork, 'whyUnreachable' | 'routeConnections'>;
+  readonly network: Pick<NodeNetwork, 'reachListeners' | 'whyUnreachable' | 'routeConnections'>;
   /** Returns the task's container, if it exists. */
   readonly container: () => ContainerSummary | undefined;
 }
@@ -49,12 +49,15 @@ export class ContainerRoutes implements TaskRoutes {
   }
 
   async admit(): Promise<void> {
-    if (!this.hasRoutes || this.#imagePorts !== undefined) return;
-    const { containers, container } = this.#modules;
+    if (!this.hasRoutes) return;
+    const { containers, container, network } = this.#modules;
     const found = container();
     if (found?.state.Running !== true) return;
-    await containers.admitRoutes(found.id, this.#context.task.serviceId);
-    this.#imagePorts = await containers.imagePorts(found.id);
+    if (this.#imagePorts === undefined) {
+      await containers.admitRoutes(found.id, this.#context.task.serviceId);
+      this.#imagePorts = await containers.imagePorts(found.id);
+    }
+    await network.reachListeners(found.id, found.state.Pid, portsOf(this.#routes, this.#imagePorts));
   }
 
   /** Throws FAILED_PRECONDITION if a route could never reach the new container. Its task must not replace one that serves. */

@@ -28,6 +28,12 @@ export interface AttachmentRecord {
   readonly overlay?: NetworkInfo;
 }
 
+export interface Listener {
+  /** IPv4. */
+  readonly address: string;
+  readonly port: number;
+}
+
 /** The wanted state of a container's sandbox: the request and the assigned values. */
 export interface SandboxRecord {
   readonly containerId: string;
@@ -43,6 +49,8 @@ export interface SandboxRecord {
   readonly mesh: boolean;
   /** The service whose HTTP routes reach the container. It stays when the service loses its routes. */
   readonly routedService?: string;
+  /** The ports of routes on which the program listens only at one of the container's addresses. */
+  readonly narrowListeners?: readonly Listener[];
   /** Number of the container's block of mesh addresses, 1 to MESH_SLOTS_MAX. */
   readonly slot?: number;
   readonly dns?: readonly string[];

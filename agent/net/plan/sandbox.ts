@@ -22,6 +22,7 @@ import {
   route6,
   routingSettings,
 } from './items.ts';
+import { listenerRules, listenersTable } from './listeners.ts';
 import { bridgeCidr, bridgeDevice, bridgeMac, bridgeMtu, macvlanItems } from './local.ts';
 import { gatewayLink, outerVethName, ROUTE_DEVICE, routeLink, routerNamespace } from './names.ts';
 import { type AttachmentRecord, deviceOf, isForRoutesOnly, type SandboxRecord } from './sandbox-record.ts';
@@ -94,11 +95,13 @@ export function sandboxFragment(context: PlanContext, locals: Locals, sandbox: S
 
 function merge(old: FragmentPart | undefined, more: Partial<FragmentPart>): FragmentPart {
   const settings = more.settings ?? old?.settings;
+  const base = more.base ?? old?.base;
   return {
     items: [...(old?.items ?? []), ...(more.items ?? [])],
     chains: [...(old?.chains ?? []), ...(more.chains ?? [])],
     elements: [...(old?.elements ?? []), ...(more.elements ?? [])],
     ...(settings === undefined ? {} : { settings }),
+    ...(base === undefined ? {} : { base }),
   };
 }
 
@@ -182,6 +185,12 @@ function addMeshLink(add: Add, context: PlanContext, locals: Locals, sandbox: Sa
   add(id, { items: isGateway ? gatewayInside(mesh, first, isDefault) : routeLinkInside(mesh, first) });
   if (!isDefault && sandbox.routedService !== undefined)
     add(id, { items: answerRoute(mesh, first, ends.inner) });
+  const { narrowListeners: listeners } = sandbox;
+  if (listeners !== undefined)
+    add(id, {
+      base: listenersTable(blockOf(first), listeners),
+      items: isDefault ? [] : listenerRules(listeners, ANSWER_TABLE),
+    });
   // Without this, the container could reach services of the node at link-local addresses.
   if (sandbox.attachments.some((on) => on.ipv6 !== undefined))
     add(id, { items: [deviceSetting(ends.inner, 'disable_ipv6', 1, 'ipv6')] });

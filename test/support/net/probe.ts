@@ -38,7 +38,9 @@ async function serve(name: string, port: number): Promise<void> {
 
 /** Accepts TCP connections at one address only. */
 function listenAt(host: string, port: number): Promise<void> {
-  return new Promise((resolve) => net.createServer().listen({ host, port }, resolve));
+  return new Promise((resolve) =>
+    http.createServer((_, response) => response.end(host)).listen({ host, port }, resolve),
+  );
 }
 
 async function answerUdp(socket: dgram.Socket, name: string, port: number): Promise<void> {

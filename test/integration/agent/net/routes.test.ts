@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { LocalNetwork, Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import { addressOfTask } from '#proto/types/ingress/task-target.ts';
 import { meshNodeAddress } from '#proto/types/mesh.ts';
@@ -122,6 +123,22 @@ test.serial('a container on an internal network cannot leave it from a mesh addr
   t.deepEqual(await Promise.all(answers), ['silence', 'silence']);
 });
 
+const NARROW_PORT = 82;
+
+test.serial('nodes reach a program that listens only at the address of its host name', async (t) => {
+  for (const { sandbox, web } of [bridged, ...others]) {
+    const own = withoutPrefixLength(sandbox.attachments[0]?.address ?? '');
+    await web.call('listenAt', own, NARROW_PORT);
+    await topology.node(2).net('reachListeners', sandbox.containerId, web.pid, [80, NARROW_PORT]);
+    t.is(
+      await topology.node(2).net('whyUnreachable', sandbox.containerId, web.pid, [NARROW_PORT]),
+      undefined,
+    );
+    for (const [at, host] of hosts.entries())
+      t.is(await host.call('ask', addressFor(at + 1, sandbox), NARROW_PORT), own);
+  }
+});
+
 test.serial('a new daemon keeps the way to the tasks', async (t) => {
   const tasks = [bridged, ...others];
   const node = topology.node(2);
@@ -130,6 +147,7 @@ test.serial('a new daemon keeps the way to the tasks', async (t) => {
     tasks.map(({ sandbox }) => sandbox),
   );
   for (const task of tasks) t.deepEqual(await askFromNodes(task), answersOf(task));
+  t.regex(await (hosts[0] as Remote).call('ask', addressFor(1, bridged.sandbox), NARROW_PORT), /^172/);
   t.deepEqual(await node.net('admitRoutes', bridged.sandbox.containerId, 'web'), bridged.sandbox);
   t.deepEqual(await node.driver.call('warnings'), []);
 });
@@ -155,10 +173,8 @@ test.serial('a port counts as reachable when the program listens on all addresse
   const why = (...ports: number[]) =>
     topology.node(2).net('whyUnreachable', sandbox.containerId, web.pid, ports);
   await web.call('listenAt', '127.0.0.1', 81);
-  await web.call('listenAt', '10.0.1.21', 82);
   t.is(await why(80), undefined);
   t.regex((await why(80, 81)) ?? '', /^port 81\/tcp is open only at localhost/);
-  t.regex((await why(82)) ?? '', /^port 82\/tcp is open only at one address/);
   t.is(await why(83), 'nothing listens on port 83/tcp');
 });
 
