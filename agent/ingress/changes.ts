@@ -7,6 +7,7 @@ import {
   planPath,
   serverArguments,
 } from './plan/plan-files.ts';
+import { wildcardExceptions } from './plan/wildcard-exceptions.ts';
 
 /* The differences between two plans, as commands of HAProxy's runtime API. */
 
@@ -35,6 +36,11 @@ export function needsReload(before: IngressPlan, after: IngressPlan): boolean {
     !haveSame(before.backends, after.backends, (a, b) => a.section === b.section) ||
     !haveSame(before.maps, after.maps, () => true) ||
     (before.defaultCertificate === undefined) !== (after.defaultCertificate === undefined) ||
+    !haveSame(
+      wildcardExceptions(before.certificates),
+      wildcardExceptions(after.certificates),
+      (a, b) => `${a}` === `${b}`,
+    ) ||
     changedCertificates(before, after).some(({ file }) => (file?.pem.length ?? 0) > PEM_LENGTH_MAX)
   );
 }

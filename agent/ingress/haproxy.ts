@@ -41,7 +41,7 @@ const LOG_BYTES_MAX = 256 * 1024;
 
 /** Starts, finds and reloads the HAProxy of this node. Calls that change it must not overlap. */
 export class Haproxy implements Disposable {
-  readonly #master: Master;
+  readonly master: Master;
   readonly #opts: HaproxyOpts;
   readonly #modules: HaproxyModules;
   readonly #folder: IngressFolder;
@@ -53,7 +53,7 @@ export class Haproxy implements Disposable {
     this.#modules = modules;
     this.#folder = new IngressFolder(opts.folder);
     this.#logFile = join(opts.folder, 'haproxy.log');
-    this.#master = new Master(join(opts.folder, MASTER_SOCKET), modules.clock);
+    this.master = new Master(join(opts.folder, MASTER_SOCKET), modules.clock);
   }
 
   /** Returns the worker, and waits for one that is being restarted. If it returns undefined, no process runs. */
@@ -65,7 +65,7 @@ export class Haproxy implements Disposable {
     const found = await this.#poll(NO_WORKER_MS_MAX, signal, async () => {
       const worker = await this.#connect();
       if (worker !== undefined || haproxyProcesses(this.#opts.folder).length === 0) return { worker };
-      const status = await this.#master.status();
+      const status = await this.master.status();
       return status !== undefined && status.worker === undefined ? { worker } : undefined;
     });
     if (found?.worker === undefined) await killHaproxy(this.#opts, this.#modules.clock);
@@ -127,12 +127,12 @@ export class Haproxy implements Disposable {
 
   /** Returns the open requests and WebSockets of each service, in all workers; undefined if they are unknown. */
   async openRequests(): Promise<ReadonlyMap<ServiceId, number> | undefined> {
-    const status = await this.#master.status();
+    const status = await this.master.status();
     const assignment = this.#worker?.loaded?.plan.assignment;
     if (status?.worker === undefined || assignment === undefined) return undefined;
     const answers: string[] = [];
     for (const pid of [status.worker, ...status.oldWorkers]) {
-      const stats = await this.#master.askWorker(pid, SHOW_BACKENDS);
+      const stats = await this.master.askWorker(pid, SHOW_BACKENDS);
       if (!stats.startsWith('#') && signalPid(pid, 0)) return undefined;
       answers.push(stats);
     }
@@ -158,22 +158,20 @@ export class Haproxy implements Disposable {
     loop.once('error', (error) => (reason = error.message)).once('exit', () => (reason = this.#lastAlert()));
     return await this.#await('does not start', signal, async () => {
       if (reason !== undefined) throw failure(`cannot start: ${reason}`);
-      return (await this.#master.status())?.worker;
+      return (await this.master.status())?.worker;
     });
   }
 
   /** Returns the new worker's pid. */
   async #reload(write: () => void, signal: AbortSignal): Promise<number> {
     // A master that loads a configuration does not answer, and would lose the signal.
-    const before = await this.#await('has a master that does not answer', signal, () =>
-      this.#master.status(),
-    );
+    const before = await this.#await('has a master that does not answer', signal, () => this.master.status());
     write();
     this.#truncateLog();
     signalPid(before.pid, 'SIGUSR2');
     const { worker } = await this.#await('does not finish its reload', signal, async () => {
       if (!signalPid(before.pid, 0)) throw failure(`has ended during a reload: ${this.#lastAlert()}`);
-      const status = await this.#master.status();
+      const status = await this.master.status();
       return status?.reloads === before.reloads ? undefined : status;
     });
     if (worker !== undefined && worker !== before.worker) return worker;
@@ -182,10 +180,10 @@ export class Haproxy implements Disposable {
   }
 
   async #limitOldWorkers(): Promise<void> {
-    const old = (await this.#master.status())?.oldWorkers ?? [];
+    const old = (await this.master.status())?.oldWorkers ?? [];
     if (old.length <= (this.#opts.oldWorkersMax ?? OLD_WORKERS_MAX)) return;
     // The newest one is still finishing ordinary requests.
-    const pid = await this.#master.leastUsed(old.slice(0, -1));
+    const pid = await this.master.leastUsed(old.slice(0, -1));
     if (pid === undefined) return;
     this.#modules.log.warn('haproxy has too many old workers, closing the connections of one', {
       worker: pid,

@@ -14,6 +14,8 @@ export interface IngressModules
     Omit<RequestLogModules, 'openRequests'> {
   /** On disk, unlike HAProxy's own folder. */
   readonly accessLogFolder: string;
+  /** Returns the IPv4 subnets of the node's bridge networks. */
+  readonly bridgeSubnets: () => readonly string[];
 }
 
 /** The parts of the daemon that run while the node has routes. HAProxy continues when they are disposed of. */
@@ -36,7 +38,7 @@ export async function openIngress(place: IngressPlace, modules: IngressModules):
   const running = stack.move();
   return {
     async apply(assigned) {
-      state = ingressStateOf(assigned, state);
+      state = ingressStateOf(assigned, state, modules.bridgeSubnets());
       requests.update(state);
       if (state !== undefined) await reconciler.apply(state);
     },

@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
+import { maybeReadText } from '../core/linux/files/maybe-read.ts';
 import { isReachableByAll } from '../core/linux/files/reachable.ts';
 import { runHaproxy } from '../core/linux/processes/haproxy.ts';
 
@@ -18,6 +19,11 @@ export function programAt(path: string | undefined): HaproxyProgram | undefined 
   if (path === undefined) return undefined;
   const file = statSync(path, { throwIfNoEntry: false });
   return file && { path, stamp: `${path} ${file.ino} ${file.mtimeMs}` };
+}
+
+/** Whether a process uses a library, such as OpenSSL, whose file a package has replaced. */
+export function hasReplacedLibrary(pid: number): boolean {
+  return /\.so[.\d]*(\.dpkg-\w+|;\w+)? \(deleted\)$/m.test(maybeReadText(`/proc/${pid}/maps`) ?? '');
 }
 
 /** Throws FAILED_PRECONDITION, with the remedy, unless this program can serve routes. */

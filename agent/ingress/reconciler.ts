@@ -9,8 +9,9 @@ import { needsReload, withServersOf } from './changes.ts';
 import { Haproxy, type HaproxyOpts } from './haproxy.ts';
 import { LoadPace } from './load-pace.ts';
 import type { IngressPlan } from './plan/ingress-plan.ts';
-import { type HaproxyProgram, programAt, requireUsable } from './program.ts';
+import { type HaproxyProgram, hasReplacedLibrary, programAt, requireUsable } from './program.ts';
 import { Rejections } from './rejections.ts';
+import { StreamEnds } from './stream-ends.ts';
 import type { Worker } from './worker.ts';
 
 export interface ReconcilerModules {
@@ -24,7 +25,7 @@ export interface ReconcilerModules {
   readonly plan: (state: IngressState, previous: IngressPlan | undefined) => IngressPlan;
 }
 
-/** A pass finds a worker that hangs, a new package, and that a port has become free. */
+/** A pass finds a worker that hangs, a new package of HAProxy or a library, and that a port has become free. */
 const PASS_EVERY_MS = 2_000;
 
 /** Makes HAProxy serve the newest state: by commands if they suffice, else by a reload. */
@@ -33,6 +34,7 @@ export class IngressReconciler implements AsyncDisposable {
   readonly #modules: ReconcilerModules;
   readonly #rejections: Rejections;
   readonly #pace: LoadPace;
+  readonly #streamEnds: StreamEnds;
   readonly #passes = new Coalescer(() => this.#pass());
   readonly #changed = new WakeSignal();
   readonly #stopping = new AbortController();
@@ -49,6 +51,7 @@ export class IngressReconciler implements AsyncDisposable {
     this.#rejections = new Rejections(modules);
     this.#pace = new LoadPace(modules.clock);
     this.haproxy = new Haproxy(opts, { ...modules, onWorkerLost: () => this.#passLater(0) });
+    this.#streamEnds = new StreamEnds(this.haproxy.master, modules.clock);
   }
 
   /**
@@ -66,6 +69,7 @@ export class IngressReconciler implements AsyncDisposable {
     this.#stopping.abort(new Error('stopping'));
     await this.#passes.idle();
     this.#cancelPass();
+    this.#streamEnds[Symbol.dispose]();
     this.haproxy[Symbol.dispose]();
     this.#rejections[Symbol.dispose]();
     this.#modules.conditions.clear(ConditionKind.IngressDown);
@@ -77,8 +81,12 @@ export class IngressReconciler implements AsyncDisposable {
     if (this.#wanted === undefined || signal.aborted) return;
     this.#passLater(PASS_EVERY_MS);
     try {
-      const { httpPort, httpsPort } = this.#wanted.settings;
+      const {
+        settings: { httpPort, httpsPort },
+        routes,
+      } = this.#wanted;
       await this.#converge(this.#wanted, signal);
+      this.#streamEnds.update(routes);
       await this.#modules.openPorts?.([httpPort, httpsPort]);
       this.#hasFailed = false;
       conditions.clear(ConditionKind.IngressDown);
@@ -127,7 +135,7 @@ export class IngressReconciler implements AsyncDisposable {
   async #tryCommands(state: IngressState, worker: Worker): Promise<boolean> {
     const { loaded } = worker;
     const program = programAt(this.#modules.findProgram()) ?? loaded?.program;
-    if (loaded === undefined || program?.stamp !== loaded.program.stamp) return false;
+    if (loaded === undefined || !runsProgram(worker, program)) return false;
     if (this.#served?.state === state && this.#served.worker === worker) return true;
     this.#served = undefined;
     try {
@@ -160,7 +168,7 @@ export class IngressReconciler implements AsyncDisposable {
     worker: Worker | undefined,
     program: HaproxyProgram,
   ): Promise<void> {
-    const isSameProgram = program.stamp === worker?.loaded?.program.stamp;
+    const isSameProgram = worker !== undefined && runsProgram(worker, program);
     const verified = isSameProgram ? this.#previous : undefined;
     await this.#rejections.check(state, verified, (some) => this.#check(some, program));
     const plan = this.#planOf(state);
@@ -198,4 +206,8 @@ export class IngressReconciler implements AsyncDisposable {
   #planOf(state: IngressState): IngressPlan {
     return this.#modules.plan(this.#rejections.accepted(state, this.#previous), this.#previous);
   }
+}
+
+function runsProgram({ pid, loaded }: Worker, program: HaproxyProgram | undefined): boolean {
+  return program?.stamp === loaded?.program.stamp && !hasReplacedLibrary(pid);
 }

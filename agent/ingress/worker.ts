@@ -10,7 +10,9 @@ import {
 import { CommandSocket, infoNumber } from './command-socket.ts';
 import type { IngressFolder, Loaded } from './folder.ts';
 import { LeavingServers } from './leaving-servers.ts';
+import { MAPS, SHUTS_DOWN } from './plan/config/names.ts';
 import type { IngressPlan } from './plan/ingress-plan.ts';
+import { planPath } from './plan/plan-files.ts';
 
 /** A certificate takes HAProxy some milliseconds. After this time the others wait, so that tasks can change in between. */
 const CERTIFICATES_MS_MAX = 40;
@@ -40,6 +42,8 @@ export class Worker implements Disposable {
   static async connect(path: string, modules: WorkerModules): Promise<Worker | undefined> {
     const socket = new CommandSocket(path, modules.clock);
     const pid = await acceptingPid(socket);
+    // An earlier daemon may have prepared a shutdown that did not come.
+    await socket.ask(`del map ${planPath(MAPS.health)} ${SHUTS_DOWN}`).catch(() => undefined);
     if (pid !== undefined) return new Worker(pid, socket, modules);
     socket.close();
     return undefined;

@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
-import { systemClock } from '#proto/base/clock.ts';
+import type { IngressPlace } from '#agent/ingress/remove.ts';
+import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
@@ -16,8 +18,15 @@ export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
 const REPORT_MS = 500;
 const POLL_MS = 50;
 
+/** The modules of routes are loaded only on a node that has some. */
+async function leaveLoadBalancers(place: IngressPlace, clock: Clock): Promise<void> {
+  if (existsSync(place.folder))
+    await (await import('#agent/ingress/shutdown.ts')).leaveLoadBalancers(place, clock);
+}
+
 /** Stops all containers with their signals and grace periods. Restart policies apply when the next daemon starts. */
-export async function stopForShutdown({ engine, conditions }: Machine): Promise<void> {
+export async function stopForShutdown({ engine, conditions, ingress }: Machine): Promise<void> {
+  await leaveLoadBalancers(ingress, engine.modules.clock);
   conditions.set(ConditionKind.ShuttingDown, 'the machine shuts down, and its containers are being stopped');
   await engine.containers.stopAll();
   await engine.modules.clock.sleep(REPORT_MS);
@@ -40,5 +49,6 @@ export async function stopContainers(given: DaemonOpts): Promise<void> {
   using _data = lockDataRoot(given.dataRoot);
   using _run = lockExecRoot(given.execRoot);
   await using machine = await openStoppedMachine(opts, { clock: systemClock, random: systemRandom, log });
+  await leaveLoadBalancers(machine.ingress, systemClock);
   await machine.engine.containers.stopAll();
 }

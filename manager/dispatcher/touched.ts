@@ -6,6 +6,7 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { hasRoutes } from '../store/row-tables.ts';
 import { type EventBatch, notifies, type RowEvent, type StoreEvent, type StoreView } from '../store/view.ts';
 import { ingressChanges } from './ingress/changed.ts';
+import { isLeaving } from './ingress/nodes.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';
 import { pacingFor } from './pacing.ts';
 import {
@@ -268,7 +269,9 @@ function networkTouches({ id, row, previous }: RowEvent<'network', Network>): Ch
 
 function nodeTouches({ id, row, previous }: RowEvent<'node', Node>, view: StoreView): ChangedRow[] {
   const [was, is] = [previous && networkPeerOf(previous), row && networkPeerOf(row)];
-  const self = sameValue(previous && nodeSelfOf(previous, undefined), row && nodeSelfOf(row, undefined));
+  const self =
+    isLeaving(previous) === isLeaving(row) &&
+    sameValue(previous && nodeSelfOf(previous, undefined), row && nodeSelfOf(row, undefined));
   const tasks = !sameValue(endpointFactsOf(previous), endpointFactsOf(row))
     ? view.tasks.byNode(id as NodeId)
     : [];

@@ -48,6 +48,8 @@ const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>(
   accessLog: flag,
   acmeThumbprint: optional(text),
   acmeHosts: optional(optionalTextList),
+  proxyProtocolFrom: optional(optionalTextList),
+  isLeaving: optional(flag),
 });
 
 const ingressFile = messageConverter<IngressFile, wire.IngressFile>('ingress file', { key: text, text });

@@ -2,6 +2,7 @@ import type * as wire from '../gen/shoal.ts';
 import type { ClusterId } from '../types/ids.ts';
 import type { Cluster, RootCa, RootRotation, Stored } from '../types/objects.ts';
 import { EXPORT } from '../types/settings/export.ts';
+import { INGRESS_SETTINGS } from '../types/settings/http-table.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
 import { managersBackup } from './backup.ts';
@@ -34,7 +35,13 @@ const externalCa = messageConverter<ExternalCa, wire.ExternalCa>('external CA', 
 
 const clusterSpec = messageConverter<ClusterSpec, wire.ClusterSpec>('cluster spec', {
   name: text,
-  labels: optional(textMap),
+  labels: optional(
+    since(
+      { release: '0.5.0', what: 'load balancers with the PROXY protocol' },
+      textMap,
+      (labels) => INGRESS_SETTINGS.proxyProtocolFrom.label in labels,
+    ),
+  ),
   taskHistoryPerSlot: uint64,
   snapshotEveryEntries: uint64,
   logEntriesForSlowFollowers: uint64,

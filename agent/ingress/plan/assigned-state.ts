@@ -6,6 +6,7 @@ import { authRouteOf, findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { CanaryRouting, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
 import { addressOfTask } from '#proto/types/ingress/task-target.ts';
+import { meshSubnet } from '#proto/types/mesh.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { ownedRoutes } from './owned-routes.ts';
@@ -17,8 +18,12 @@ type Assigned = Pick<NodeAssignments, 'self' | 'services' | 'endpoints' | 'ingre
  * Each route, the list of routes, the settings, the map of certificates and the whole state are the objects of `previous` if
  * they have not changed, so that a plan can skip them.
  */
-export function ingressStateOf(assigned: Assigned, previous?: IngressState): IngressState | undefined {
-  const settings = assigned.self.ingress;
+export function ingressStateOf(
+  assigned: Assigned,
+  previous?: IngressState,
+  bridgeSubnets: readonly string[] = [],
+): IngressState | undefined {
+  const { ingress: settings, meshPool, meshIndex } = assigned.self;
   if (settings === undefined) return undefined;
   const defaultCertificate = assigned.ingressFiles.get(DEFAULT_CERTIFICATE_KEY)?.text;
   const state = {
@@ -26,12 +31,16 @@ export function ingressStateOf(assigned: Assigned, previous?: IngressState): Ing
     routes: servedRoutes(assigned, previous?.routes ?? []),
     certificates: unlessSameEntries(certificatesIn(assigned.ingressFiles), previous?.certificates),
     ...(defaultCertificate !== undefined && { defaultCertificate }),
+    containerSubnets: unlessEqual(
+      [meshSubnet(meshPool, meshIndex), ...bridgeSubnets],
+      previous?.containerSubnets,
+    ),
   };
   const isSame = previous !== undefined && STATE_KEYS.every((key) => state[key] === previous[key]);
   return isSame ? previous : state;
 }
 
-const STATE_KEYS = ['settings', 'routes', 'certificates', 'defaultCertificate'] as const;
+const STATE_KEYS = ['settings', 'routes', 'certificates', 'defaultCertificate', 'containerSubnets'] as const;
 
 function servedRoutes(assigned: Assigned, previous: readonly ServedRoute[]): readonly ServedRoute[] {
   const before = Map.groupBy(previous, ({ serviceId }) => serviceId);

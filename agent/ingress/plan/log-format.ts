@@ -8,6 +8,13 @@ import type { ServiceId } from '#proto/types/ids.ts';
 /** The variable that the configuration sets to the `routeKey` of a request's route, if it has one. */
 export const ROUTE_VARIABLE = 'txn.route';
 
+/** Has the task if the server's name is not its id. */
+export const TASK_VARIABLE = 'txn.log_task';
+/** Has the task that gave no answer, if the request was then sent again. */
+export const FAILED_TASK_VARIABLE = 'txn.log_failed_task';
+/** Has HAProxy's code for the end of a request that Lua has ended in its place. */
+export const TERMINATION_VARIABLE = 'txn.log_termination';
+
 /** Names a route in log lines. Neither part contains a slash or white space. */
 export function routeKey(serviceId: ServiceId, routeName: string): string {
   return `${serviceId}/${routeName}`;
@@ -19,8 +26,8 @@ export const HELD_PREFIX = 'held ';
 /** The first field of the line of a request, or of a connection that is passed through. */
 export const REQUEST_MARK = 'request';
 
-/** HAProxy cuts longer lines. Escaping makes a text up to six times as long, so the client's texts are the last fields. */
-export const LOG_LINE_BYTES_MAX = 4_096;
+/** HAProxy cuts longer lines. Escaping makes the client's texts up to six times as long. */
+export const LOG_LINE_BYTES_MAX = 10_240;
 
 /** The first rules of an HTTP frontend. They record what the client sent, before other rules change it. */
 export const LOG_RULES: readonly string[] = [
@@ -59,6 +66,7 @@ export const HTTP_LOG_FORMAT = logFormat([
   escaped('txn.log_host'),
   escaped('txn.log_path'),
   escaped('txn.log_agent'),
+  ...[TERMINATION_VARIABLE, FAILED_TASK_VARIABLE, TASK_VARIABLE].map((variable) => `%[var(${variable})]`),
 ]);
 
 /** The protocol in the lines of connections that are passed through. */

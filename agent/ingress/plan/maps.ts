@@ -1,6 +1,6 @@
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
-import type { IngressSettings, ServedRoute } from '#proto/types/ingress/state.ts';
-import { MAPS, TERMINATED } from './config/names.ts';
+import type { IngressSettings, IngressState, ServedRoute } from '#proto/types/ingress/state.ts';
+import { DRAINED, MAPS, TERMINATED } from './config/names.ts';
 import type { BackendAssignment, IngressPlan } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
 
@@ -12,7 +12,7 @@ type Entries = Map<string, string>;
 export function mapsOf(
   routes: Routes,
   backends: BackendAssignment,
-  settings: IngressSettings,
+  { settings, containerSubnets = [] }: IngressState,
 ): IngressPlan['maps'] {
   const tlsBackends = byRoute(routes, ({ route }, key) => isPassed(route) && backends[key]);
   const passesTls = tlsBackends.size > 0;
@@ -25,6 +25,8 @@ export function mapsOf(
     ],
     [MAPS.canaries, byRoute(routes, forcedCanaries)],
     [MAPS.challenges, challenges(routes, settings)],
+    [MAPS.containers, new Map(containerSubnets.map((subnet) => [subnet, 'true']))],
+    [MAPS.health, new Map(settings.isLeaving ? [[DRAINED, 'true']] : [])],
     [MAPS.routes, prefixes(routes)],
     ...(passesTls ? [[MAPS.serverNames, serverNames(routes)] as const] : []),
   ]);

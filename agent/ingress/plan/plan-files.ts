@@ -1,4 +1,5 @@
 import type { IngressPlan, PlannedBackend, PlannedServer } from './ingress-plan.ts';
+import { wildcardExceptions } from './wildcard-exceptions.ts';
 
 /* Paths are relative to HAProxy's working directory, so that it needs no access to the folders above. */
 
@@ -32,13 +33,18 @@ export function planPath(name: string): string {
 export function filesOf(plan: IngressPlan): Map<string, string> {
   const config = [plan.config, ...[...plan.backends.values()].map(backendText)];
   const maps = [...plan.maps].map(([name, entries]) => [name, mapText(entries)] as const);
+  const exceptions = wildcardExceptions(plan.certificates);
   return new Map([
     ...plan.files,
     ...maps,
     [CONFIG_FILE, linesText(config)],
     [
       CERTIFICATE_LIST,
-      linesText([...certificateFilesOf(plan)].map(([path, { host }]) => listEntry(path, host))),
+      linesText(
+        [...certificateFilesOf(plan)].map(([path, { host }]) =>
+          listEntry(path, host, exceptions.get(host ?? '')),
+        ),
+      ),
     ],
   ]);
 }
@@ -61,8 +67,12 @@ export function certificateFilesOf({
 }
 
 /** Returns a line of the list of certificates. Without a filter, a certificate would serve every name that it contains. */
-export function listEntry(path: string, host: string | undefined): string {
-  return `${path} ${host ?? '!*'}`;
+export function listEntry(
+  path: string,
+  host: string | undefined,
+  exceptions: readonly string[] = [],
+): string {
+  return [path, host ?? '!*', ...exceptions.map((each) => `!${each}`)].join(' ');
 }
 
 /** Returns what follows the server's name in the configuration and in `add server`. */

@@ -7,6 +7,7 @@ import { assignBackends, type DeclaredBackends } from './assignment.ts';
 import { backendSection, templateOf } from './config/backend.ts';
 import { configText } from './config/config.ts';
 import { pageFile } from './config/route-rules.ts';
+import { streamTimeoutMs } from './config/streams.ts';
 import type { BackendAssignment, IngressPlan, PlannedBackend } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
 import { LUA_FILE, LUA_SCRIPT } from './lua/script.ts';
@@ -37,7 +38,8 @@ export function planIngress(
     passesTls: state.routes.some(({ route }) => isPassed(route)),
     // HAProxy 2.6 cannot set this timeout per route, and the client of a stream may be as silent as its task.
     clientTimeoutMs: state.routes.reduce(
-      (max, { route }) => Math.max(max, route.timeoutMs),
+      (max, { route }) =>
+        Math.max(max, route.protocol === 'h2c' ? streamTimeoutMs(route.timeoutMs) : route.timeoutMs),
       CLIENT_TIMEOUT_MS_MIN,
     ),
   });
@@ -45,7 +47,7 @@ export function planIngress(
     config,
     files: new Map([[LUA_FILE, LUA_SCRIPT], ...maintenancePages(routes, assignment)]),
     backends: backendsOf(declared, routes),
-    maps: mapsOf(routes, assignment, settings),
+    maps: mapsOf(routes, assignment, state),
     certificates,
     ...(defaultCertificate !== undefined && { defaultCertificate }),
     assignment,

@@ -1,6 +1,7 @@
 import { memoize } from '#proto/base/memoize.ts';
 import type { RouteProtocol } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
+import { POOL_OPTIONS } from './config/attempts.ts';
 import type { PlannedServer } from './ingress-plan.ts';
 
 /** HAProxy's limit. */
@@ -14,22 +15,13 @@ const HEALTH =
   'check observe layer4 error-limit 1 on-error mark-down rise 1 fall 1 inter 24h fastinter 250ms downinter 250ms';
 
 /**
- * A task may close a kept connection just as a request is sent on it, and a POST cannot be repeated. HAProxy has no limit
- * for the idle time of a connection, but it reuses one only for the same value of `sni`, also without TLS. With the current
- * second as that value, no request is sent on a connection that has been idle for a second. Common servers wait 2 s or more.
- * The connections of earlier seconds stay in the pool until they are purged. Without `pool-low-conn` they would fill it, and
- * each request would open a connection.
- */
-const FRESH_CONNECTIONS = 'sni date pool-purge-delay 500ms pool-low-conn 1024';
-
-/**
  * HAProxy 2.6 has this default only for the servers of its configuration: added ones would get a connection for each request.
  * With HTTP/2 they do anyway, because `add server` refuses `max-reuse`.
  */
 const REUSE = 'pool-max-conn -1';
 
 const OPTIONS: Readonly<Record<RouteProtocol, string>> = {
-  http: `${HEALTH} ${REUSE} ${FRESH_CONNECTIONS}`,
+  http: `${HEALTH} ${REUSE} ${POOL_OPTIONS}`,
   h2c: `${HEALTH} proto h2`,
   tls: HEALTH,
 };

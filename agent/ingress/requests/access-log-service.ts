@@ -5,6 +5,7 @@ import type { LogRecord } from '../../core/engine.ts';
 import { readLog } from '../../core/logs/reader.ts';
 import { inMessages, rangeOf } from '../../exec/container/task-logs.ts';
 import { accessLogIn } from './access-log.ts';
+import { causeOf } from './cause.ts';
 import { clientText, parseLogLine, type RequestLine } from './log-line.ts';
 
 export interface AccessLogOpts {
@@ -66,6 +67,8 @@ function jsonOf({ serviceName, request }: Entry, node: string): string {
     task: taskId,
     retries,
     termination,
+    cause: causeOf(request),
+    failedTask: request.failedTaskId || undefined,
     userAgent: clientText(request.userAgent),
   });
 }

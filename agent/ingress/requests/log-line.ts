@@ -1,4 +1,4 @@
-import { HELD_PREFIX, REQUEST_MARK } from '../plan/log-format.ts';
+import { HELD_PREFIX, PASSED_THROUGH, REQUEST_MARK } from '../plan/log-format.ts';
 
 /*
  * Reads the lines of ../plan/log-format.ts. This runs for every request, so the client's texts stay escaped until they are shown.
@@ -19,6 +19,8 @@ export interface RequestLine {
   readonly routeKey: string;
   /** The task of the last attempt; empty if HAProxy has answered by itself. */
   readonly taskId: string;
+  /** The task that gave no answer before the request was sent again; usually empty. */
+  readonly failedTaskId: string;
   readonly client: string;
   /** HAProxy's two letters for who ended the request, and in which phase; `--` for a normal end. */
   readonly termination: string;
@@ -42,7 +44,7 @@ export interface RequestLine {
 
 /** HAProxy writes this for a value that is missing. */
 const MISSING = '-';
-/** Only the client's texts follow these fields. */
+/** Lines of earlier releases, and those of connections, lack some of the later fields. */
 const FIELDS_MIN = 15;
 const TIME_MS_MAX = Date.UTC(9999, 0);
 /** The names that HAProxy gives to no server, or to its own applets, begin with `<`. */
@@ -59,8 +61,10 @@ export function parseLogLine(line: string): LogLine | undefined {
 }
 
 function requestOf(fields: readonly string[]): RequestLine | undefined {
-  const [, at, routeKey, server = '', client, termination = '', retries, bytesIn, bytesOut] = fields;
+  const [, at, routeKey, server, client, ownTermination = '', retries, bytesIn, bytesOut] = fields;
   const [duration, transfer, answer, status, protocol, method, host, path, userAgent] = fields.slice(9);
+  const [luaTermination, failedTask, laterTask] = fields.slice(18);
+  const termination = textIn(luaTermination) || ownTermination;
   const atMs = countIn(at);
   if (atMs === undefined || atMs > TIME_MS_MAX) return undefined;
   const durationMs = countIn(duration) ?? 0;
@@ -69,7 +73,9 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
     kind: 'request',
     atMs,
     routeKey: textIn(routeKey),
-    taskId: TASK_ID.exec(server)?.[0] ?? '',
+    taskId: taskIn(server) || taskIn(laterTask),
+    // HAProxy does not send a request again whose answer was invalid.
+    failedTaskId: countIn(retries) ? taskIn(failedTask) : '',
     client: textIn(client),
     termination,
     retries: countIn(retries) ?? 0,
@@ -78,7 +84,8 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
     durationMs,
     latencyMs: Math.max(0, durationMs - (countIn(transfer) ?? 0)),
     taskMs,
-    status: taskMs === undefined && hasClientLeft(termination) ? undefined : statusIn(status),
+    status:
+      protocol === PASSED_THROUGH ? undefined : statusOf(statusIn(status), termination, taskMs !== undefined),
     protocol: textIn(protocol),
     method: textIn(method),
     host: textIn(host),
@@ -87,9 +94,13 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
   };
 }
 
-/** HAProxy logs status 400 or 503 for these requests, although no answer was sent and no task has failed. */
-function hasClientLeft(termination: string): boolean {
-  return termination.startsWith('C');
+/** HAProxy logs no status for the answers that Lua gives in its place. */
+const OWN_STATUSES: Readonly<Record<string, number>> = { SH: 502, SD: 502, sH: 504, sQ: 503, PQ: 503 };
+
+/** If the client has left, HAProxy logs status 400 or 503, although no answer was sent and no task has failed. */
+function statusOf(logged: number | undefined, termination: string, hasAnswer: boolean): number | undefined {
+  if (hasAnswer) return logged;
+  return termination.startsWith('C') ? undefined : (logged ?? OWN_STATUSES[termination]);
 }
 
 /** HAProxy writes -1 for a phase that was not reached, and a plus sign before the retries that went to another task. */
@@ -101,6 +112,10 @@ function countIn(field: string | undefined): number | undefined {
 function statusIn(field: string | undefined): number | undefined {
   const status = countIn(field) ?? 0;
   return status >= 100 && status <= 999 ? status : undefined;
+}
+
+function taskIn(field = ''): string {
+  return TASK_ID.exec(field)?.[0] ?? '';
 }
 
 function textIn(field: string | undefined): string {

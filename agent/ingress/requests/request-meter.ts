@@ -1,5 +1,6 @@
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { latencyBucketOf, type ServiceRequests } from '#proto/types/ingress/measured-requests.ts';
+import { isCutByTask } from './cause.ts';
 import type { RequestLine } from './log-line.ts';
 
 interface TaskCounts {
@@ -17,11 +18,12 @@ export class RequestMeter {
 
   /** Requests that HAProxy has answered by itself are not counted: a client that is refused must not keep a service running. */
   count(serviceId: ServiceId, request: RequestLine): void {
-    const { taskId, status = 0 } = request;
+    const { taskId, failedTaskId, status = 0 } = request;
+    if (failedTaskId !== '') this.#countFailure(serviceId, failedTaskId);
     if (taskId === '') return;
     const counts = this.#countsOf(serviceId, taskId);
     counts.requests++;
-    if (status >= 500) counts.serverErrors++;
+    if (status >= 500 || isCutByTask(request)) counts.serverErrors++;
     const taskMs = waitedMs(request);
     if (taskMs === undefined) return;
     const bucket = latencyBucketOf(taskMs);
@@ -44,6 +46,12 @@ export class RequestMeter {
       open: Math.max(open.get(serviceId) ?? 0, Number(awaited.has(serviceId))),
       tasks: [...(services.get(serviceId)?.values() ?? [])],
     }));
+  }
+
+  #countFailure(serviceId: ServiceId, taskId: string): void {
+    const counts = this.#countsOf(serviceId, taskId);
+    counts.requests++;
+    counts.serverErrors++;
   }
 
   #countsOf(serviceId: ServiceId, taskId: string): TaskCounts {

@@ -1,5 +1,6 @@
 import type { Counter, Histogram, Labels, Metrics } from '#proto/base/metrics.ts';
 import { PASSED_THROUGH } from '../plan/log-format.ts';
+import { isCutByTask } from './cause.ts';
 import type { RequestLine } from './log-line.ts';
 
 const LATENCY_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30];
@@ -23,7 +24,7 @@ export class RouteMetrics implements Disposable {
   constructor(metrics: Metrics) {
     this.#requests = metrics.counter(
       'shoal_http_requests_total',
-      'Requests that have ended on this ingress node. The status is 1xx to 5xx, none if the client left before an answer, or tls for a connection that was passed through',
+      'Requests that have ended on this ingress node. The status is 1xx to 5xx, 5xx also if a task cut its answer, none if the client left before an answer, or tls for a connection that was passed through',
       ['service', 'route', 'status'],
     );
     this.#latency = metrics.histogram(
@@ -73,7 +74,9 @@ export class RouteMetrics implements Disposable {
 }
 
 /** Clients treat a status above 599 as an error of the server (RFC 9110, section 15). */
-function statusClassOf({ status, protocol }: RequestLine): string {
+function statusClassOf(request: RequestLine): string {
+  const { status, protocol } = request;
+  if (isCutByTask(request)) return '5xx';
   if (status === undefined) return protocol === PASSED_THROUGH ? 'tls' : 'none';
   return STATUS_CLASSES[Math.floor(status / 100) - 1] ?? '5xx';
 }

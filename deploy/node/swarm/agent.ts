@@ -158,6 +158,10 @@ function openDataPlane(
       wakeService: (serviceId) => session()?.wakeService(serviceId),
     },
     findProgram: () => runtimeProgram('haproxy'),
+    bridgeSubnets: () =>
+      machine.engine.modules.networks
+        .list()
+        .flatMap(({ driver, subnet }) => (driver === 'bridge' && subnet ? [subnet] : [])),
     openPorts: (ports) => machine.network.openIngressPorts(ports),
   });
   const applyNetwork = (assigned: NodeAssignments): Promise<void> =>

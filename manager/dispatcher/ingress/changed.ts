@@ -59,8 +59,10 @@ function addedServices(event: StoreEvent): number {
 }
 
 function settingsIn(cluster: Cluster | undefined): object {
-  const { ingressNodes, httpPort, httpsPort, trustedProxies, accessLog } = swarmSettingsOf(cluster?.spec);
-  return { ingressNodes, httpPort, httpsPort, trustedProxies, accessLog };
+  const { ingressNodes, httpPort, httpsPort, trustedProxies, proxyProtocolFrom, accessLog } = swarmSettingsOf(
+    cluster?.spec,
+  );
+  return { ingressNodes, httpPort, httpsPort, trustedProxies, proxyProtocolFrom, accessLog };
 }
 
 function changedFiles(event: StoreEvent, view: StoreView): string[] {

@@ -11,8 +11,22 @@ export function ingressSettingsOf(view: StoreView, node: Node | undefined): Ingr
   if (node === undefined || !isIngressNode(node, view.cluster)) return undefined;
   const acmeHosts = hostNamesFrom('acme', view.accessPorts.get(ACCESS_PORT_ID));
   if (view.services.withRoutes.size + acmeHosts.length === 0) return undefined;
-  const { httpPort, httpsPort, trustedProxies = [], accessLog } = swarmSettingsOf(view.cluster?.spec);
+  const {
+    httpPort,
+    httpsPort,
+    trustedProxies = [],
+    proxyProtocolFrom,
+    accessLog,
+  } = swarmSettingsOf(view.cluster?.spec);
   const acmeThumbprint = acmeThumbprintOf(view);
   const acme = { ...(acmeThumbprint && { acmeThumbprint }), ...(acmeHosts.length > 0 && { acmeHosts }) };
-  return { httpPort, httpsPort, trustedProxies, accessLog, ...acme };
+  const balancers = {
+    ...(proxyProtocolFrom && { proxyProtocolFrom }),
+    ...(isLeaving(node) && { isLeaving: true }),
+  };
+  return { httpPort, httpsPort, trustedProxies, accessLog, ...acme, ...balancers };
+}
+
+export function isLeaving(node: Node | undefined): boolean {
+  return node?.spec.availability === 'drain';
 }

@@ -10,6 +10,8 @@ export interface IngressState {
   readonly certificates: ReadonlyMap<string, string>;
   /** Chain and key in PEM for clients that name no known host. */
   readonly defaultCertificate?: string;
+  /** CIDR. The subnets of the node's own containers, which alone do not come from the assignments. */
+  readonly containerSubnets?: readonly string[];
 }
 
 export interface IngressSettings {
@@ -17,6 +19,10 @@ export interface IngressSettings {
   readonly httpsPort: number;
   /** CIDR. `X-Forwarded-*` of requests from these subnets are believed. */
   readonly trustedProxies: readonly string[];
+  /** CIDR. Connections from these subnets begin with a header of the PROXY protocol. */
+  readonly proxyProtocolFrom?: readonly string[];
+  /** The node is drained. It still serves, but tells load balancers to use others. */
+  readonly isLeaving?: boolean;
   readonly accessLog: boolean;
   /** The thumbprint of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
   readonly acmeThumbprint?: string;

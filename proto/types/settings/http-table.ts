@@ -219,6 +219,12 @@ export const INGRESS_SETTINGS = {
     help: 'The headers X-Forwarded-For, -Proto and -Host are believed only from these addresses.',
     ...SWARM,
   },
+  proxyProtocolFrom: {
+    label: 'shoal.ingress.proxy-protocol',
+    type: http.SUBNETS,
+    help: 'Connections from these addresses must begin with a header of the PROXY protocol, which names the client.',
+    since: '0.5.0',
+  },
   accessLog: {
     label: 'shoal.ingress.access-log',
     type: types.BOOLEAN,

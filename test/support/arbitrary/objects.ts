@@ -350,7 +350,7 @@ const nodeSelf = object<NodeSelf>(
     labels: textMap,
     ingress: object<IngressSettings>(
       { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
-      { acmeThumbprint: text, acmeHosts: texts },
+      { acmeThumbprint: text, acmeHosts: texts, proxyProtocolFrom: texts, isLeaving: flag },
     ),
   },
 );

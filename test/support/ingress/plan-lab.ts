@@ -21,6 +21,7 @@ import {
   SOCKET_FOLDER,
   serverArguments,
 } from '#agent/ingress/plan/plan-files.ts';
+import { parseLogLine, type RequestLine } from '#agent/ingress/requests/log-line.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { IngressSettings, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
 import { freePort } from '../free-port.ts';
@@ -84,7 +85,7 @@ export class PlanLab implements AsyncDisposable {
     const child = spawn(HAPROXY, ['-db', '-f', 'lab.cfg', '-f', planPath(CONFIG_FILE)], { cwd: this.folder });
     this.#stack.defer(() => kill(child));
     const ended = text(child.stderr).then((output) => assertQuiet(output));
-    await Promise.race([waitFor('haproxy', () => this.#command('show info')), ended]);
+    await Promise.race([waitFor('haproxy', () => this.command('show info')), ended]);
   }
 
   /** Throws unless `haproxy -c` accepts the plan for the routes without a warning. */
@@ -99,7 +100,7 @@ export class PlanLab implements AsyncDisposable {
     const backend = assignment[`${served.serviceId}/`] ?? '';
     for (const server of backends.get(backend)?.servers ?? []) {
       const name = `${backend}/${server.name}`;
-      await this.#command(
+      await this.command(
         `add server ${name} ${serverArguments(server)}; enable health ${name}; enable server ${name}`,
       );
     }
@@ -178,10 +179,24 @@ export class PlanLab implements AsyncDisposable {
 
   async http2(host: string): Promise<ClientHttp2Session> {
     const opts = { host: '127.0.0.1', port: this.httpsPort, servername: host, rejectUnauthorized: false };
-    const session = http2.connect(`https://${host}`, opts);
+    const session = http2.connect(`https://${host}`, { ...opts, maxSendHeaderBlockLength: 1_000_000 });
     this.#stack.defer(() => session.destroy());
     await once(session, 'remoteSettings', { signal: timeLimit() });
     return session;
+  }
+
+  command(line: string): Promise<string> {
+    return text(connect(join(this.folder, COMMAND_SOCKET)).end(`${line}\n`));
+  }
+
+  /** Returns the log's lines of the requests that contain a text. */
+  linesOf(part: string): RequestLine[] {
+    const lines = this.logLines.filter((line) => line.includes(part)).map(parseLogLine);
+    return lines.filter((line) => line?.kind === 'request');
+  }
+
+  lineOf(part: string): Promise<RequestLine> {
+    return waitFor(`a log line with ${part}`, () => this.linesOf(part)[0]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -208,10 +223,6 @@ export class PlanLab implements AsyncDisposable {
   #replan(routes: readonly ServedRoute[]): IngressPlan {
     this.#plan = planIngress({ ...(this.#state as IngressState), routes }, this.#plan, ['127.0.0.1', '::1']);
     return this.#plan;
-  }
-
-  #command(line: string): Promise<string> {
-    return text(connect(join(this.folder, COMMAND_SOCKET)).end(`${line}\n`));
   }
 
   async #receiveLog(): Promise<void> {

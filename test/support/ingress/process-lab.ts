@@ -158,15 +158,19 @@ export class ProcessLab implements AsyncDisposable {
     return task;
   }
 
-  /** Uses a new connection unless an agent is given. POST, because HAProxy never sends that twice. */
+  /** Uses a new connection unless an agent is given. POST by default, because HAProxy never sends that twice. */
   async ask(
     name: string,
-    { path = '/', agent }: { readonly path?: string; readonly agent?: Agent } = {},
+    {
+      path = '/',
+      agent,
+      method = 'POST',
+    }: { readonly path?: string; readonly agent?: Agent; readonly method?: string } = {},
   ): Promise<Answer> {
     const opts = {
       ...this.#clientOpts(name),
       path,
-      method: 'POST',
+      method,
       agent: agent ?? false,
       signal: timeLimit(),
     };

@@ -2,19 +2,15 @@ import { memoize } from '#proto/base/memoize.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
+import { ANSWER_RULES, attemptRules, CUT_RULES } from './attempts.ts';
+import { COMPRESSION_RULES } from './compression.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
 import { routeRules, USER_LIST } from './route-rules.ts';
+import { BACKUP_SERVER, backupLines, firstPassLines } from './second-pass.ts';
+import { streamRules, streamTimeoutMs } from './streams.ts';
 import { found, type Lines, quoted, section, subnetAcl } from './syntax.ts';
 
 /* The section of a route's backend. It names no host and no task, so routes with equal options have equal templates. */
-
-/** No id of a task begins with an underscore. */
-const BACKUP_SERVER = '_again';
-const BACKUP_CONNECTIONS_MAX = 10_000;
-/** WebSockets and passed connections may be silent for at least this time. */
-const TUNNEL_TIMEOUT_MS_MIN = 3_600_000;
-/** RFC 9110, section 9.2.2. */
-const IDEMPOTENT_METHODS = 'GET HEAD OPTIONS TRACE PUT DELETE';
 
 /** Returns the section of a backend for the route, with BACKEND_NAME in place of its name. */
 export const templateOf = memoize(new WeakMap<ServedRoute, string>(), (served): string => {
@@ -28,7 +24,7 @@ export function backendSection(route: HttpRoute, hasPage: boolean): string {
   if (route.redirectTo !== undefined) return section(title, routeRules(route, hasPage));
   return section(title, [
     `timeout server ${route.timeoutMs}`,
-    `timeout tunnel ${Math.max(route.timeoutMs, TUNNEL_TIMEOUT_MS_MIN)}`,
+    `timeout tunnel ${streamTimeoutMs(route.timeoutMs)}`,
     ...(route.protocol === 'tls' ? tlsLines(route) : httpLines(route, hasPage)),
   ]);
 }
@@ -43,14 +39,15 @@ function userList(text: string): string {
 function httpLines(route: HttpRoute, hasPage: boolean): Lines {
   const isH2 = route.protocol === 'h2c';
   return [
-    // On a shared HTTP/2 connection, one slow client would delay the others.
-    `http-reuse ${isH2 ? 'safe' : 'always'}`,
-    'retry-on conn-failure empty-response',
     ...routeRules(route, hasPage),
-    `http-request disable-l7-retry if !{ method ${IDEMPOTENT_METHODS} }`,
     ...holdRules('http-request', 'hold_request', route),
+    ...attemptRules(isH2),
+    ...streamRules(route.timeoutMs),
+    ...ANSWER_RULES,
+    ...CUT_RULES,
+    ...(route.compresses ? COMPRESSION_RULES : []),
     ...stickyRules(route),
-    ...backupLines(`${SOCKETS.admitted}${isH2 ? ' proto h2' : ''}`),
+    ...firstPassLines(isH2),
     // A cookie could name the backup server.
     "use-server %[var(txn.task)] if { var(txn.task) -m reg '^[^_]' }",
   ];
@@ -59,6 +56,7 @@ function httpLines(route: HttpRoute, hasPage: boolean): Lines {
 function tlsLines(route: HttpRoute): Lines {
   return [
     'mode tcp',
+    'no option abortonclose',
     // An action may wait only during this time.
     `tcp-request inspect-delay ${route.holdMs + 1_000}`,
     ...subnetAcl('allowed', 'src', route.allow ?? []),
@@ -73,15 +71,6 @@ function holdRules(ruleSet: string, action: string, { holdMs }: HttpRoute): Line
     `${ruleSet} track-sc1 ${ROUTE} table ${HELD_TABLE} if ${HAS_NO_TASK}`,
     `${ruleSet} lua.${action} ${holdMs} if ${HAS_NO_TASK}`,
   ];
-}
-
-/**
- * The backup server leads back into this route's backend, in the newest worker. A retry passes no rules, so only in this
- * way is a request held that finds the last task dead. An old worker uses it for requests that waited during the reload.
- */
-function backupLines(target: string): Lines {
-  const options = `backup maxconn ${BACKUP_CONNECTIONS_MAX} pool-max-conn 0 send-proxy-v2 proxy-v2-options unique-id`;
-  return [`server ${BACKUP_SERVER} ${target} ${options}`, `use-server ${BACKUP_SERVER} if { stopping }`];
 }
 
 /** The cookie's value is the id of the task, which is the same on every node. */

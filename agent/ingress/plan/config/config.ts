@@ -2,7 +2,15 @@ import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
 import { LUA_FILE } from '../lua/script.ts';
 import { LOG_SOCKET, planPath, relaySocket, VERSION_VARIABLE } from '../plan-files.ts';
 import { type FrontendOpts, frontendSections } from './frontends.ts';
-import { CREDENTIALS_TABLE, HEADER_BYTES_MAX, HELD_TABLE, STATUS_TEXTS } from './names.ts';
+import {
+  BALANCERS_TABLE,
+  CREDENTIALS_TABLE,
+  HELD_TABLE,
+  READ_HEAD_BYTES_MAX,
+  RETRIES_MAX,
+  STATUS_TEXTS,
+  STREAMS_TABLE,
+} from './names.ts';
 import { quoted, section } from './syntax.ts';
 
 /** For the headers that routes and forward authentication add. */
@@ -13,8 +21,10 @@ const LOG_RING_BYTES = 8 * 1_024 * 1_024;
 const GLOBAL = section('global', [
   `log ring@requests len ${LOG_LINE_BYTES_MAX} format raw local0`,
   `lua-load-per-thread ${planPath(LUA_FILE)}`,
-  `tune.bufsize ${HEADER_BYTES_MAX + ADDED_HEADER_BYTES_MAX}`,
+  `tune.bufsize ${READ_HEAD_BYTES_MAX + ADDED_HEADER_BYTES_MAX}`,
   `tune.maxrewrite ${ADDED_HEADER_BYTES_MAX}`,
+  // By HTTP/2, browsers send each cookie as a header.
+  'tune.http.maxhdr 1024',
   // With the default of 64 KiB, an upload over 50 ms of latency reaches only 1.3 MB/s.
   'tune.h2.initial-window-size 1048576',
   'ssl-default-bind-options ssl-min-ver TLSv1.2',
@@ -40,6 +50,7 @@ const LOG_RING = section('ring requests', [
 const LOG_RELAY = section('listen log-relay', [
   'mode tcp',
   `bind ${RELAY_ADDRESS} mode 600`,
+  'no option abortonclose',
   'rate-limit sessions 10',
   'retries 0',
   'timeout client 24h',
@@ -48,9 +59,9 @@ const LOG_RELAY = section('listen log-relay', [
   `server daemon unix@${LOG_SOCKET}`,
 ]);
 
-/** `http-error` does not take the statuses 411 and 421 in HAProxy 2.6. */
+/** `http-error` does not take these statuses in HAProxy 2.6. */
 const ERROR_PAGES = Object.entries(STATUS_TEXTS)
-  .filter(([status]) => status !== '411' && status !== '421')
+  .filter(([status]) => !['411', '421', '431'].includes(status))
   .map(
     ([status, text]) =>
       `http-error status ${status} content-type text/plain string ${quoted(`${status} ${text}\n`)} hdr cache-control no-store`,
@@ -60,8 +71,10 @@ const DEFAULTS = section('defaults', [
   'mode http',
   'balance roundrobin',
   'option dontlognull',
+  // HAProxy 2.6 notices that a client of HTTP/1.1 has left only if its frontend has this option, too.
+  'option abortonclose',
   'option redispatch 1',
-  'retries 5',
+  `retries ${RETRIES_MAX}`,
   // Enough for one lost SYN. A dead machine delays a request by this time.
   'timeout connect 2s',
   'timeout check 2s',
@@ -76,6 +89,8 @@ const DEFAULTS = section('defaults', [
 const TABLES = [
   section(`backend ${HELD_TABLE}`, ['stick-table type string len 128 size 100k expire 1m store conn_cur']),
   section(`backend ${CREDENTIALS_TABLE}`, ['stick-table type binary len 32 size 100k expire 10m']),
+  section(`backend ${STREAMS_TABLE}`, ['stick-table type string len 64 size 100k expire 1m store conn_cur']),
+  section(`backend ${BALANCERS_TABLE}`, ['stick-table type ipv6 size 1k expire 1m store gpc0']),
 ];
 
 /** Returns the configuration without the backends of routes. */

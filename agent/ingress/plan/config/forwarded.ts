@@ -1,4 +1,4 @@
-import { found, type Lines, subnetAcl } from './syntax.ts';
+import { found, type Lines } from './syntax.ts';
 
 /* The headers that tell a task about the client. `txn.plain` is set if the client did not use HTTPS. */
 
@@ -14,11 +14,12 @@ const CLAIMS = [
 ];
 /** How many trusted proxies in a row are looked through. */
 const PROXIES_MAX = 4;
+const UNKNOWN_CLIENT = '0.0.0.0';
 
-/** Returns the rules that set the headers. Behind a trusted proxy, they also make `src` the client's address. */
+/** Returns the rules that set the headers. Behind a trusted proxy, they also make `src` the client's address. They need the ACL `trusted`. */
 export function forwardedRules(entrance: Entrance, trustedProxies: readonly string[]): Lines {
   const plain = entrance.scheme === 'http' && 'http-request set-var(txn.plain) bool(true)';
-  if (trustedProxies.length > 0) return [plain, ...rulesWithProxies(entrance, trustedProxies)];
+  if (trustedProxies.length > 0) return [plain, ...rulesWithProxies(entrance)];
   return [
     plain,
     ...CLAIMS.map((claim) => `http-request del-header ${claim}`),
@@ -36,14 +37,14 @@ function originHeaders({ scheme, port }: Entrance): [string, string][] {
   ];
 }
 
-function rulesWithProxies(entrance: Entrance, trustedProxies: readonly string[]): Lines {
+function rulesWithProxies(entrance: Entrance): Lines {
   const isProxied = found('var(txn.proxy)');
   const hasScheme = (scheme: string): string => `{ req.hdr(x-forwarded-proto,1) -i ${scheme} }`;
   return [
-    ...subnetAcl('trusted', 'src', trustedProxies),
     'http-request set-var(txn.peer) src',
     'http-request set-var(txn.proxy) src if trusted',
     ...CLAIMS.map((claim) => `http-request del-header ${claim} if !${isProxied}`),
+    `http-request lua.read_forwarded if ${needsReading(isProxied)}`,
     ...clientRules(isProxied),
     // Some servers read only one line of a header.
     "http-request replace-header x-forwarded-for ^(.*)$ '\\1, %[var(txn.peer)]' if { req.fhdr_cnt(x-forwarded-for) eq 1 }",
@@ -58,11 +59,31 @@ function rulesWithProxies(entrance: Entrance, trustedProxies: readonly string[])
   ];
 }
 
-/** The client is the last address in X-Forwarded-For that is no trusted proxy. It may have written the earlier ones itself. */
+/** Holds unless the request has X-Forwarded-For and -Proto in their plain spellings. */
+function needsReading(isProxied: string): string {
+  return [
+    `!${found('req.hdr(x-forwarded-for)')}`,
+    `{ req.fhdr(x-forwarded-for) -m sub [ '"' }`,
+    '!{ req.hdr(x-forwarded-proto,1) -m str http https }',
+  ]
+    .map((condition) => `${isProxied} ${condition}`)
+    .join(' || ');
+}
+
+/**
+ * The client is the last address in X-Forwarded-For that is no trusted proxy. It may have written the earlier ones itself.
+ * One that cannot be read, or lies behind too many proxies, gets an address that no machine has.
+ */
 function clientRules(isProxied: string): string[] {
-  return Array.from({ length: PROXIES_MAX }, (_, hop) => {
-    const address = (back: number): string => `req.hdr_ip(x-forwarded-for,-${back})`;
-    const laterAreValid = Array.from({ length: hop }, (_, later) => found(address(later + 1)));
-    return [`http-request set-src ${address(hop + 1)} if`, isProxied, 'trusted', ...laterAreValid].join(' ');
-  });
+  return Array.from({ length: PROXIES_MAX + 1 }, (_, index) => {
+    const hop = index + 1;
+    const isReached = `{ var(txn.hop) -m int ${hop} }`;
+    return [
+      `http-request set-var(txn.hop) int(${hop}) if ${isProxied} trusted { req.hdr_cnt(x-forwarded-for) ge ${hop} }`,
+      `http-request set-src ipv4(${UNKNOWN_CLIENT}) if ${isReached}`,
+      ...(hop > PROXIES_MAX
+        ? []
+        : [`http-request set-src req.hdr_ip(x-forwarded-for,-${hop}) if ${isReached}`]),
+    ];
+  }).flat();
 }

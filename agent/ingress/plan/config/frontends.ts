@@ -1,18 +1,22 @@
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import { HTTP_LOG_FORMAT, LOG_RULES, ROUTE_VARIABLE, TLS_LOG_FORMAT, TLS_LOG_RULE } from '../log-format.ts';
 import { CERTIFICATE_LIST, planPath } from '../plan-files.ts';
+import { CUT_RULES } from './attempts.ts';
+import { HEALTH_RULES, proxyProtocolRules } from './balancers.ts';
 import { type Entrance, forwardedRules } from './forwarded.ts';
 import {
+  HEADER_BYTES_MAX,
   IS_PLAIN,
   MAPS,
   ofRoute,
   REDIRECT_TO_HTTPS,
   ROUTE,
+  returnStatus,
   SOCKETS,
-  statusPage,
   TERMINATED,
 } from './names.ts';
-import { found, type Lines, quoted, section } from './syntax.ts';
+import { PAUSE_SECTION, SECOND_PASS_RULES } from './second-pass.ts';
+import { found, type Lines, quoted, section, subnetAcl } from './syntax.ts';
 
 /*
  * Frontends find a request's route, and its backend does the rest. No rule here depends on the number of routes, and a plain
@@ -51,6 +55,11 @@ const CANARY_RULES = [
   `http-request lua.force_canary if ${found('var(txn.canaries)')}`,
 ];
 
+const HEAD_LIMIT_RULES = [
+  `http-request set-var(txn.url_bytes) url,length`,
+  `http-request ${returnStatus(431)} if { req.hdrs,length,add(txn.url_bytes) gt ${HEADER_BYTES_MAX} }`,
+];
+
 export function frontendSections(opts: FrontendOpts): string[] {
   const { httpPort, httpsPort } = opts.settings;
   const isDirect = opts.hasCertificate && !opts.passesTls;
@@ -65,7 +74,8 @@ export function frontendSections(opts: FrontendOpts): string[] {
       ],
       opts,
     ),
-    admittedFrontend('admitted', [privateBind(SOCKETS.admitted)], opts),
+    PAUSE_SECTION,
+    admittedFrontend('admitted', [privateBind(SOCKETS.admitted), ...SECOND_PASS_RULES], opts),
     admittedFrontend('auth', [privateBind(SOCKETS.auth), 'log global', HTTP_LOG_FORMAT, ...LOG_RULES], opts),
     ...tlsSections(opts),
   ];
@@ -79,11 +89,26 @@ function privateBind(socket: string): string {
   return `bind ${socket} mode 600 accept-proxy`;
 }
 
+/**
+ * The address of a connection's client. Other nodes see a container of this one at the node's address, so this one does too,
+ * unless the container is a trusted proxy.
+ */
+function connectionRules({ settings }: FrontendOpts): Lines {
+  const isContainer = found(`src,map_ip(${planPath(MAPS.containers)})`);
+  const isProxy = settings.trustedProxies.length > 0 ? ' !trusted' : '';
+  return [
+    ...subnetAcl('trusted', 'src', settings.trustedProxies),
+    ...proxyProtocolRules(settings),
+    `tcp-request connection set-src dst if ${isContainer}${isProxy}`,
+  ];
+}
+
 function publicSections(entrance: Entrance, binds: Lines, opts: FrontendOpts): string[] {
   const { scheme } = entrance;
   const frontend = section(`frontend ${scheme}`, [
     ...binds,
     privateBind(SOCKETS[scheme]),
+    ...connectionRules(opts),
     `timeout client ${opts.clientTimeoutMs}`,
     'option http-ignore-probes',
     // After a reload, a kept connection gets one more answer. Closing it at once could cross a request.
@@ -93,8 +118,10 @@ function publicSections(entrance: Entrance, binds: Lines, opts: FrontendOpts): s
     HTTP_LOG_FORMAT,
     ROUTE_AS_ID,
     'http-request allow if { stopping }',
+    ...HEALTH_RULES,
     ...LOG_RULES,
     ...forwardedRules(entrance, opts.settings.trustedProxies),
+    ...HEAD_LIMIT_RULES,
     // After either kind of switch, the client could send requests that pass no rule.
     'http-request deny deny_status 405 if { method CONNECT }',
     'http-request del-header upgrade if { req.hdr(upgrade) -i h2c }',
@@ -136,7 +163,7 @@ function passedHostRules(): string[] {
   const isPassed = found(ofRoute(MAPS.tlsBackends));
   return [
     `http-request ${REDIRECT_TO_HTTPS} if ${isPassed} ${IS_PLAIN}`,
-    `http-request return status 421 content-type text/plain string ${quoted(statusPage(421))} if ${isPassed}`,
+    `http-request ${returnStatus(421)} if ${isPassed}`,
   ];
 }
 
@@ -148,6 +175,7 @@ function newestWorkerBackend(scheme: Entrance['scheme']): string {
     'timeout server 48h',
     'http-request deny deny_status 503 if !{ stopping }',
     'http-request set-log-level silent',
+    ...CUT_RULES,
     // gRPC needs HTTP/2 for its trailers.
     `use-server h2 if { req.ver 2.0 } !${found('req.hdr(upgrade)')}`,
     `server h1 ${SOCKETS[scheme]} send-proxy-v2`,
@@ -179,6 +207,7 @@ function tlsSections(opts: FrontendOpts): string[] {
   return [
     section('frontend tls', [
       publicBind(opts.settings.httpsPort, opts),
+      ...connectionRules(opts),
       ...common,
       'log global',
       TLS_LOG_FORMAT,
@@ -193,6 +222,7 @@ function tlsSections(opts: FrontendOpts): string[] {
     ]),
     section('backend decrypt', [
       'mode tcp',
+      'no option abortonclose',
       // The frontend `https` applies the limits.
       'timeout tunnel 48h',
       opts.hasCertificate && `server https ${SOCKETS.decrypt} send-proxy-v2`,

@@ -1,5 +1,6 @@
 import { ROUTE_VARIABLE } from '../log-format.ts';
 import { planPath, SOCKET_FOLDER } from '../plan-files.ts';
+import { quoted } from './syntax.ts';
 
 /* The names that frontends, backends, maps and Lua share. In maps, a route is its `routeKey`. */
 
@@ -14,6 +15,10 @@ export const MAPS = {
   canaries: 'canaries.map',
   /** From a host to the thumbprint with which its challenges are answered. */
   challenges: 'challenges.map',
+  /** Has the subnets of the node's containers as keys. */
+  containers: 'containers.map',
+  /** Has the key DRAINED or SHUTS_DOWN while that is so. No plan has the second one. */
+  health: 'health.map',
   /** From `HOST/PATH/` to a route. The longest prefix matches. */
   routes: 'routes.map',
   /** From a host to a route that passes TLS through, or to TERMINATED. */
@@ -22,6 +27,9 @@ export const MAPS = {
 
 /** The value for a host whose connections HAProxy decrypts. */
 export const TERMINATED = '-';
+
+export const DRAINED = 'drained';
+export const SHUTS_DOWN = 'shuts-down';
 
 export const ROUTE = `var(${ROUTE_VARIABLE})`;
 
@@ -39,6 +47,8 @@ export const SOCKETS = {
   decrypt: socket('decrypt'),
   /** For requests and connections that have passed the rules of their route, and still need a task. */
   admitted: socket('admitted'),
+  /** Leads to `admitted` after a moment. */
+  pause: socket('pause'),
   admittedTls: socket('admitted-tls'),
   /** For the requests of forward authentication. */
   auth: socket('auth'),
@@ -54,6 +64,10 @@ function socket(name: string): string {
 export const HELD_TABLE = 'held';
 /** The stick table with digests of the credentials that were found valid. */
 export const CREDENTIALS_TABLE = 'credentials';
+/** The stick table that counts the open streams of each task. */
+export const STREAMS_TABLE = 'streams';
+/** The stick table with the addresses that have asked for the node's health, and how often each was told that it fails. */
+export const BALANCERS_TABLE = 'balancers';
 
 /** Holds while a backend can use no task. Only its backup server has a `maxconn`, and a server without one makes this -1. */
 export const HAS_NO_TASK = '{ be_conn_free ge 0 }';
@@ -69,7 +83,12 @@ export const REDIRECT_TO_HTTPS =
 export const BACKEND_NAME = '\0';
 
 /** For the first line and the headers of a message. */
-export const HEADER_BYTES_MAX = 16_384;
+export const HEADER_BYTES_MAX = 65_536;
+/** HAProxy reads this much of a head. It can answer 431 only for a head that it has read, and says 400 for longer ones. */
+export const READ_HEAD_BYTES_MAX = HEADER_BYTES_MAX + 40_960;
+
+/** How often a request is sent again, for all reasons together. */
+export const RETRIES_MAX = 5;
 
 /** The bodies of the answers that HAProxy itself gives. */
 export const STATUS_TEXTS = {
@@ -83,6 +102,7 @@ export const STATUS_TEXTS = {
   413: 'Content Too Large',
   421: 'Misdirected Request',
   429: 'Too Many Requests',
+  431: 'Request Header Fields Too Large',
   500: 'Internal Server Error',
   501: 'Not Implemented',
   502: 'Bad Gateway',
@@ -92,4 +112,9 @@ export const STATUS_TEXTS = {
 
 export function statusPage(status: keyof typeof STATUS_TEXTS): string {
   return `${status} ${STATUS_TEXTS[status]}\n`;
+}
+
+/** Returns the action that answers with a status for which `deny` has no page in HAProxy 2.6. */
+export function returnStatus(status: keyof typeof STATUS_TEXTS): string {
+  return `return status ${status} content-type text/plain string ${quoted(statusPage(status))}`;
 }

@@ -3,7 +3,6 @@ import { planPath } from '../plan-files.ts';
 import {
   BACKEND_NAME,
   CREDENTIALS_TABLE,
-  HEADER_BYTES_MAX,
   IS_PLAIN,
   MAPS,
   ofRoute,
@@ -16,26 +15,6 @@ import { found, type Lines, quoted, quotedFormat, subnetAcl } from './syntax.ts'
 
 /** A request that enters its backend a second time has passed the rules already. */
 const IS_FIRST_PASS = `!${found('var(txn.admitted)')}`;
-
-/** Streams such as `text/event-stream` are left out, since some clients wait for the end of a compressed body. */
-const COMPRESSED_TYPES = [
-  ...['html', 'plain', 'css', 'javascript', 'xml', 'csv', 'markdown'].map((type) => `text/${type}`),
-  ...[
-    'json',
-    'javascript',
-    'xml',
-    'wasm',
-    'xhtml+xml',
-    'rss+xml',
-    'atom+xml',
-    'ld+json',
-    'manifest+json',
-  ].map((type) => `application/${type}`),
-  'image/svg+xml',
-];
-
-/** Leaves room for what HAProxy stores beside each header. */
-const FULL_HEAD_BYTES = HEADER_BYTES_MAX - 2_048;
 
 const MAINTENANCE_TEXT = 'This site is down for maintenance.\n';
 
@@ -57,7 +36,6 @@ export function routeRules(route: HttpRoute, hasPage: boolean): Lines {
     ...stripRules(route),
     ...(route.requestHeaders ?? []).map((header) => onRequest(headerAction(header))),
     ...responseRules(route),
-    ...compressionRules(route),
   ];
 }
 
@@ -114,21 +92,18 @@ function rateLimitRules({ rateLimit }: HttpRoute): Lines {
 
 /**
  * HAProxy cannot stop a body midway without a filter in Lua, whose refusals break the connection, so a body needs a length.
- * In HTTP/2, no header announces a body: its first byte does. HAProxy does not wait for that if the headers fill its buffer.
+ * In HTTP/2, no header announces a body: its first byte does.
  */
 function bodyLimitRules({ bodyBytesMax }: HttpRoute): Lines {
   if (bodyBytesMax === undefined) return [];
   const refusal = `deny deny_status 411 content-type text/plain string ${quoted(statusPage(411))}`;
   const mayHaveBody = `{ req.ver 2.0 } !${found('req.hdr(content-length)')}`;
-  const fillsBuffer = `{ req.hdrs,length,add(txn.url_bytes) gt ${FULL_HEAD_BYTES} }`;
   return [
     // `req.hdr_val` has only 32 bits.
     onRequest('deny deny_status 413', `{ req.hdr(content-length) -m int gt ${bodyBytesMax} }`),
     onRequest(refusal, found('req.hdr(transfer-encoding)')),
     onRequest('wait-for-body time 10s at-least 1', mayHaveBody),
-    onRequest('set-var(txn.url_bytes) url,length', mayHaveBody),
     onRequest(refusal, mayHaveBody, '{ req.body_len gt 0 }'),
-    onRequest(refusal, mayHaveBody, fillsBuffer),
   ];
 }
 
@@ -139,7 +114,7 @@ function basicAuthRules({ basicAuthSecret }: HttpRoute): Lines {
   return [
     onRequest(`set-var(txn.credentials) req.fhdr(authorization,1),concat(@${BACKEND_NAME}),sha2(256)`),
     onRequest('auth realm Restricted', `!${isKnown}`, `!{ http_auth(${USER_LIST}) }`),
-    onRequest(`track-sc2 var(txn.credentials) table ${CREDENTIALS_TABLE}`),
+    onRequest(`track-sc2 var(txn.credentials) table ${CREDENTIALS_TABLE}`, `!${isKnown}`),
   ];
 }
 
@@ -175,9 +150,4 @@ function responseRules({ hsts, responseHeaders = [] }: HttpRoute): Lines {
     hsts && onResponse(headerAction({ name: 'strict-transport-security', value: hsts }), `!${IS_PLAIN}`),
     ...responseHeaders.map((header) => onResponse(headerAction(header))),
   ];
-}
-
-function compressionRules({ compresses }: HttpRoute): Lines {
-  if (!compresses) return [];
-  return ['filter compression', 'compression algo gzip', `compression type ${COMPRESSED_TYPES.join(' ')}`];
 }

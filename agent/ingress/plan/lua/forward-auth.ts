@@ -1,7 +1,7 @@
-import { SOCKETS } from '../config/names.ts';
+import { READ_HEAD_BYTES_MAX, SOCKETS } from '../config/names.ts';
 
 /** Headers and body of the service's answer. One that goes to the client must fit into a buffer of HAProxy. */
-const ANSWER_BYTES_MAX = 20_000;
+const ANSWER_BYTES_MAX = READ_HEAD_BYTES_MAX;
 
 /**
  * Asks another service whether a request is admitted, with the headers that Authelia and oauth2-proxy expect. The question

@@ -17,48 +17,55 @@ local function now_ms()
   return now.sec * 1000 + now.usec // 1000
 end
 
-local function pause(waited_ms)
-  core.msleep(waited_ms < 2000 and 10 or 100)
+local function pause_ms(waited_ms)
+  return waited_ms < 2000 and 10 or 100
 end
 
-local function hold(txn, hold_ms, wait)
-  local start_ms, next_line_ms = now_ms(), 0
-  while txn.f:be_conn_free() >= 0 and txn.sf:stopping() ~= '1' do
-    local waited_ms = now_ms() - start_ms
-    if waited_ms >= next_line_ms then
-      core.log(core.debug, '${HELD_PREFIX}' .. txn:get_var('${ROUTE_VARIABLE}'))
-      next_line_ms = waited_ms + 1000
-    end
-    if waited_ms >= tonumber(hold_ms) then return false end
-    wait(waited_ms)
+-- Returns the time waited so far, or nil if the wait is over.
+local function hold(txn, hold_ms)
+  if txn.f:be_conn_free() < 0 or txn.sf:stopping() == '1' then return nil end
+  if txn:get_var('txn.held_since_ms') == nil then
+    if (txn.f:sc1_conn_cur() or 0) > ${HELD_MAX} then give_up(txn, 'PQ', 503) end
+    txn:set_var('txn.held_since_ms', now_ms())
   end
-  return true
+  local waited_ms = now_ms() - txn:get_var('txn.held_since_ms')
+  if waited_ms >= (txn:get_var('txn.next_line_ms') or 0) then
+    core.log(core.debug, '${HELD_PREFIX}' .. txn:get_var('${ROUTE_VARIABLE}'))
+    txn:set_var('txn.next_line_ms', waited_ms + 1000)
+  end
+  if waited_ms >= tonumber(hold_ms) then give_up(txn, 'sQ', 503) end
+  return waited_ms
 end
 
-local function is_crowded(txn)
-  return (txn.f:sc1_conn_cur() or 0) > ${HELD_MAX}
-end
-
+-- HAProxy calls this anew after each yield, also when the client leaves. It would abort a sleep with an alert.
 core.register_action('hold_request', { 'http-req' }, function(txn, hold_ms)
-  if is_crowded(txn) or not hold(txn, hold_ms, pause) then refuse(txn, 503) end
+  if has_client_left(txn) then give_up(txn, 'CQ') end
+  local waited_ms = hold(txn, hold_ms)
+  if waited_ms == nil then return act.CONTINUE end
+  act.wake_time(pause_ms(waited_ms))
+  return act.YIELD
 end, 1)
 
+core.register_action('drop_if_left', { 'tcp-req' }, function(txn)
+  if has_client_left(txn) then txn:done() end
+end)
+
 core.register_action('hold_connection', { 'tcp-req' }, function(txn, hold_ms)
-  if is_crowded(txn) then refuse(txn, 503) end
+  local waited_ms = hold(txn, hold_ms)
   local ticks = core.tcp()
   local is_ticking = ticks:connect('${SOCKETS.ticks}')
-  local has_task = hold(txn, hold_ms, function(waited_ms)
+  while waited_ms do
     is_ticking = is_ticking and ticks:receive('*l')
-    if not is_ticking then pause(waited_ms) end
-  end)
+    if not is_ticking then core.msleep(pause_ms(waited_ms)) end
+    waited_ms = hold(txn, hold_ms)
+  end
   ticks:close()
-  if not has_task then refuse(txn, 503) end
 end, 1)
 
 core.register_service('ticks', 'tcp', function(applet)
   local start_ms = now_ms()
   while true do
-    pause(now_ms() - start_ms)
+    core.msleep(pause_ms(now_ms() - start_ms))
     applet:send('\n')
   end
 end)

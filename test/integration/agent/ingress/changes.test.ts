@@ -39,7 +39,7 @@ test.serial('a task that is added without a reload: its connections are used aga
   const [used, agent] = [new Set<Socket | null>(), new Agent({ keepAlive: true })];
   t.teardown(() => agent.destroy());
   await waitFor('a reused connection', async () => {
-    const answer = lab.ask('web', { path: '/slow', agent });
+    const answer = lab.ask('web', { path: '/slow', agent, method: 'GET' });
     const response = await waitFor('the request', () => added.slowRequests.shift());
     const isReused = used.size === used.add(response.socket).size;
     response.end();

@@ -24,6 +24,7 @@ test.before(async () => {
   const header = { name: 'X-Canary', value: 'always' };
   await lab.start([
     servedRoute('kept', [a]),
+    servedRoute('own', [a]),
     servedRoute('refusing', [...refusing, a]),
     servedRoute('drops', [drops, a], { sticky: 'task' }),
     servedRoute('silent', [await lab.listen('silent', http.createServer())], { timeout: '1s' }),
@@ -60,14 +61,23 @@ test('retries: a request that was sent is repeated only if it is idempotent', as
   t.is((await lab.echo('https://drops.test/', { headers })).task, 'a');
   t.is(await lab.status('https://drops.test/', { ...POST, headers }), 502);
   t.deepEqual(dropped, ['GET', 'POST']);
+  t.like(await lab.lineOf('\tdrops/\t'), { status: 200, taskId: 'a', failedTaskId: 'drops' });
 });
 
-test('connections to a task: they are reused, but only within the same second', async (t) => {
+test('connections to a task: a POST has one of its own, which ends with it', async (t) => {
+  const agent = new https.Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  const ports = new Set<number>();
+  for (const question of [{}, POST, POST, POST])
+    ports.add((await lab.echo('https://own.test/', { ...question, agent })).peerPort);
+  t.is(ports.size, 4);
+});
+
+test('connections to a task: those of GET are reused, but only within the same second', async (t) => {
   // Each thread of HAProxy has a pool of its own, and a kept client stays with one thread.
   const agent = new https.Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  const peerPort = async (): Promise<number> =>
-    (await lab.echo('https://kept.test/', { ...POST, agent })).peerPort;
+  const peerPort = async (): Promise<number> => (await lab.echo('https://kept.test/', { agent })).peerPort;
   await waitFor('a reused connection', async () => new Set([await peerPort(), await peerPort()]).size === 1);
   const ports = new Set<number>();
   const first = await peerPort();
@@ -100,6 +110,8 @@ test('holding: a request that finds the only task dead waits for its successor, 
   const { headers, body } = await reply;
   t.like(JSON.parse(`${body}`), { url: '/a/b', bodyBytes: 5, headers: { 'x-forwarded-for': '127.0.0.1' } });
   t.deepEqual(headers['set-cookie'], ['task=successor; Path=/a; HttpOnly; SameSite=Lax; Secure']);
+  t.false(Object.keys(headers).some((name) => name.includes('shoal')));
+  t.like(await lab.lineOf('\tdying/\t'), { status: 200, taskId: 'successor' });
 });
 
 test('holding: a task that listens again gets requests again', async (t) => {

@@ -74,7 +74,9 @@ test('trusted proxies: the client is the last address that is no trusted proxy',
   const clients = {
     '192.0.2.1': '192.0.2.1',
     '192.0.2.9, 2001:db8::1, 10.0.0.1, 10.0.0.2': '2001:db8::1',
-    '192.0.2.9, unknown': PROXY,
+    '192.0.2.1:5123': '192.0.2.1',
+    '192.0.2.9, unknown': '0.0.0.0',
+    '192.0.2.9, 10.0.0.1, 10.0.0.2, 10.0.0.3, 10.0.0.4': '0.0.0.0',
   };
   for (const [chain, client] of Object.entries(clients))
     t.like((await lab.echo('https://web.test/', proxied(chain))).headers, {
@@ -83,13 +85,43 @@ test('trusted proxies: the client is the last address that is no trusted proxy',
     });
 });
 
+test('trusted proxies: all usual spellings of the client are read', async (t) => {
+  for (const [name, value, client] of [
+    ['x-forwarded-for', '192.0.2.9, [2001:db8::7]:5123', '2001:db8::7'],
+    ['x-forwarded-for', '"[2001:db8::7]", 10.0.0.1', '2001:db8::7'],
+    ['x-forwarded-for', '[bad]:1', '0.0.0.0'],
+    ['forwarded', 'for=192.0.2.9, proto=https;For="[2001:db8::7]:5123";by=10.0.0.9', '2001:db8::7'],
+    ['forwarded', 'for="192.0.2.1:80", for=10.0.0.1', '192.0.2.1'],
+    ['forwarded', 'for=192.0.2.9, for=_hidden', '0.0.0.0'],
+    ['forwarded', 'for=192.0.2.9, by=10.0.0.9', '0.0.0.0'],
+    ['x-real-ip', '192.0.2.1', '192.0.2.1'],
+    ['accept', '*/*', PROXY],
+  ] as const) {
+    const { headers } = await lab.echo('https://web.test/', { from: PROXY, headers: { [name]: value } });
+    t.is(headers['x-real-ip'], client, value);
+  }
+});
+
+test('trusted proxies: all usual spellings of the scheme are read', async (t) => {
+  for (const [name, value, status] of [
+    ['x-forwarded-proto', 'wss', 200],
+    ['x-forwarded-proto', 'HTTPS, http', 200],
+    ['x-forwarded-proto', 'ws', 308],
+    ['forwarded', 'for=192.0.2.1;proto=https', 200],
+    ['x-forwarded-scheme', 'https', 200],
+    ['x-forwarded-ssl', 'on', 200],
+    ['x-forwarded-ssl', 'off', 308],
+  ] as const)
+    t.is(await lab.status('http://web.test/', { from: PROXY, headers: { [name]: value } }), status, value);
+});
+
 test('trusted proxies: only their scheme and host are believed', async (t) => {
   const headers = {
     'x-forwarded-proto': 'https',
     'x-forwarded-host': 'outer.test',
     forwarded: 'for=192.0.2.1',
   };
-  const expected = { ...headers, 'x-forwarded-port': '443', 'x-forwarded-for': PROXY };
+  const expected = { ...headers, 'x-forwarded-port': '443', 'x-forwarded-for': `192.0.2.1, ${PROXY}` };
   t.like((await lab.echo('http://web.test/', { from: PROXY, headers })).headers, expected);
   t.is(await lab.status('http://web.test/', { headers }), 308);
   const direct = {

@@ -1,0 +1,26 @@
+import { STREAMS_TABLE } from './names.ts';
+import type { Lines } from './syntax.ts';
+
+/* Answers that may never end: WebSockets, server-sent events and gRPC. */
+
+/** Streams and passed connections may be silent for at least this time. */
+const STREAM_TIMEOUT_MS_MIN = 3_600_000;
+const IS_STREAM_TYPE = '{ res.fhdr(content-type) -i -m beg text/event-stream application/grpc }';
+
+export function streamTimeoutMs(routeTimeoutMs: number): number {
+  return Math.max(routeTimeoutMs, STREAM_TIMEOUT_MS_MIN);
+}
+
+/** Before version 2.9, HAProxy can choose a timeout only by the request. */
+export function streamRules(routeTimeoutMs: number): Lines {
+  const action = `set-timeout server ${streamTimeoutMs(routeTimeoutMs)}`;
+  const asksForEvents = '{ req.hdr(accept) -i -m beg text/event-stream }';
+  const isGrpc = '{ req.fhdr(content-type) -i -m beg application/grpc }';
+  return [
+    `http-request ${action} if ${asksForEvents} || ${isGrpc}`,
+    '.if version_atleast(2.9)',
+    `http-response ${action} if ${IS_STREAM_TYPE}`,
+    '.endif',
+    `http-response track-sc2 srv_name table ${STREAMS_TABLE} if { status 101 } || ${IS_STREAM_TYPE}`,
+  ];
+}

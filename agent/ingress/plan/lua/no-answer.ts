@@ -1,0 +1,74 @@
+import { READ_HEAD_BYTES_MAX, RETRIES_MAX } from '../config/names.ts';
+import { FAILED_TASK_VARIABLE, TERMINATION_VARIABLE } from '../log-format.ts';
+
+/** The two clocks that measure a timeout may be read this far apart. */
+const CLOCK_SLACK_MS = 20;
+
+/**
+ * Defines what Lua knows about the end of a request. `give_up` answers with a status, or with nothing, and does not return.
+ * Only `done` without an answer makes HAProxy 2.6 end a request that has a filter and may be repeated; it then logs no status.
+ * A channel takes no more bytes if the client has left or if it is full.
+ */
+export const GIVE_UP = `
+local function has_client_left(txn)
+  return not txn.req:may_recv() and txn.req:input() + txn.req:output() < ${READ_HEAD_BYTES_MAX / 2}
+end
+
+local function give_up(txn, termination, status)
+  txn:set_var('${TERMINATION_VARIABLE}', termination)
+  if status then pcall(refuse, txn, status) end
+  txn:done()
+end
+`;
+
+/** In HAProxy's buffer, a first line takes 32 bytes and its reason phrase. Two take more than this, and one less. */
+const FIRST_LINE_BYTES_MAX = 60;
+
+/**
+ * `await_news` waits once, and `await_answer` until the task has begun its final answer or its connection has ended. A condition cannot wait in its
+ * place: HAProxy 2.6 would pass the end of the connection on to the client. If `repeat_request` returns, HAProxy sends the
+ * request again.
+ *
+ * HAProxy shows only the first head in its buffer. After an interim one, such as 103, the length tells whether another has come.
+ */
+export const NO_ANSWER = `
+local function has_second_head(txn)
+  local bytes = txn.res:input()
+  for name, values in pairs(txn.http:res_get_headers()) do
+    for _, value in pairs(values) do bytes = bytes - #name - #value end
+  end
+  return bytes > ${FIRST_LINE_BYTES_MAX}
+end
+
+local function has_answer(txn)
+  local status = txn.f:status()
+  return status and (status >= 200 or status == 101 or has_second_head(txn))
+end
+
+local function may_answer(txn)
+  return txn.res:may_recv() and not txn:get_var('txn.has_ended') and not has_answer(txn)
+end
+
+core.register_action('await_news', { 'tcp-res' }, function(txn)
+  if may_answer(txn) then coroutine.yield() end
+  if has_answer(txn) then txn:set_var('txn.answered', true) end
+end)
+
+core.register_action('await_answer', { 'tcp-res' }, function(txn)
+  while may_answer(txn) do coroutine.yield() end
+  if has_answer(txn) then return end
+  if has_client_left(txn) then give_up(txn, 'CH') end
+  local waited_ms = txn.f:date(0, 'ms') - txn:get_var('txn.sent_ms')
+  if waited_ms >= txn.f:cur_server_timeout() - ${CLOCK_SLACK_MS} then give_up(txn, 'sH', 504) end
+  if txn.f:status() or not txn:get_var('txn.may_repeat') then give_up(txn, 'SH', 502) end
+  txn:set_var('txn.unanswered', true)
+end)
+
+core.register_action('repeat_request', { 'tcp-res' }, function(txn)
+  if tonumber(txn:get_var('txn.retries')) >= ${RETRIES_MAX} then give_up(txn, 'SH', 502) end
+  txn:set_var('${FAILED_TASK_VARIABLE}', txn.f:srv_name())
+  for _, name in ipairs({ 'may_repeat', 'unanswered', 'has_ended' }) do txn:unset_var('txn.' .. name) end
+  -- No kept connection has this value.
+  txn:set_var('txn.pool', txn.f:uuid())
+end)
+`;

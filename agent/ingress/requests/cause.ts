@@ -1,0 +1,38 @@
+import { HEADER_BYTES_MAX } from '../plan/config/names.ts';
+import type { RequestLine } from './log-line.ts';
+
+const HEAD_LIMIT = `${HEADER_BYTES_MAX / 1_024} KiB`;
+/** Stands for the method of a request that HAProxy could not read. */
+const UNREAD = '<BADREQ>';
+const LONG_HEAD = `the address and headers of the request have more than ${HEAD_LIMIT}`;
+
+/** By HAProxy's code for the end of a request (section 8.5 of its manual), or by its first letter, which names the side. */
+const CAUSES: Readonly<Record<string, string>> = {
+  C: 'the client left',
+  c: 'the client was silent or did not read for too long',
+  SC: 'no task accepted the connection',
+  sC: 'no task accepted the connection in time',
+  SH: 'the task closed the connection without a valid answer',
+  sH: 'the task did not answer in time',
+  S: 'the task closed the connection before the end of the request or its answer',
+  s: 'the task was silent for too long',
+  sQ: 'no task started while the request was held',
+  PQ: 'no task runs, and too many requests are held',
+  PH: `the head of the task's answer is invalid or has more than ${HEAD_LIMIT}`,
+  PD: 'the body of the request or of its answer is invalid',
+  K: 'the stream was ended, so that its task could be replaced',
+  R: 'the node lacks memory, ports or file descriptors',
+  I: 'HAProxy had an internal error',
+};
+
+/** Returns why a request got no whole answer; undefined if it got one, from a task or from a rule of its route. */
+export function causeOf({ termination, status, method }: RequestLine): string | undefined {
+  if (status === 431 && termination.endsWith('R')) return LONG_HEAD;
+  if (method === UNREAD && termination === 'PR') return `the request is invalid, or ${LONG_HEAD}`;
+  return CAUSES[termination] ?? CAUSES[termination.charAt(0)];
+}
+
+/** Whether the task has begun a good answer, and then closed the connection or fell silent. A WebSocket may end in any way. */
+export function isCutByTask({ termination, status = 0 }: RequestLine): boolean {
+  return status >= 200 && (termination === 'SD' || termination === 'sD');
+}
