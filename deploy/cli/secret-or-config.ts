@@ -55,7 +55,12 @@ function addChanges(command: Command, kind: Kind): void {
       const client = clientFor(own);
       const body = { Data: await dataOf(file) };
       const path = `${pathOf(`${kind}s`, name)}/rotate`;
-      const { ID, Services } = await client.call<{ ID: string; Services: string[] }>('POST', path, { body });
+      const {
+        ID,
+        Services,
+        Warnings = [],
+      } = await client.call<{ ID: string; Services: string[]; Warnings?: string[] }>('POST', path, { body });
+      for (const warning of Warnings) console.error(`Warning: ${warning}`);
       console.log(ID);
       if (!opts.detach)
         for (const service of Services)

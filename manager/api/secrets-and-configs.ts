@@ -49,8 +49,8 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind): Route[
   });
   const rotate = writes(async ({ control }, request) => {
     const { data } = decodeBody(secretOrConfigSpec, await request.json<unknown>());
-    const { id, services } = await control[`${kind}s`].rotate(request.ref, data);
-    return json({ ID: id, Services: services });
+    const { id, services, warnings } = await control[`${kind}s`].rotate(request.ref, data);
+    return json({ ID: id, Services: services, ...(warnings.length > 0 && { Warnings: warnings }) });
   });
   return [
     route(`GET /${kind}s`, 'view', list),

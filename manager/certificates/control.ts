@@ -4,6 +4,7 @@ import { type AuthorityModules, openClusterAuthority } from './cluster-authority
 import { acmeSettingsOf, obstacleFor } from './plan/acme-settings.ts';
 import { maybeCurrent, retryAtMsOf } from './plan/retries.ts';
 import { wantedCertificates } from './plan/wanted.ts';
+import { coveringWildcard } from './plan/wildcards.ts';
 import { changeAcmeIssuer, changeCertificate } from './rows.ts';
 
 /** What users can ask of the certificates. Works only on the leader. */
@@ -20,7 +21,7 @@ export class Certificates {
   }
 
   /**
-   * Has the leader get a new certificate for the host now. Throws NOT_FOUND if no route needs one, and FAILED_PRECONDITION if
+   * Has the leader get a new certificate for the host now, by a new order. Throws NOT_FOUND if no route needs one, and FAILED_PRECONDITION if
    * it comes from a secret, or the authority must not be asked.
    */
   async renew(host: string): Promise<void> {
@@ -32,13 +33,20 @@ export class Certificates {
         'NOT_FOUND',
         `no route needs a certificate for ${host}: "shoal certificate ls" lists the hosts`,
       );
+    const wildcard = coveringWildcard(view, host, clock.wallMs());
+    if (wildcard !== undefined)
+      throw refusal(host, `the certificate of ${wildcard} serves it. Renew that one`);
     if (source === 'secret')
       throw refusal(host, 'it comes from a secret. Replace it with "shoal secret rotate"');
     if (source === 'acme') {
       refuseOrder(view, host, clock.wallMs());
       await changeAcmeIssuer(store, ({ failure }) => failure && { failure: undefined });
     }
-    await changeCertificate(store, host, () => ({ isRenewalRequested: true, failure: undefined }));
+    await changeCertificate(store, host, () => ({
+      isRenewalRequested: true,
+      failure: undefined,
+      order: undefined,
+    }));
   }
 }
 

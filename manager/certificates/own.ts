@@ -2,6 +2,7 @@ import { invalid, messageOf } from '#proto/base/errors.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
 import { type KeyedChain, readKeyedChain, refuseOtherHost, textOf } from './pem.ts';
+import type { WantedFromSecret } from './plan/wanted.ts';
 
 /* Certificates that users keep in secrets. */
 
@@ -43,4 +44,28 @@ function refuseOutsideLifetime({ notBeforeMs, notAfterMs }: KeyedChain['fields']
   if (notAfterMs <= nowMs) throw invalid(`the certificate expired at ${new Date(notAfterMs).toISOString()}`);
   if (notBeforeMs > nowMs + CLOCK_SKEW_MS)
     throw invalid(`the certificate is not valid before ${new Date(notBeforeMs).toISOString()}`);
+}
+
+/** A certificate in a secret that comes without its issuer's. */
+export interface BareCertificate {
+  readonly warning: string;
+  /** It says where its issuer's certificate can be fetched, as those of public authorities do. A private root may issue directly. */
+  readonly hasIntermediate: boolean;
+}
+
+/** Returns undefined if the secrets have the issuer's certificate, or cannot be used. */
+export function maybeBare({
+  secrets: [certificate, key = certificate],
+}: WantedFromSecret): BareCertificate | undefined {
+  if (typeof certificate !== 'object' || typeof key !== 'object') return undefined;
+  try {
+    const { leaf, lacksIssuer, fields } = readerFor(certificate.spec.data)(key.spec.data);
+    if (!lacksIssuer) return undefined;
+    return {
+      warning: `secret ${certificate.spec.name} lacks the certificate of the issuer "${fields.issuerName}". If that is an intermediate, many clients cannot verify the host: add it to the secret, as in fullchain.pem`,
+      hasIntermediate: leaf.infoAccess?.includes('CA Issuers') ?? false,
+    };
+  } catch {
+    return undefined;
+  }
 }

@@ -21,6 +21,8 @@ const NAMES_SHOWN_MAX = 5;
 /** A private key with its certificates. */
 export interface KeyedChain {
   readonly leaf: X509Certificate;
+  /** The text lacks the certificate of the leaf's issuer. */
+  readonly lacksIssuer: boolean;
   /** With chain and key in the form that nodes get. */
   readonly fields: Pick<Issued, 'chain' | 'key' | 'issuerName' | 'notBeforeMs' | 'notAfterMs'>;
 }
@@ -83,7 +85,7 @@ export function readKeyedChain(chainText: string, keyText: string): KeyedChain {
     notBeforeMs: Math.max(0, leaf.validFromDate.getTime()),
     notAfterMs: Math.max(0, leaf.validToDate.getTime()),
   };
-  return { leaf, fields };
+  return { leaf, lacksIssuer: !certificates.some(({ subject }) => subject === leaf.issuer), fields };
 }
 
 /** Throws INVALID_ARGUMENT unless the certificate is valid for the host. A wildcard needs the same wildcard. */

@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type {
   CertificateSource,
   HostCertificate,
@@ -6,11 +7,13 @@ import type {
 } from '#proto/types/ingress/certificate.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
+import { maybeBare } from './own.ts';
 import { acmeSettingsOf, obstacleFor } from './plan/acme-settings.ts';
 import { endsSoon, renewalMsOf } from './plan/renewal.ts';
 import { maybeCurrent } from './plan/retries.ts';
 import { type AcmeContext, acmeContextOf, isFromDirectory, orderNeededAtMs } from './plan/steps.ts';
 import { type Wanted, type WantedFromSecret, wantedBy, wantedCertificates } from './plan/wanted.ts';
+import { coveringWildcard } from './plan/wildcards.ts';
 import { DEFAULT_HOST } from './served.ts';
 
 /* What operators are told about certificates. Pure. */
@@ -32,6 +35,10 @@ export interface CertificateStatus {
   readonly retryAtMs?: number;
   /** Why the certificate is missing or is not renewed, or a warning. */
   readonly message?: string;
+  /** A remark that is no problem of the cluster. */
+  readonly note?: string;
+  /** The wildcard whose certificate serves the host. The other fields describe that one. */
+  readonly wildcard?: string;
 }
 
 /** The fields that depend on the source. */
@@ -49,6 +56,20 @@ export function certificateStatus(
 ): CertificateStatus | undefined {
   const wanted = wantedCertificates(view).get(host);
   if (wanted === undefined) return undefined;
+  const wildcard = coveringWildcard(view, host, nowMs);
+  if (wildcard === undefined) return ownStatus(view, host, wanted, nowMs);
+  return { ...(certificateStatus(view, wildcard, nowMs) ?? foreignStatus(view, wildcard)), wildcard };
+}
+
+/** A member of a project sees only the valid certificate of another project's wildcard, and not its route. */
+function foreignStatus({ certificates }: StoreView, wildcard: string): CertificateStatus {
+  const issued = certificates.get(wildcard)?.issued;
+  assert(issued !== undefined, 'a wildcard without a route covers hosts only with its certificate');
+  const { source, issuerName, notAfterMs } = issued;
+  return { state: 'valid', source, isProvisional: false, issuerName, notAfterMs };
+}
+
+function ownStatus(view: StoreView, host: string, wanted: Wanted, nowMs: number): CertificateStatus {
   const { source } = wanted;
   const row = view.certificates.get(host);
   const { isFromSource, problem } = progressOf(view, host, wanted, nowMs);
@@ -62,7 +83,8 @@ export function certificateStatus(
       ...served,
       ...problem,
     };
-  const message = warningOf(host, issued, nowMs);
+  const bare = wanted.source === 'secret' ? maybeBare(wanted) : undefined;
+  const message = warningOf(host, issued, nowMs) ?? (bare?.hasIntermediate ? bare.warning : undefined);
   return {
     state: issued.notAfterMs <= nowMs ? 'expired' : 'valid',
     source,
@@ -70,6 +92,7 @@ export function certificateStatus(
     ...served,
     ...(source !== 'secret' && { renewAtMs: renewalMsOf(issued) }),
     ...(problem ?? (message !== undefined && { message })),
+    ...(bare && { note: bare.warning }),
   };
 }
 
@@ -80,11 +103,13 @@ export function certificateStatuses(view: StoreView, nowMs: number): [string, Ce
 }
 
 /** Returns the warnings for the reply to a service's creation or update: hosts that will get no certificate as asked. */
-export function certificateWarnings(view: StoreView, spec: ServiceSpec): string[] {
+export function certificateWarnings(view: StoreView, spec: ServiceSpec, nowMs: number): string[] {
   const wanted = new Map(wantedBy(view, spec));
   if (wanted.size === 0) return [];
   const acme = acmeSettingsOf(view);
-  const ordered = [...wanted].flatMap(([host, { source }]) => (source === 'acme' ? [host] : []));
+  const ordered = [...wanted].flatMap(([host, { source }]) =>
+    source === 'acme' && coveringWildcard(view, host, nowMs) === undefined ? [host] : [],
+  );
   const blocked = Map.groupBy(ordered, (host) => obstacleFor(host, acme));
   return [
     ...[...blocked].flatMap(([obstacle, hosts]) =>
@@ -93,6 +118,20 @@ export function certificateWarnings(view: StoreView, spec: ServiceSpec): string[
         : [`no certificate is ordered for ${hosts.join(', ')}, because ${obstacle}`],
     ),
     ...[...wanted.keys()].flatMap((host) => wideWildcardWarning(host) ?? []),
+    ...chainWarnings([...wanted.values()]),
+  ];
+}
+
+/** Returns the warnings for the reply to the rotation of a secret. */
+export function rotationWarnings(view: StoreView, secretId: string): string[] {
+  const names = (wanted: Wanted): boolean =>
+    wanted.source === 'secret' && wanted.origin.split(' ').includes(secretId);
+  return chainWarnings([...wantedCertificates(view).values()].filter(names));
+}
+
+function chainWarnings(wanted: readonly Wanted[]): string[] {
+  return [
+    ...new Set(wanted.flatMap((each) => (each.source === 'secret' ? (maybeBare(each)?.warning ?? []) : []))),
   ];
 }
 

@@ -12,6 +12,7 @@ import type {
   SecretOrConfigSpec,
   ServiceSpec,
 } from '#proto/types/specs.ts';
+import { rotationWarnings } from '../certificates/status.ts';
 import {
   answersToName,
   putSecretOrConfig,
@@ -109,7 +110,11 @@ export class SecretsAndConfigs {
   rotate(
     ref: string,
     data: Uint8Array,
-  ): Promise<{ readonly id: SecretOrConfigId; readonly services: readonly ServiceId[] }> {
+  ): Promise<{
+    readonly id: SecretOrConfigId;
+    readonly services: readonly ServiceId[];
+    readonly warnings: readonly string[];
+  }> {
     const { store, mutex, random, clock } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
@@ -121,7 +126,11 @@ export class SecretsAndConfigs {
       for (const reference of services.flatMap(({ spec }) => spec.task.container.secrets ?? []))
         if (reference.id === object.id) checkVariableValue(reference, { ...object.spec, data });
       await store.update({ expects, changes });
-      return { id, services: services.map((service) => service.id) };
+      return {
+        id,
+        services: services.map((service) => service.id),
+        warnings: rotationWarnings(store.view(), id),
+      };
     });
   }
 }

@@ -206,7 +206,7 @@ export class Services {
       ...serviceSpecWarnings(spec),
       ...volumeWarnings(store.view(), id, spec, clock.wallMs()),
       ...authWarnings(store.view(), spec),
-      ...certificateWarnings(store.view(), spec),
+      ...certificateWarnings(store.view(), spec, clock.wallMs()),
     ];
   }
 

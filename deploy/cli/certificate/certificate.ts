@@ -37,15 +37,25 @@ export function certificateCommand(): Command {
   return certificate;
 }
 
-function rowOf({
-  Host,
-  Source,
-  State,
-  Provisional,
-  NotAfter,
-  RenewAt,
-  RetryAt,
-  Message = '',
-}: CertificateView): string[] {
-  return [Host, Source, State, Provisional ? '' : minuteOf(NotAfter), minuteOf(RetryAt ?? RenewAt), Message];
+function rowOf(view: CertificateView): string[] {
+  const { Host, Source, State, Provisional, NotAfter, RenewAt, RetryAt } = view;
+  return [
+    Host,
+    Source,
+    State,
+    Provisional ? '' : minuteOf(NotAfter),
+    minuteOf(RetryAt ?? RenewAt),
+    messageOf(view),
+  ];
+}
+
+/** Says also which certificate clients get, if that is not the host's own from its source. */
+function messageOf({ Message, Note, Wildcard, Provisional, Issuer }: CertificateView): string {
+  const served = [
+    Wildcard && `the certificate of ${Wildcard}`,
+    Provisional && `one from ${Issuer} meanwhile`,
+  ].filter(Boolean);
+  return [Message ?? Note, served.length > 0 && `clients get ${served.join(', ')}`]
+    .filter(Boolean)
+    .join('; ');
 }

@@ -9,7 +9,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Network, Revision, SecretOrConfig, Service, Stored } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { wantedCertificates } from '../../certificates/plan/wanted.ts';
+import { isWildcard, wantedCertificates, wildcardOf } from '../../certificates/plan/wanted.ts';
 import { type Draft, type ReadonlyTables, type StoreView, wholeOf } from '../../store/view.ts';
 import { isSharedWith } from '../policy/networks.ts';
 import { REDACTED, withoutKeys } from './redaction.ts';
@@ -100,9 +100,7 @@ function otherTables(
     clusters: rowsOf(view.clusters, withoutKeys),
     // The authorities serve all projects. No reply contains their keys, nor those of certificates.
     issuers: view.issuers,
-    certificates: rowsOf(view.certificates, (row) =>
-      wantedCertificates(scoped()).has(row.id) ? row : undefined,
-    ),
+    certificates: rowsOf(view.certificates, (row) => (servesHostOf(scoped(), row.id) ? row : undefined)),
     projects: rowsOf(view.projects, (row) => (scope.sightOf(row.id) === 'none' ? undefined : row)),
     owners: rowsOf(view.owners, (row) => (scope.sightOf(row.project) === 'none' ? undefined : row), {
       generation: {},
@@ -118,6 +116,12 @@ function otherTables(
     alertReceivers: rowsOf(view.alertReceivers, hidden),
     alertSilences: rowsOf(view.alertSilences, hidden),
   };
+}
+
+/** The wildcard of another project may serve a host. */
+function servesHostOf(view: StoreView, name: string): boolean {
+  const wanted = wantedCertificates(view);
+  return wanted.has(name) || (isWildcard(name) && wanted.keys().some((host) => wildcardOf(host) === name));
 }
 
 type Sight = 'none' | 'redacted' | 'all';

@@ -11,10 +11,12 @@ export interface CertificateView {
   readonly RenewAt?: string;
   readonly RetryAt?: string;
   readonly Message?: string;
+  readonly Note?: string;
+  readonly Wildcard?: string;
 }
 
 export function certificateView(host: string, status: CertificateStatus): CertificateView {
-  const { issuerName, notAfterMs, renewAtMs, retryAtMs, message } = status;
+  const { issuerName, notAfterMs, renewAtMs, retryAtMs, message, note, wildcard } = status;
   return {
     Host: host,
     State: status.state,
@@ -25,5 +27,7 @@ export function certificateView(host: string, status: CertificateStatus): Certif
     ...(renewAtMs !== undefined && { RenewAt: new Date(renewAtMs).toISOString() }),
     ...(retryAtMs !== undefined && { RetryAt: new Date(retryAtMs).toISOString() }),
     ...(message !== undefined && { Message: message }),
+    ...(note !== undefined && { Note: note }),
+    ...(wildcard !== undefined && { Wildcard: wildcard }),
   };
 }

@@ -164,7 +164,7 @@ function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowM
   const ofServices = writes.flatMap(({ id, spec }) => [
     ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
     ...volumeWarnings(view, id, spec, nowMs),
-    ...certificateWarnings(view, spec),
+    ...certificateWarnings(view, spec, nowMs),
   ]);
   const ofDown = down.map(
     (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { messageOf } from '#proto/base/errors.ts';
+import { memoize } from '#proto/base/memoize.ts';
 import type { DnsRecord } from '#proto/types/ingress/certificate.ts';
 import { changeCertificate } from '../rows.ts';
 import { runHook } from './dns-hook.ts';
@@ -10,7 +11,12 @@ import { query, zoneServersOf } from './name-servers.ts';
 /* DNS-01 (RFC 8555, section 8.4), for wildcards. */
 
 const RECORD_WAIT = { everyMs: 1_000, withinMs: 10 * 60_000 };
+/** The time that a record gets if no name server answers the leader. */
+const BLIND_WAIT_MS = 2 * 60_000;
+const ALIASES_MAX = 4;
 const CLEAN_UP_WAIT = { everyMs: 10_000, withinMs: 25_000 };
+
+type Sight = 'present' | 'absent' | 'unknown';
 
 /** Has the hook create the challenge's record, and waits until name servers have it. */
 export async function presentRecord(job: AcmeJob, wildcard: string, keyAuthorization: string): Promise<void> {
@@ -20,14 +26,17 @@ export async function presentRecord(job: AcmeJob, wildcard: string, keyAuthoriza
   };
   await changeCertificate(job.store, wildcard, () => ({ dnsRecord }));
   await runHook(job, 'present', dnsRecord);
-  // A resolver would remember the record's absence, so the zone's own servers are asked.
-  const { nameServers } = job.acme;
-  const servers = nameServers.length > 0 ? nameServers : await zoneServersOf(dnsRecord.name, job.signal);
-  if (await poll(job, RECORD_WAIT, async () => (await isVisible(job, servers, dnsRecord)) || undefined))
-    return;
+  const blindUntilMs = job.clock.monotonicMs() + BLIND_WAIT_MS;
+  const isReady = async (): Promise<true | undefined> => {
+    const sight = await lookFor(job, dnsRecord);
+    return (
+      sight === 'present' || (sight === 'unknown' && job.clock.monotonicMs() >= blindUntilMs) || undefined
+    );
+  };
+  if (await poll(job, RECORD_WAIT, isReady)) return;
   throw new AcmeError(
     'unready',
-    `the DNS hook has succeeded, but ${RECORD_WAIT.withinMs / 60_000} minutes later not all of ${servers.join(', ')} have its TXT record ${dnsRecord.name}`,
+    `the DNS hook has succeeded, but ${RECORD_WAIT.withinMs / 60_000} minutes later not all name servers have its TXT record ${dnsRecord.name}. If that name has a CNAME record, the hook must set the record at its target`,
   );
 }
 
@@ -51,18 +60,24 @@ export async function cleanUpRecord(job: AcmeJob, host: string): Promise<void> {
   await changeCertificate(job.store, host, () => ({ dnsRecord: undefined }));
 }
 
-/** A server that does not answer the leader is not waited for, nor is one that delegates the name by a CNAME record. */
-async function isVisible(
-  { signal }: AcmeJob,
-  servers: readonly string[],
-  { name, value }: DnsRecord,
-): Promise<boolean> {
-  const hasRecord = async (server: string): Promise<boolean> => {
-    const texts = await query([server], (resolver) => resolver.resolveTxt(name), signal);
-    if (texts === undefined || texts.some((parts) => parts.join('') === value)) return true;
-    const aliases =
-      texts.length > 0 ? [] : await query([server], (resolver) => resolver.resolveCname(name), signal);
-    return aliases !== undefined && aliases.length > 0;
+/**
+ * Asks the servers for a TXT record, and follows their aliases. An alias may also come from a wildcard of the zone, which answers
+ * for the name until the record exists (RFC 4592, section 3.3.1). A server that is silent is not waited for if another answers.
+ */
+async function lookFor(job: AcmeJob, { name, value }: DnsRecord, aliasesLeft = ALIASES_MAX): Promise<Sight> {
+  const ask = async (server: string): Promise<Sight> => {
+    const texts = await query([server], (resolver) => resolver.resolveTxt(name), job.signal);
+    if (texts?.some((parts) => parts.join('') === value)) return 'present';
+    const [alias] = (await query([server], (resolver) => resolver.resolveCname(name), job.signal)) ?? [];
+    if (alias !== undefined && aliasesLeft > 0) return await follow(alias);
+    return texts === undefined ? 'unknown' : 'absent';
   };
-  return (await Promise.all(servers.map(hasRecord))).every(Boolean);
+  const follow = memoize(new Map<string, Promise<Sight>>(), (alias) =>
+    lookFor(job, { name: alias, value }, aliasesLeft - 1),
+  );
+  // A resolver would remember the record's absence, so the zone's own servers are asked.
+  const { nameServers } = job.acme;
+  const servers = nameServers.length > 0 ? nameServers : await zoneServersOf(name, job.signal);
+  const sights = await Promise.all(servers.map(ask));
+  return (['absent', 'present'] as const).find((sight) => sights.includes(sight)) ?? 'unknown';
 }

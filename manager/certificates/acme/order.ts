@@ -23,6 +23,8 @@ const POLL_MS_MAX = 10_000;
 const QUICK_POLLS = 3;
 const POLLS_MAX = 20;
 const RETRY_AFTER_MS_MAX = 60_000;
+/** An authority may ask for a day, although the challenge fails seconds later. */
+const VALIDATION_WAIT_MS_MAX = 5 * 60_000;
 /** The problems of an HTTP-01 challenge that has not reached a node. */
 const UNREACHED: readonly string[] = ['dns', 'connection', 'unauthorized', 'incorrectResponse'];
 
@@ -99,12 +101,15 @@ async function authorize(ordering: Ordering, order: Order): Promise<Order> {
   const challenge = challenges.find((each) => each.type === type);
   if (status === 'pending' && challenge === undefined)
     throw new AcmeError('refused', `the authority offers no challenge of the type ${type}`);
-  if (status === 'pending' && challenge?.status === 'pending') {
+  // An authority may keep a failed challenge in the state `processing`, until it is answered again (RFC 8555, section 8.2).
+  if (status === 'pending' && (challenge?.status === 'pending' || challenge?.problem !== undefined)) {
     if (isWildcard(host)) await presentRecord(ordering, host, `${challenge.token}.${thumbprint}`);
     else await waitForNodes(ordering, host);
     await client.respond(challenge);
   }
-  return await waitWhile(ordering, 'pending', order);
+  return await waitWhile(ordering, 'pending', order).catch(async (error: unknown) => {
+    throw (await maybeFailedChallenge(ordering, order)) ?? error;
+  });
 }
 
 async function waitWhile({ client, clock, signal }: Ordering, status: string, first: Order): Promise<Order> {
@@ -113,7 +118,7 @@ async function waitWhile({ client, clock, signal }: Ordering, status: string, fi
     const askedMs = polls < QUICK_POLLS ? 0 : (order.retryAfterMs ?? 0);
     if (polls === POLLS_MAX || askedMs > RETRY_AFTER_MS_MAX)
       throw new AcmeError('unavailable', `the authority has not finished the order: it is still ${status}`, {
-        retryAfterMs: askedMs,
+        retryAfterMs: status === 'pending' ? Math.min(askedMs, VALIDATION_WAIT_MS_MAX) : askedMs,
       });
     await clock.sleep(Math.max(askedMs, Math.min(POLL_FIRST_MS * 2 ** polls, POLL_MS_MAX)), signal);
     order = await client.order(order.url);
@@ -122,13 +127,23 @@ async function waitWhile({ client, clock, signal }: Ordering, status: string, fi
 }
 
 /** The reason is usually in the failed challenge, not in the order. */
-async function refusalOf({ client, host }: Ordering, order: Order): Promise<AcmeError> {
+async function refusalOf(ordering: Ordering, order: Order): Promise<AcmeError> {
+  const detail = order.problem?.detail ?? `the order is ${order.status}`;
+  return (
+    (await maybeFailedChallenge(ordering, order)) ??
+    new AcmeError('refused', `the authority refuses: ${detail}`)
+  );
+}
+
+async function maybeFailedChallenge(
+  { client, host }: Ordering,
+  order: Order,
+): Promise<AcmeError | undefined> {
   const authorization = await client.authorization(order.authorizations[0] ?? '').catch(() => undefined);
   const failed = authorization?.challenges.find(({ problem }) => problem !== undefined)?.problem;
   if (failed !== undefined && !isWildcard(host) && UNREACHED.includes(failed.type))
     return new AcmeError('refused', `${LEADS_ELSEWHERE}. The authority says: ${failed.detail}`);
-  const detail = (failed ?? order.problem)?.detail ?? `the order is ${order.status}`;
-  return new AcmeError('refused', `the authority refuses: ${detail}`);
+  return failed && new AcmeError('refused', `the authority refuses: ${failed.detail}`);
 }
 
 async function download({ client, clock, acme, host }: Ordering, order: Order, key: string): Promise<Issued> {

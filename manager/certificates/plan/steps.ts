@@ -4,6 +4,7 @@ import { type AcmeSettings, acmeSettingsOf, obstacleFor } from './acme-settings.
 import { renewalMsOf } from './renewal.ts';
 import { maybeCurrent, retryAtMsOf } from './retries.ts';
 import { type Wanted, wantedCertificates } from './wanted.ts';
+import { coveringWildcard } from './wildcards.ts';
 
 /* Decides what the leader does next for each host, and when. */
 
@@ -56,7 +57,7 @@ export function acmeContextOf(view: StoreView, nowMs: number): AcmeContext {
 
 export function planCertificates(view: StoreView, nowMs: number): CertificatePlan {
   const context = acmeContextOf(view, nowMs);
-  const states = hostStatesOf(view);
+  const states = hostStatesOf(view, nowMs);
   const withState = <Kind>(state: HostState, step: Timed<Kind> | undefined): (HostState & Timed<Kind>)[] =>
     step === undefined ? [] : [{ ...state, ...step }];
   const local = states.flatMap((state) => withState(state, localStepOf(state, nowMs)));
@@ -89,10 +90,14 @@ export function orderNeededAtMs(
   return isSettled ? renewalMsOf(issued) : 0;
 }
 
-function hostStatesOf(view: StoreView): HostState[] {
+function hostStatesOf(view: StoreView, nowMs: number): HostState[] {
   const wanted = wantedCertificates(view);
   const hosts = new Set([...wanted.keys(), ...[...view.certificates.all()].map(({ id }) => id)]);
-  return [...hosts].map((host) => ({ host, wanted: wanted.get(host), row: view.certificates.get(host) }));
+  return [...hosts].map((host) => ({
+    host,
+    wanted: coveringWildcard(view, host, nowMs) === undefined ? wanted.get(host) : undefined,
+    row: view.certificates.get(host),
+  }));
 }
 
 function localStepOf({ wanted, row }: HostState, nowMs: number): Timed<LocalKind> | undefined {

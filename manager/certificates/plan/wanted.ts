@@ -9,7 +9,10 @@ import type { StoreView } from '../../store/view.ts';
 import { DEFAULT_HOST } from '../served.ts';
 
 /** Where the routes of a host ask its certificate to come from. */
-export type Wanted = { readonly source: 'acme' | 'cluster' } | WantedFromSecret;
+export type Wanted = ({ readonly source: 'acme' | 'cluster' } | WantedFromSecret) & {
+  /** No label has chosen the source, so a wildcard may serve the host. */
+  readonly isDefault?: true;
+};
 
 export interface WantedFromSecret {
   readonly source: 'secret';
@@ -46,6 +49,10 @@ export function isWildcard(host: string): boolean {
   return host.startsWith('*.');
 }
 
+export function wildcardOf(host: string): string {
+  return host.replace(/^[^.]+/, '*');
+}
+
 /** If the routes of one host disagree, a secret wins, and then the source that a label has chosen. */
 function wantedByAll(view: StoreView): Map<string, Wanted> {
   const services = [...view.services.withRoutes.all()];
@@ -54,8 +61,9 @@ function wantedByAll(view: StoreView): Map<string, Wanted> {
     services.length + ofPort.length > 0 ? [[DEFAULT_HOST, { source: 'cluster' }]] : [],
   );
   for (const [host, wanted] of services.flatMap(({ spec }) => wantedBy(view, spec))) {
-    const known = hosts.get(host)?.source;
-    const wins = known !== 'secret' && wanted.source !== defaultSourceOf(view, host);
+    const known = hosts.get(host);
+    const isChoice = known?.isDefault ? !wanted.isDefault : wanted.source !== defaultSourceOf(view, host);
+    const wins = known?.source !== 'secret' && isChoice;
     if (known === undefined || wins) hosts.set(host, wanted);
   }
   // The administrator's choice for the port wins over those of routes.
@@ -76,7 +84,8 @@ function wantedByPort({ accessPorts, secrets }: StoreView): [string, Wanted][] {
 }
 
 function wantedFor(view: StoreView, spec: ServiceSpec, route: HttpRoute, host: string): Wanted {
-  if (route.certificateSecret === undefined) return { source: route.issuer ?? defaultSourceOf(view, host) };
+  if (route.certificateSecret === undefined)
+    return route.issuer ? { source: route.issuer } : { source: defaultSourceOf(view, host), isDefault: true };
   const secrets = [route.certificateSecret, route.keySecret]
     .filter((name) => name !== undefined)
     .map((name) => findNamedBy(view.secrets, spec, name) ?? name);

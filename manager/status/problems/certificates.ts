@@ -8,7 +8,7 @@ import { type ProblemContext, serviceSubject, timeText } from './context.ts';
 /** Returns a problem for each host whose certificate is missing, has expired or is not renewed. */
 export function certificateProblems({ view, nowMs }: ProblemContext): Problem[] {
   const faulty = certificateStatuses(view, nowMs).filter(
-    ([, { state, message }]) => state === 'expired' || message,
+    ([, { state, message, wildcard }]) => wildcard === undefined && (state === 'expired' || message),
   );
   if (faulty.length === 0) return [];
   const services = new Map(

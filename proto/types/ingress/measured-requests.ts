@@ -28,7 +28,7 @@ export interface TaskRequests extends RequestCounts {
 /** Requests that were sent to a task and have ended. */
 export interface RequestCounts {
   readonly requests: number;
-  /** Requests with a status from 500, from the task or from HAProxy in its place. */
+  /** Requests with a status from 500, from the task or from HAProxy in its place, and those that the task left without a whole answer. */
   readonly serverErrors: number;
   /** The number of answers in each bucket of `latencyBucketOf`. Missing buckets at the end are empty. */
   readonly latencies: readonly number[];

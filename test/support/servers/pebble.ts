@@ -49,6 +49,8 @@ export interface Pebble extends AsyncDisposable {
   setAddress(host: string, address: string): Promise<void>;
   /** Sets a TXT record, or without a value removes it. */
   setText(name: string, value?: string): Promise<void>;
+  /** Sets a CNAME record, or removes it. */
+  setAlias(name: string, target?: string): Promise<void>;
 }
 
 /** Starts pebble on free ports. `SHOAL_TEST_PEBBLE` names another program than the installed one. */
@@ -87,6 +89,8 @@ export async function startPebble(opts: PebbleOpts): Promise<Pebble> {
     counts: () => ({ orders: count('Added order '), certificates: count('Issued certificate serial') }),
     onNext: pebble.onNext,
     setAddress: (host, to) => setDns('add-a', { host, addresses: [to] }),
+    setAlias: (name, target) =>
+      setDns(target === undefined ? 'clear-cname' : 'set-cname', { host: `${name}.`, target: `${target}.` }),
     setText: (name, value) =>
       setDns(value === undefined ? 'clear-txt' : 'set-txt', { host: `${name}.`, value }),
     [Symbol.asyncDispose]: () => running.disposeAsync(),

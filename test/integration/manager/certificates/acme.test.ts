@@ -363,6 +363,56 @@ test.serial(
   },
 );
 
+test.serial(
+  'wildcard: the leader waits for the record behind an alias, and the hosts below need no order',
+  async (t) => {
+    for (const [zone, isDelegated] of [
+      ['delegated.test', true],
+      ['starred.test', false],
+    ] as const) {
+      const hosts = routed('shop', { host: `*.${zone},a.${zone}` });
+      await using lab = await authority.openLab(
+        { 'shoal.acme.dns-hook': 'hook' },
+        hosts,
+        routed('hook', {}),
+        nodeReady('n1'),
+      );
+      await authority.pebble.setAlias(`_acme-challenge.${zone}`, `target.${zone}`);
+      await lab.lead();
+      const { id, name, value } = await hookJob(lab, 'present');
+      await endJob(lab, id);
+      await reap(lab, id);
+      await waitFor('a look for the record', () => lab.clock.sleeps.includes(1_000));
+      t.deepEqual(authority.payloads('/chalZ'), []);
+      // The alias of a zone's wildcard no longer answers once the name has a record.
+      if (!isDelegated) await authority.pebble.setAlias(name);
+      await authority.pebble.setText(isDelegated ? `target.${zone}` : name, value);
+      await lab.valid(`*.${zone}`);
+      t.like(lab.status(`a.${zone}`), { state: 'valid', wildcard: `*.${zone}` });
+      t.is(authority.payloads(NEW_ORDER).length, 1);
+    }
+  },
+);
+
+test.serial('a challenge that stays in progress shows its error, and a renewal orders anew', async (t) => {
+  await using lab = await authority.openLab({}, SHOP);
+  const error = { type: 'urn:ietf:params:acme:error:connection', detail: 'port 80 is closed' };
+  authority.intercept = async ({ path }, forward) => {
+    const reply = await forward();
+    if (authority.payloads('/chalZ').length === 0 || !/^\/(authZ|my-order)/.test(path)) return reply;
+    const challenges = [{ type: 'http-01', status: 'processing', error }];
+    const body = JSON.stringify({ ...JSON.parse(reply.body), status: 'pending', challenges });
+    return { ...reply, headers: { ...reply.headers, 'retry-after': '86400' }, body };
+  };
+  await lab.lead();
+  const { retryAtMs = 0 } = await lab.says(HOST, /port 80 is closed/);
+  t.true(retryAtMs < lab.clock.wallMs() + HOUR_MS);
+  answer('', undefined);
+  await renew(lab);
+  await lab.valid(HOST);
+  t.is(authority.payloads(NEW_ORDER).length, 2);
+});
+
 /** Deletes a removed job with its tasks, as the reaper does. */
 async function reap(lab: CertificateLab, id: ServiceId): Promise<void> {
   await waitFor('the job is removed', () => lab.store.view().services.get(id)?.pendingDelete);

@@ -100,7 +100,7 @@ test('terms not accepted: the host gets a provisional certificate, and status an
   await waitFor('a provisional certificate', () => lab.status('a.test')?.isProvisional);
   const reason = /terms of https:\/\/127.0.0.1:1\/dir are not accepted.*accept-terms=true/;
   t.like(await lab.says('a.test', reason), { state: 'failed', source: 'acme' });
-  t.regex(certificateWarnings(lab.store.view(), web.service.spec).join(), reason);
+  t.regex(certificateWarnings(lab.store.view(), web.service.spec, Date.now()).join(), reason);
   await t.throwsAsync(controlOf(lab).renew('a.test'), { message: reason });
   t.is(lab.store.view().issuers.get('acme'), undefined);
 });
@@ -119,7 +119,7 @@ test('a DNS hook that does not exist: the status of a wildcard names it', async 
 test('a wildcard with one label after the star: is warned of, because clients refuse it', async (t) => {
   await using lab = await CertificateLab.open();
   const { spec } = routed('web', { host: '*.localhost' }).service;
-  t.regex(certificateWarnings(lab.store.view(), spec).join(), /such as \*\.apps\.localhost/);
+  t.regex(certificateWarnings(lab.store.view(), spec, Date.now()).join(), /such as \*\.apps\.localhost/);
 });
 
 test('backup without secrets: has no key of a certificate or an issuer', async (t) => {

@@ -14,6 +14,8 @@ import { clusterRow } from '../leader/rows.ts';
 
 /** Real time, for real servers, which a test can also move ahead. */
 class SkippingClock implements Clock {
+  /** The duration of each sleep so far. */
+  readonly sleeps: number[] = [];
   #skippedMs = 0;
   readonly #timers = new Set<() => void>();
 
@@ -26,6 +28,7 @@ class SkippingClock implements Clock {
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    this.sleeps.push(ms);
     return sleepOn(this, ms, signal);
   }
 

@@ -5,11 +5,12 @@ import { loadX509, signerOf } from '#manager/ca/x509.ts';
 import { checkOwnCertificate } from '#manager/certificates/own.ts';
 import { newKey } from '#manager/certificates/pem.ts';
 import { servedPemOf } from '#manager/certificates/served.ts';
+import { rotationWarnings } from '#manager/certificates/status.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import fc from '#test/support/fast-check.ts';
 import { waitFor } from '#test/support/wait-for.ts';
-import { CertificateLab, routed, secret } from './lab.ts';
+import { CertificateLab, removed, routed, secret } from './lab.ts';
 
 const DAY_MS = 24 * 3_600_000;
 const HOST = 'shop.test';
@@ -154,4 +155,43 @@ test('secrets: a new version is served; with an unusable one the old certificate
   t.like(await lab.says(HOST, /expires at .*shoal secret rotate/), { state: 'valid' });
   lab.skipTo(notAfterMs + DAY_MS);
   t.is(lab.status(HOST)?.state, 'expired');
+});
+
+test('secrets: a certificate without its intermediate is warned of', async (t) => {
+  const shop = routed('shop', { host: HOST, certificate: 'tls' });
+  await using lab = await CertificateLab.open({}, shop, secret('tls', usual, 'first'));
+  await lab.lead();
+  const first = await lab.valid(HOST);
+  t.deepEqual([lab.status(HOST)?.note, rotationWarnings(lab.store.view(), 'first')], [undefined, []]);
+  await lab.write(
+    { kind: 'delete', table: 'secret', id: 'first' },
+    secret('tls', leaf.pem + leaf.key, 'bare'),
+  );
+  t.regex(
+    String(rotationWarnings(lab.store.view(), 'bare')),
+    /^secret tls lacks the certificate of the issuer "middle"/,
+  );
+  await lab.valid(HOST, first);
+  t.regex(lab.status(HOST)?.note ?? '', /intermediate/);
+});
+
+test('wildcards: one serves the hosts that it covers, unless a label chooses their source', async (t) => {
+  const [covered, chosen, deeper] = ['a.shop.test', 'b.shop.test', 'a.b.shop.test'];
+  await using lab = await CertificateLab.open(
+    {},
+    routed('a', { host: `${covered},${deeper}` }),
+    routed('b', { host: chosen, issuer: 'cluster' }),
+  );
+  await lab.lead();
+  await lab.valid(covered);
+  await lab.write(secret('tls', usual), routed('all', { host: '*.shop.test', certificate: 'tls' }));
+  await waitFor(
+    'the own certificate is gone',
+    () => lab.row(covered) === undefined && lab.status(covered)?.state === 'valid',
+  );
+  t.like(lab.status(covered), { wildcard: '*.shop.test', source: 'secret', issuerName: 'middle' });
+  for (const host of [chosen, deeper]) t.is((await lab.valid(host)).source, 'cluster');
+  await lab.write(removed('all'));
+  await waitFor('an own certificate again', () => lab.row(covered)?.issued);
+  t.like(lab.status(covered), { wildcard: undefined, source: 'cluster' });
 });
