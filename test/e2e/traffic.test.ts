@@ -1,3 +1,5 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { Site } from '#deploy/demo/site.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
@@ -25,6 +27,7 @@ const SHARE = 0.8;
 const MEASURE_MS = 5_000;
 /** Clients and servers are several times slower until their code is compiled. */
 const WARM_UP_MS = 5_000;
+const KILLS = SOAK_REQUESTS > 0 ? 30 : 6;
 const HOST = 'web.test';
 /** Certificates are renewed every minute, and clients refuse one that has expired. */
 const CERTIFICATE_SECONDS = 90;
@@ -165,12 +168,17 @@ const soak = SOAK_REQUESTS > 0 ? test.serial : test.serial.skip;
 const soakOrRound = SOAK_REQUESTS > 0 ? test.serial : releaseTest;
 
 soakOrRound(
-  'soak: no request by HTTPS fails while services, routes, certificates, nodes and daemons change',
+  'soak: no request by HTTPS fails or runs twice while services, routes, certificates, nodes and daemons change',
   async (t) => {
     t.timeout(24 * 60 * 60_000);
     await withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
       await using authority = await startAuthority(cluster, { lifetimeSeconds: CERTIFICATE_SECONDS });
-      await createLoadedWeb(cluster, ['--label', `shoal.http.host=${HOST}`, '--update-monitor', '1s']);
+      const executions = join(cluster.folder, 'executions');
+      writeFileSync(executions, '');
+      await createLoadedWeb(cluster, [
+        ...['--label', `shoal.http.host=${HOST}`, '--update-monitor', '1s', '--restart-delay', '0s'],
+        ...[`--mount=type=bind,source=${executions},target=/executions`, '--env=EXECUTIONS=/executions'],
+      ]);
       const other = ['--name', 'other', '--label', 'shoal.http.host=other.test', 'web:1'];
       await cluster.docker('m1', 'service', 'create', '-d', ...other);
       const site = { host: HOST, root: authority.root };
@@ -180,6 +188,10 @@ soakOrRound(
       );
       const rounds = MANAGERS.map((_, i) => [...roundOf(i), killLeader, ...ofRoutes]);
       await repeatUnderLoad(t, cluster, rounds, { hosts: addressesOf(cluster), site });
+      await killTasksUnderLoad(t, cluster, { hosts: addressesOf(cluster), site });
+      const ids = readFileSync(executions, 'latin1').trimEnd().split('\n');
+      t.log(`${ids.length} POSTs ran`);
+      t.is(new Set(ids).size, ids.length, 'no POST runs twice');
       t.log(`${authority.counts().certificates} certificates issued`);
     });
   },
@@ -219,6 +231,19 @@ async function repeatUnderLoad(
   t.log({ ...answered, repeated });
   t.true(Object.values(answered).every((count) => count > 0));
   t.deepEqual(failures, []);
+}
+
+/** The requests that a killed task has taken may fail. */
+async function killTasksUnderLoad(t: ExecutionContext, cluster: E2eCluster, order: LoadOrder): Promise<void> {
+  await using load = new Load(order);
+  for (let kills = 0; kills < KILLS; kills++) {
+    const before = load.answered;
+    await waitFor('further answers', () => load.answered > before + 500);
+    const node = MANAGERS[kills % MANAGERS.length] as string;
+    const [container] = await cluster.lines(node, 'ps', '-q', '--filter=name=web');
+    if (container !== undefined) await cluster.docker(node, 'kill', container);
+  }
+  t.log(`${(await load.stop()).failures.length} requests failed with their task`);
 }
 
 function addressesOf(cluster: E2eCluster): string[] {

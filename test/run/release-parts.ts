@@ -50,6 +50,7 @@ export const PARTS: readonly Part[] = [
   { name: 'databases', files: ['release/databases'] },
   { name: 'volumes', files: ['release/{backup-storage,volumes-on-node}'] },
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
+  { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
   { name: 'nodes', files: ['release/nodes/*'], atOnce: 2 },
   { name: 'upgrade', files: ['release/{upgrade,whole-path}'], atOnce: 1 },

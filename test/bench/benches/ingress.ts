@@ -1,8 +1,8 @@
 import { IngressLab } from '../ingress/ingress-lab.ts';
-import type { ProxyName } from '../ingress/proxies.ts';
+import { PEERS, type ProxyName, TOOLS } from '../ingress/proxies.ts';
 import { amongManyRoutes, labelToCertificate } from '../ingress/route-changes.ts';
 import { canaryReturn, updateWithKeptConnections, zeroToAnswer } from '../ingress/steering.ts';
-import { type Protocol, Throughput, type ThroughputOpts } from '../ingress/throughput.ts';
+import { type Method, type Protocol, Throughput, type ThroughputOpts } from '../ingress/throughput.ts';
 import {
   type Comparison,
   figuresOf,
@@ -10,30 +10,23 @@ import {
   pairedSubjects,
   type Slice,
 } from '../network/comparison.ts';
-import { fromCondaForge } from '../peers/conda-forge.ts';
-import type { Peer } from '../peers/peer.ts';
 import { benchSize } from '../size.ts';
 import type { Bench, Figure, Sample } from '../subject.ts';
-
-const PEERS = fromCondaForge('web-proxies', { traefik: '3.7.1', caddy: '2.11.2' });
-const TOOLS: Peer = {
-  name: 'web-load',
-  programs: ['h2load', 'nginx'],
-  packages: ['nghttp2-client', 'libnghttp2-14', 'libev4', 'libjemalloc2', 'nginx'],
-  needs: [],
-};
 
 /** How often the proxies are measured, in turns. */
 const ROUNDS = Math.ceil(5 * benchSize());
 const RATE_GOALS: Readonly<Record<ProxyName, number>> = { traefik: 2, caddy: 2, haproxy: 0.9 };
 
 function comparisonsOf(logs: boolean): Comparison<Throughput>[] {
-  return (['http1', 'http2'] satisfies Protocol[]).map((protocol) => {
-    const loadOf = (name: ProxyName | 'shoal') => (lab: Throughput) => lab.measure(name, protocol);
+  const kinds = (['GET', 'POST'] satisfies Method[]).flatMap((method) =>
+    (['http1', 'http2'] satisfies Protocol[]).map((protocol) => ({ method, protocol })),
+  );
+  return kinds.map(({ method, protocol }) => {
+    const loadOf = (name: ProxyName | 'shoal') => (lab: Throughput) => lab.measure(name, protocol, method);
     const peers = Object.entries(RATE_GOALS) as [ProxyName, number][];
     return {
-      name: logs ? protocol : `${protocol}-no-log`,
-      meaning: `requests by TLS on kept connections, ${logs ? 'with' : 'without'} access log`,
+      name: `${protocol}${method === 'POST' ? '-post' : ''}${logs ? '' : '-no-log'}`,
+      meaning: `${method} by TLS on kept connections, ${logs ? 'with' : 'without'} access log`,
       unit: 'per s',
       ours: loadOf('shoal'),
       peers: Object.fromEntries(peers.map(([name, rate]) => [name, { load: loadOf(name), rate }])),

@@ -1,8 +1,18 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { CertificateFiles } from '#test/support/e2e/https/self-signed.ts';
+import { fromCondaForge } from '../peers/conda-forge.ts';
+import type { Peer } from '../peers/peer.ts';
 
 /* The peers, each configured as its manual advises: one host name, TLS with HTTP/2, kept connections to the task. */
+
+export const PEERS = fromCondaForge('web-proxies', { traefik: '3.7.1', caddy: '2.11.2' });
+export const TOOLS: Peer = {
+  name: 'web-load',
+  programs: ['h2load', 'nginx'],
+  packages: ['nghttp2-client', 'libnghttp2-14', 'libev4', 'libjemalloc2', 'nginx'],
+  needs: [],
+};
 
 export interface ProxyOpts extends CertificateFiles {
   /** For the proxy's own files. */

@@ -29,6 +29,7 @@ const CLIENTS = { http1: ['--h1', '--clients=32'], http2: ['--clients=8', '--max
 const LOGGED = 'exec env HOME="$(dirname "$0")" "$@" >>"$0"';
 
 export type Protocol = keyof typeof CLIENTS;
+export type Method = 'GET' | 'POST';
 
 export interface ThroughputOpts {
   /** h2load and nginx. */
@@ -59,6 +60,7 @@ export class Throughput {
   static async open(lab: IngressLab, opts: ThroughputOpts): Promise<Throughput> {
     const cluster = await lab.cluster({ managers: 1, workers: 1 });
     const throughput = new Throughput(cluster, lab.use(await GroupedPrograms.open(opts.tools)));
+    writeFileSync(throughput.#bodyFile, JSON.stringify({ order: 'x'.repeat(200) }));
     const target = await throughput.#startShoal(opts);
     await throughput.#startPeers(target, opts);
     for (const name of throughput.#proxies.keys())
@@ -67,14 +69,19 @@ export class Throughput {
   }
 
   /** Sends as many requests as possible. The processor time is that of the proxy alone, for Shoal with the node's daemon. */
-  async measure(name: ProxyName | 'shoal', protocol: Protocol): Promise<Load> {
+  async measure(name: ProxyName | 'shoal', protocol: Protocol, method: Method = 'GET'): Promise<Load> {
     const { port, pids } = this.#proxies.get(name) as Proxy;
     const to = [`--connect-to=${this.#cluster.node(NODE).address}:${port}`, `https://${HOST}/`];
     const beforeUs = cpuUsOf(pids);
     const text = await this.#programs.runOn(
       this.#processors.others,
       'h2load',
-      ...[...CLIENTS[protocol], `--duration=${DURATION}`, ...to],
+      ...[
+        ...CLIENTS[protocol],
+        `--duration=${DURATION}`,
+        ...(method === 'POST' ? [`--data=${this.#bodyFile}`] : []),
+        ...to,
+      ],
     );
     const usedUs = cpuUsOf(pids) - beforeUs;
     truncateSync(this.#logFile);
@@ -83,6 +90,10 @@ export class Throughput {
     if (!(count > 0) || !text.includes(' 0 failed, 0 errored'))
       throw new Error(`requests to ${name} fail:\n${text}`);
     return { perSecond, cpuUs: usedUs / count };
+  }
+
+  get #bodyFile(): string {
+    return join(this.#cluster.folder, 'body.json');
   }
 
   get #logFile(): string {

@@ -49,6 +49,7 @@ export class Executions {
     return createServer((socket) =>
       socket.on('data', (bytes) => {
         const [, name = '', id = ''] = /^[A-Z]+ \/([a-z-]+)\/(\S*) HTTP/.exec(bytes.toString('latin1')) ?? [];
+        if (bytes.includes('GET /favicon')) socket.write(WHOLE);
         if (!(name in BEHAVIOURS)) return;
         this.#open.set(id, [...(this.#open.get(id) ?? []), socket]);
         BEHAVIOURS[name as BehaviourName](socket);

@@ -28,7 +28,6 @@ import { freePort } from '../free-port.ts';
 import { timeLimit, waitFor } from '../wait-for.ts';
 import { selfSigned } from './process-lab.ts';
 
-const HAPROXY = process.env['SHOAL_TEST_HAPROXY'] ?? '/usr/sbin/haproxy';
 const COMMAND_SOCKET = 'commands.sock';
 
 /** What an echoing task has received. */
@@ -65,6 +64,7 @@ export interface ListeningTask extends RouteTask {
 export class PlanLab implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'shoal-plan-'));
   readonly logLines: string[] = [];
+  program = process.env['SHOAL_TEST_HAPROXY'] ?? '/usr/sbin/haproxy';
   httpPort = 0;
   httpsPort = 0;
   readonly #stack = new AsyncDisposableStack();
@@ -82,7 +82,9 @@ export class PlanLab implements AsyncDisposable {
       join(this.folder, 'lab.cfg'),
       `global\n  stats socket unix@${COMMAND_SOCKET} level admin\n  maxconn 4000\n`,
     );
-    const child = spawn(HAPROXY, ['-db', '-f', 'lab.cfg', '-f', planPath(CONFIG_FILE)], { cwd: this.folder });
+    const child = spawn(this.program, ['-db', '-f', 'lab.cfg', '-f', planPath(CONFIG_FILE)], {
+      cwd: this.folder,
+    });
     this.#stack.defer(() => kill(child));
     const ended = text(child.stderr).then((output) => assertQuiet(output));
     await Promise.race([waitFor('haproxy', () => this.command('show info')), ended]);
@@ -91,7 +93,7 @@ export class PlanLab implements AsyncDisposable {
   /** Throws unless `haproxy -c` accepts the plan for the routes without a warning. */
   async check(routes: readonly ServedRoute[]): Promise<void> {
     await this.#write(routes, {}, new Map());
-    await promisify(execFile)(HAPROXY, ['-c', '-dW', '-f', planPath(CONFIG_FILE)], { cwd: this.folder });
+    await promisify(execFile)(this.program, ['-c', '-dW', '-f', planPath(CONFIG_FILE)], { cwd: this.folder });
   }
 
   /** Gives a route that has no tasks its first ones, as the daemon does. */

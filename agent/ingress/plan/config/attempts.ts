@@ -81,7 +81,6 @@ export const CUT_RULES: Lines = [
   '.if !version_atleast(3.0)',
   'filter lua.cut_messages',
   'http-after-response set-var(txn.replied) bool(true) if { status ge 200 } || { status 101 }',
-  `http-response set-var(txn.needs_end) bool(true) if ${found('var(txn.is_h2)')} { status ge 200 } !${found('res.fhdr(content-length)')}`,
   'http-request set-var(txn.is_h2) bool(true) if { req.ver 2.0 }',
   '.endif',
 ];

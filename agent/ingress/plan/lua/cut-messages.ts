@@ -4,7 +4,7 @@ import { TERMINATION_VARIABLE } from '../log-format.ts';
  * Corrects two faults of HAProxy 2.6 when a task ends in the middle of a message. No rule runs then, but filters do.
  * - During an upload, it closes the client's connection or refuses its stream, and the client sends the request again. The
  *   filter answers 502.
- * - During an answer without a length, it ends the stream of HTTP/2 as if the answer were whole. The filter's 502 is a
+ * - During an answer, it ends the stream of HTTP/2 as if the answer were whole. The filter's 502 is a
  *   second head then, which makes the stream malformed for every client (RFC 9113, section 8.1.1).
  */
 export const CUT_MESSAGES = `
@@ -16,7 +16,7 @@ function CutMessages:new()
 end
 
 function CutMessages:http_headers(txn, message)
-  self.lacks_end = message:is_resp() and txn:get_var('txn.needs_end')
+  self.lacks_end = message:is_resp() and txn:get_var('txn.is_h2') and not message:eom() and txn.f:status() >= 200
   if self.lacks_end then filter.register_data_filter(self, message.channel) end
 end
 

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import type { Agent } from 'node:http';
 import {
@@ -48,7 +49,7 @@ function checked(send: (body?: string) => Promise<Answer>): Ask {
 
 function bodyOf(request: number): string | undefined {
   if (request % POST_EVERY !== 0) return undefined;
-  return `request ${request}`.padEnd(request % (POST_EVERY * LARGE_EVERY) === 0 ? LARGE_BYTES : 0, '.');
+  return randomUUID().padEnd(request % (POST_EVERY * LARGE_EVERY) === 0 ? LARGE_BYTES : 0, '.');
 }
 
 function byHttp1(address: string, host: string, agent: Agent): Ask {
@@ -67,18 +68,17 @@ function keptSession(address: string, { host, root }: Site): () => ClientHttp2Se
 }
 
 /**
- * A stream that crosses the GOAWAY of a reload is refused before it is processed. Browsers then send it on a new connection
+ * A stream that crosses the GOAWAY of a reload is refused before it is processed. Browsers send any refused stream again
  * (RFC 9113, section 8.7). Node leaves that to its caller.
  */
 function byHttp2(session: () => ClientHttp2Session, host: string, onRepeat: () => void): Ask {
   return checked(async (body) => {
     const headers = { ':authority': host, ':method': body === undefined ? 'GET' : 'POST' };
-    const used = session();
-    const stream = used.request(headers);
+    const stream = session().request(headers);
     try {
       return await answerOf(stream, body);
     } catch (error) {
-      if (stream.rstCode !== constants.NGHTTP2_REFUSED_STREAM || session() === used) throw error;
+      if (stream.rstCode !== constants.NGHTTP2_REFUSED_STREAM) throw error;
       onRepeat();
       return await answerOf(session().request(headers), body);
     }

@@ -1,4 +1,5 @@
 import { createSocket } from 'node:dgram';
+import { openSync, writeSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { hostname } from 'node:os';
 import { WebSocketServer } from 'ws';
@@ -11,6 +12,10 @@ import { WebSocketServer } from 'ws';
 /** If set, every request with a multiple of this number gets status 500. */
 const FAIL_EVERY = Number(process.env['FAIL_EVERY']);
 const TASK = hostname();
+/** If set, the id with which the body of each POST begins is appended to this file. */
+const EXECUTIONS = process.env['EXECUTIONS'];
+const executions = EXECUTIONS === undefined ? undefined : openSync(EXECUTIONS, 'a');
+const ID_BYTES = 36;
 
 let requests = 0;
 
@@ -18,7 +23,10 @@ function answer(request: IncomingMessage, response: ServerResponse): void {
   response.statusCode = ++requests % FAIL_EVERY === 0 ? 500 : 200;
   response.setHeader('X-Task', TASK);
   const chunks: Buffer[] = [];
-  request.on('data', (chunk: Buffer) => chunks.push(chunk));
+  request.on('data', (chunk: Buffer) => {
+    if (chunks.push(chunk) === 1 && executions !== undefined)
+      writeSync(executions, `${chunk.subarray(0, ID_BYTES)}\n`);
+  });
   request.on('end', () => response.end(request.method === 'POST' ? Buffer.concat(chunks) : 'answer\n'));
 }
 
