@@ -12,10 +12,14 @@ import type { IngressFolder, Loaded } from './folder.ts';
 import { LeavingServers } from './leaving-servers.ts';
 import { MAPS, SHUTS_DOWN } from './plan/config/names.ts';
 import type { IngressPlan } from './plan/ingress-plan.ts';
+import { WAKE_LOG } from './plan/lua/answers.ts';
 import { planPath } from './plan/plan-files.ts';
 
 /** A certificate takes HAProxy some milliseconds. After this time the others wait, so that tasks can change in between. */
 const CERTIFICATES_MS_MAX = 40;
+
+/** An earlier daemon has closed the log's socket, and may have prepared a shutdown that did not come. */
+const TAKING_OVER = [WAKE_LOG, `del map ${planPath(MAPS.health)} ${SHUTS_DOWN}`];
 
 export interface WorkerModules {
   readonly folder: IngressFolder;
@@ -42,8 +46,7 @@ export class Worker implements Disposable {
   static async connect(path: string, modules: WorkerModules): Promise<Worker | undefined> {
     const socket = new CommandSocket(path, modules.clock);
     const pid = await acceptingPid(socket);
-    // An earlier daemon may have prepared a shutdown that did not come.
-    await socket.ask(`del map ${planPath(MAPS.health)} ${SHUTS_DOWN}`).catch(() => undefined);
+    for (const command of TAKING_OVER) await socket.ask(command).catch(() => undefined);
     if (pid !== undefined) return new Worker(pid, socket, modules);
     socket.close();
     return undefined;

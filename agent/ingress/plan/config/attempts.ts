@@ -61,16 +61,21 @@ const IS_WAITING = `!${found('var(txn.answered)')}`;
 const IS_UNANSWERED = found('var(txn.unanswered)');
 /** Lua cannot see that the task has sent something else than HTTP, so the rules look for that after its first waits. */
 const WAITS = 3;
+const NOTE_END = noteRule('txn.has_ended', `${IS_WAITING} !${found('status')}`);
 
-/** Rules `tcp-response` after these see the head of the task's answer. */
+/** Before version 3.0, rules `tcp-response` after these see the head of the task's answer. */
 export const ANSWER_RULES: Lines = [
   // The timeout of the server ends the wait. This is the longest delay that HAProxy takes.
   'tcp-response inspect-delay 24d',
-  'tcp-response content set-var(txn.sent_ms) date(0,ms)',
+  `tcp-response content set-var(txn.sent_ms) date(0,ms) if !${found('var(txn.sent_ms)')}`,
+  '.if version_atleast(3.0)',
+  'tcp-response content accept if { status ge 200 }',
+  '.endif',
   ...Array.from({ length: WAITS }).flatMap(() => [
+    NOTE_END,
     `tcp-response content lua.await_news if ${IS_WAITING}`,
-    noteRule('txn.has_ended', `!${found('status')}`),
   ]),
+  NOTE_END,
   `tcp-response content lua.await_answer if ${IS_WAITING}`,
   `tcp-response content set-var-fmt(txn.retries) %rc if ${IS_UNANSWERED}`,
   `tcp-response content lua.repeat_request if ${IS_UNANSWERED}`,

@@ -52,3 +52,9 @@ core.register_action('keep_uncompressed', { 'tcp-res' }, function(txn)
   txn.http:res_add_header('cache-control', 'no-transform')
 end)
 `;
+
+/** HAProxy 3.0 notices only with its next line that the daemon's socket for the log has closed, and loses that line. */
+export const WAKE_LOG = 'wake log';
+export const WAKE_LOG_COMMAND = `
+core.register_cli({ 'wake', 'log' }, 'wake log : send a line that is no request', function() core.log(core.debug, 'wake') end)
+`;

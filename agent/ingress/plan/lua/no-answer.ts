@@ -67,7 +67,7 @@ end)
 core.register_action('repeat_request', { 'tcp-res' }, function(txn)
   if tonumber(txn:get_var('txn.retries')) >= ${RETRIES_MAX} then give_up(txn, 'SH', 502) end
   txn:set_var('${FAILED_TASK_VARIABLE}', txn.f:srv_name())
-  for _, name in ipairs({ 'may_repeat', 'unanswered', 'has_ended' }) do txn:unset_var('txn.' .. name) end
+  for _, name in ipairs({ 'may_repeat', 'unanswered', 'has_ended', 'sent_ms' }) do txn:unset_var('txn.' .. name) end
   -- No kept connection has this value.
   txn:set_var('txn.pool', txn.f:uuid())
 end)

@@ -1,4 +1,4 @@
-import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, SLOW_ANSWERS } from './answers.ts';
+import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, SLOW_ANSWERS, WAKE_LOG_COMMAND } from './answers.ts';
 import { CUT_MESSAGES } from './cut-messages.ts';
 import { FORWARD_AUTH } from './forward-auth.ts';
 import { READ_FORWARDED } from './forwarded.ts';
@@ -21,4 +21,5 @@ export const LUA_SCRIPT = [
   NO_ANSWER,
   CUT_MESSAGES,
   SLOW_ANSWERS,
+  WAKE_LOG_COMMAND,
 ].join('');

@@ -105,6 +105,21 @@ test('ingress: a node serves from the first route until the last is removed', as
   t.is(n1.known.ingressFiles.size + n1.known.services.size + n1.known.endpoints.size, 0);
 });
 
+test('ingress: a node learns of balancers, and of its own drain', async (t) => {
+  await using at = await cluster(...NODES, ...routed('web'));
+  const [n1, n2] = [new Listener(at, 'n1'), new Listener(at, 'n2')];
+  await commit(at, swarmLabels(at, { 'shoal.ingress.proxy-protocol': '10.0.0.0/24' }));
+  t.deepEqual(stateOf(n1)?.settings.proxyProtocolFrom, ['10.0.0.0/24']);
+  const { node } = nodeReady('n1') as Extract<Change, { kind: 'putNode' }>;
+  await commit(at, { kind: 'putNode', node: { ...node, spec: { ...node.spec, availability: 'drain' } } });
+  t.deepEqual(
+    [n1, n2].map((each) => stateOf(each)?.settings.isLeaving),
+    [true, undefined],
+  );
+  await commit(at, nodeReady('n1'));
+  t.is(stateOf(n1)?.settings.isLeaving, undefined);
+});
+
 test('ingress: keys and secrets reach only ingress nodes, and leave a node that stops being one', async (t) => {
   const web = routed('web', { 'shoal.http.basic-auth': 'users' });
   await using at = await cluster(...NODES, ...web, secret('s1', 'users'), secret('s2', 'other'));

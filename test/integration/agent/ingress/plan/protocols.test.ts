@@ -46,6 +46,13 @@ function grpcServer(): http2.Http2Server {
     });
 }
 
+let deaths = 0;
+const dyingServer = (): http2.Http2Server =>
+  http2.createServer().on('stream', (stream) => {
+    deaths++;
+    stream.on('error', () => undefined).session?.destroy();
+  });
+
 const tlsServer = (): https.Server =>
   https.createServer({ cert: pem, key: pem }, (_, response) => response.end('passed'));
 
@@ -58,6 +65,9 @@ test.before(async () => {
       'body-limit': '2',
     }),
     servedRoute('grpc', [await lab.listen('grpc', grpcServer())], { protocol: 'grpc' }),
+    servedRoute('quick', [await lab.listen('quick', grpcServer())], { protocol: 'grpc', timeout: '1s' }),
+    servedRoute('hanging', [await lab.listen('hanging', http.createServer())], { timeout: '2s' }),
+    servedRoute('dying', [await lab.listen('dying', dyingServer())], { protocol: 'grpc' }),
     servedRoute('passed', passed, { host: '*.passed.test', protocol: 'tls' }),
     servedRoute('private', passed, { protocol: 'tls', allow: '127.0.0.2' }),
     servedRoute('slow', [], { 'basic-auth': 'users' }, { users: SLOW_USER }),
@@ -119,6 +129,25 @@ test('gRPC: messages stream in both directions, and trailers arrive', async (t) 
   stream.end().resume();
   t.like((await response)[0], { 'x-te': 'trailers' });
   t.like((await trailers)[0], { 'grpc-status': '0' });
+});
+
+test('gRPC: a silent stream outlasts the timeout that ends another silent answer', async (t) => {
+  const session = await lab.http2('quick.test');
+  const stream = session.request({ ':method': 'POST', 'content-type': 'application/grpc' });
+  const other = (await lab.http2('hanging.test')).request();
+  t.like((await once(other, 'response'))[0], { ':status': 504 });
+  stream.write('late');
+  t.is(String(await once(stream, 'data', { signal: timeLimit() })), 'late');
+});
+
+test('gRPC: a call whose task dies is not refused, which would make the client repeat it', async (t) => {
+  const session = await lab.http2('dying.test');
+  for (const hasEnded of [true, false]) {
+    const stream = session.request({ ':method': 'POST' }).on('error', () => undefined);
+    stream[hasEnded ? 'end' : 'write']('call');
+    t.like((await once(stream, 'response'))[0], { ':status': 502 });
+  }
+  t.is(deaths, 2);
 });
 
 test('compression: text is compressed for clients that accept it', async (t) => {

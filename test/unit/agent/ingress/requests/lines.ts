@@ -18,6 +18,9 @@ const FIELDS = {
   host: 'shop.test',
   path: '\\/cart',
   userAgent: '-',
+  luaTermination: '-',
+  failedTask: '-',
+  laterTask: '-',
 };
 
 export type Fields = Partial<typeof FIELDS>;

@@ -65,6 +65,28 @@ test('requests: one that ends without an answer has the latency of its wait', as
   ]);
 });
 
+test('requests: each one that a task leaves without a whole answer is an error of that task', async (t) => {
+  const clock = new VirtualClock(NOW_MS);
+  await using lab = await RequestLab.open(clock);
+  await send(
+    lab,
+    requestLine({ taskMs: -1, status: 0, termination: 'LH', luaTermination: 'SH' }),
+    requestLine({ termination: 'SD' }),
+    requestLine({ server: '_again', laterTask: 'task2', failedTask: 'task1', retries: '+1' }),
+  );
+  await measure(clock);
+  t.like(lab.reports[0]?.services[0]?.tasks, [
+    { taskId: 'task1', requests: 3, serverErrors: 3 },
+    { taskId: 'task2', requests: 1, serverErrors: 0 },
+  ]);
+  t.true((await lab.samples()).includes('shoal_http_requests_total{service="web",route="",status="5xx"} 2'));
+  t.like(await waitFor('the entries', async () => (await lab.entries())[2] && lab.entries()), [
+    { status: 502, cause: 'the task closed the connection without a valid answer' },
+    { status: 200, termination: 'SD' },
+    { status: 200, task: 'task2', failedTask: 'task1', cause: undefined },
+  ]);
+});
+
 test('requests: dropped and late lines leave out a serial number, which restarts the idle time', async (t) => {
   const clock = new VirtualClock(NOW_MS);
   await using lab = await RequestLab.open(clock);
