@@ -112,6 +112,7 @@ export class IngressReconciler implements AsyncDisposable {
       await this.#modules.openPorts?.([]);
       return await this.#load(state, undefined, signal);
     }
+    void worker.wakeLog();
     if (!this.#rejections.areOutdated(state) && (await this.#tryCommands(state, worker))) return;
     const following = new AbortController();
     const followed = this.#followTasks(worker, following.signal);

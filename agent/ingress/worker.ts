@@ -18,9 +18,6 @@ import { planPath } from './plan/plan-files.ts';
 /** A certificate takes HAProxy some milliseconds. After this time the others wait, so that tasks can change in between. */
 const CERTIFICATES_MS_MAX = 40;
 
-/** An earlier daemon has closed the log's socket, and may have prepared a shutdown that did not come. */
-const TAKING_OVER = [WAKE_LOG, `del map ${planPath(MAPS.health)} ${SHUTS_DOWN}`];
-
 export interface WorkerModules {
   readonly folder: IngressFolder;
   readonly clock: Clock;
@@ -46,7 +43,8 @@ export class Worker implements Disposable {
   static async connect(path: string, modules: WorkerModules): Promise<Worker | undefined> {
     const socket = new CommandSocket(path, modules.clock);
     const pid = await acceptingPid(socket);
-    for (const command of TAKING_OVER) await socket.ask(command).catch(() => undefined);
+    // An earlier daemon may have prepared a shutdown that did not come.
+    await socket.ask(`del map ${planPath(MAPS.health)} ${SHUTS_DOWN}`).catch(() => undefined);
     if (pid !== undefined) return new Worker(pid, socket, modules);
     socket.close();
     return undefined;
@@ -72,6 +70,11 @@ export class Worker implements Disposable {
   /** False once the worker has ended or a reload has replaced it. */
   async isAccepting(): Promise<boolean> {
     return (await acceptingPid(this.socket)) !== undefined;
+  }
+
+  /** See WAKE_LOG. One line is not enough if it goes into a connection that is just closing. */
+  async wakeLog(): Promise<void> {
+    await this.socket.ask(WAKE_LOG).catch(() => undefined);
   }
 
   /** Notes that this worker has just started from the files, which contain `loaded`. */

@@ -14,9 +14,8 @@ import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { HAPROXY_ID, haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
-import { askOnce, infoNumber } from '#agent/ingress/command-socket.ts';
-import { IngressFolder, WORKER_SOCKET } from '#agent/ingress/folder.ts';
-import { WAKE_LOG } from '#agent/ingress/plan/lua/answers.ts';
+import { infoNumber } from '#agent/ingress/command-socket.ts';
+import { IngressFolder } from '#agent/ingress/folder.ts';
 import { LOG_SOCKET, SOCKET_FOLDER } from '#agent/ingress/plan/plan-files.ts';
 import { drainHaproxy, removeIngress } from '#agent/ingress/remove.ts';
 import { LineSocket } from '#agent/ingress/requests/line-socket.ts';
@@ -281,7 +280,6 @@ releaseTest(
         lines.push(...some),
       );
       t.teardown(() => socket[Symbol.asyncDispose]());
-      await askOnce(join(lab.place.folder, WORKER_SOCKET), WAKE_LOG, systemClock);
       await waitFor('the connection', () => socket.isConnected);
       await lab.ask('web');
       await waitFor('the line', () => lines.some((line) => line.startsWith('request')));
@@ -306,9 +304,7 @@ test.serial(
     await using lab = await ProcessLab.open();
     const routes = [servedRoute('web', [await lab.task('a')])];
     await lab.apply(routes);
-    await lab.stopDaemon();
     await using socket = await LineSocket.listen(join(lab.place.folder, LOG_SOCKET), () => undefined);
-    await lab.apply(routes);
     await waitFor('the connection', () => socket.isConnected);
     await lab.reload(routes);
     await waitFor('the end of the old worker', async () => (await lab.status()).oldWorkers.length === 0);
