@@ -15,6 +15,9 @@ export const FAILED_TASK_VARIABLE = 'txn.log_failed_task';
 /** Has HAProxy's code for the end of a request that Lua has ended in its place. */
 export const TERMINATION_VARIABLE = 'txn.log_termination';
 
+/** Is true if the answer is a WebSocket, server-sent events or gRPC. */
+export const STREAM_VARIABLE = 'txn.log_stream';
+
 /** Names a route in log lines. Neither part contains a slash or white space. */
 export function routeKey(serviceId: ServiceId, routeName: string): string {
   return `${serviceId}/${routeName}`;
@@ -66,7 +69,9 @@ export const HTTP_LOG_FORMAT = logFormat([
   escaped('txn.log_host'),
   escaped('txn.log_path'),
   escaped('txn.log_agent'),
-  ...[TERMINATION_VARIABLE, FAILED_TASK_VARIABLE, TASK_VARIABLE].map((variable) => `%[var(${variable})]`),
+  ...[TERMINATION_VARIABLE, FAILED_TASK_VARIABLE, TASK_VARIABLE, STREAM_VARIABLE].map(
+    (variable) => `%[var(${variable})]`,
+  ),
 ]);
 
 /** The protocol in the lines of connections that are passed through. */

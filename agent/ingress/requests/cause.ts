@@ -32,7 +32,7 @@ export function causeOf({ termination, status, method }: RequestLine): string | 
   return CAUSES[termination] ?? CAUSES[termination.charAt(0)];
 }
 
-/** Whether the task has begun a good answer, and then closed the connection or fell silent. A WebSocket may end in any way. */
-export function isCutByTask({ termination, status = 0 }: RequestLine): boolean {
-  return status >= 200 && (termination === 'SD' || termination === 'sD');
+/** Whether the task has begun an answer, and then closed the connection or fell silent. Each update ends streams in that way. */
+export function isCutByTask({ termination, status, isStream }: RequestLine): boolean {
+  return status !== undefined && !isStream && (termination === 'SD' || termination === 'sD');
 }

@@ -21,6 +21,7 @@ export interface RequestLine {
   readonly taskId: string;
   /** The task that gave no answer before the request was sent again; usually empty. */
   readonly failedTaskId: string;
+  readonly isStream: boolean;
   readonly client: string;
   /** HAProxy's two letters for who ended the request, and in which phase; `--` for a normal end. */
   readonly termination: string;
@@ -63,7 +64,7 @@ export function parseLogLine(line: string): LogLine | undefined {
 function requestOf(fields: readonly string[]): RequestLine | undefined {
   const [, at, routeKey, server, client, ownTermination = '', retries, bytesIn, bytesOut] = fields;
   const [duration, transfer, answer, status, protocol, method, host, path, userAgent] = fields.slice(9);
-  const [luaTermination, failedTask, laterTask] = fields.slice(18);
+  const [luaTermination, failedTask, laterTask, stream] = fields.slice(18);
   const termination = textIn(luaTermination) || ownTermination;
   const atMs = countIn(at);
   if (atMs === undefined || atMs > TIME_MS_MAX) return undefined;
@@ -76,6 +77,7 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
     taskId: taskIn(server) || taskIn(laterTask),
     // HAProxy does not send a request again whose answer was invalid.
     failedTaskId: countIn(retries) ? taskIn(failedTask) : '',
+    isStream: stream === '1',
     client: textIn(client),
     termination,
     retries: countIn(retries) ?? 0,

@@ -76,7 +76,7 @@ export class RouteMetrics implements Disposable {
 /** Clients treat a status above 599 as an error of the server (RFC 9110, section 15). */
 function statusClassOf(request: RequestLine): string {
   const { status, protocol } = request;
-  if (isCutByTask(request)) return '5xx';
   if (status === undefined) return protocol === PASSED_THROUGH ? 'tls' : 'none';
+  if (isCutByTask(request)) return '5xx';
   return STATUS_CLASSES[Math.floor(status / 100) - 1] ?? '5xx';
 }

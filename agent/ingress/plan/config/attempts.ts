@@ -52,7 +52,8 @@ function continueRules(): Lines {
  */
 function poolRules(): Lines {
   return [
-    `http-request set-var(txn.pool) date if ${MAY_REPEAT} || ${IS_UPGRADE}`,
+    `http-request set-var(txn.pool) date if ${MAY_REPEAT}`,
+    `http-request set-var(txn.pool) uuid if ${IS_UPGRADE}`,
     `http-request set-header connection close if !${MAY_REPEAT} !${IS_UPGRADE}`,
   ];
 }

@@ -1,5 +1,6 @@
+import { STREAM_VARIABLE } from '../log-format.ts';
 import { STREAMS_TABLE } from './names.ts';
-import type { Lines } from './syntax.ts';
+import { found, type Lines } from './syntax.ts';
 
 /* Answers that may never end: WebSockets, server-sent events and gRPC. */
 
@@ -21,6 +22,7 @@ export function streamRules(routeTimeoutMs: number): Lines {
     '.if version_atleast(2.9)',
     `http-response ${action} if ${IS_STREAM_TYPE}`,
     '.endif',
-    `http-response track-sc2 srv_name table ${STREAMS_TABLE} if { status 101 } || ${IS_STREAM_TYPE}`,
+    `http-response set-var(${STREAM_VARIABLE}) bool(true) if { status 101 } || ${IS_STREAM_TYPE}`,
+    `http-response track-sc2 srv_name table ${STREAMS_TABLE} if ${found(`var(${STREAM_VARIABLE})`)}`,
   ];
 }

@@ -1,11 +1,11 @@
-import { TERMINATION_VARIABLE } from '../log-format.ts';
+import { STREAM_VARIABLE, TERMINATION_VARIABLE } from '../log-format.ts';
 
 /**
  * Corrects two faults of HAProxy 2.6 when a task ends in the middle of a message. No rule runs then, but filters do.
  * - During an upload, it closes the client's connection or refuses its stream, and the client sends the request again. The
  *   filter answers 502.
- * - During an answer, it ends the stream of HTTP/2 as if the answer were whole. The filter's 502 is a
- *   second head then, which makes the stream malformed for every client (RFC 9113, section 8.1.1).
+ * - During an answer, it ends the stream of HTTP/2 as if the answer were whole. The filter's 502 is a second head then, which
+ *   makes the stream malformed for every client (RFC 9113, section 8.1.1). Events may end anywhere, and gRPC has its trailers.
  */
 export const CUT_MESSAGES = `
 local CutMessages = { id = 'cut messages', flags = filter.FLT_CFG_FL_HTX }
@@ -17,6 +17,7 @@ end
 
 function CutMessages:http_headers(txn, message)
   self.lacks_end = message:is_resp() and txn:get_var('txn.is_h2') and not message:eom() and txn.f:status() >= 200
+    and not txn:get_var('${STREAM_VARIABLE}')
   if self.lacks_end then filter.register_data_filter(self, message.channel) end
 end
 

@@ -25,9 +25,9 @@ end
 const FIRST_LINE_BYTES_MAX = 60;
 
 /**
- * `await_news` waits once, and `await_answer` until the task has begun its final answer or its connection has ended. A condition cannot wait in its
- * place: HAProxy 2.6 would pass the end of the connection on to the client. If `repeat_request` returns, HAProxy sends the
- * request again.
+ * `await_news` waits once, and `await_answer` until the task has begun its final answer or its connection has ended. A condition
+ * cannot wait in their place: HAProxy 2.6 would pass the end of the connection on to the client. If `repeat_request` returns,
+ * HAProxy sends the request again.
  *
  * HAProxy shows only the first head in its buffer. After an interim one, such as 103, the length tells whether another has come.
  */

@@ -128,6 +128,7 @@ test('streams: silent events outlast the timeout that ends another silent answer
   await text(await begin('/stream/csv', '*/*')).catch(() => undefined);
   open.get('/stream/event-stream')?.end(PART);
   t.is(await text(events), PART + PART);
+  t.true((await lab.lineOf('event-stream')).isStream);
 });
 
 const HEAD = 'GET / HTTP/1.0\r\nHost: web.test\r\n\r\n';

@@ -21,6 +21,7 @@ const FIELDS = {
   luaTermination: '-',
   failedTask: '-',
   laterTask: '-',
+  stream: '-',
 };
 
 export type Fields = Partial<typeof FIELDS>;

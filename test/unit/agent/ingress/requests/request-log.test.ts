@@ -73,11 +73,12 @@ test('requests: each one that a task leaves without a whole answer is an error o
     requestLine({ taskMs: -1, status: 0, termination: 'LH', luaTermination: 'SH' }),
     requestLine({ termination: 'SD' }),
     requestLine({ server: '_again', laterTask: 'task2', failedTask: 'task1', retries: '+1' }),
+    requestLine({ server: 'task2', termination: 'SD', stream: '1' }),
   );
   await measure(clock);
   t.like(lab.reports[0]?.services[0]?.tasks, [
     { taskId: 'task1', requests: 3, serverErrors: 3 },
-    { taskId: 'task2', requests: 1, serverErrors: 0 },
+    { taskId: 'task2', requests: 2, serverErrors: 0 },
   ]);
   t.true((await lab.samples()).includes('shoal_http_requests_total{service="web",route="",status="5xx"} 2'));
   t.like(await waitFor('the entries', async () => (await lab.entries())[2] && lab.entries()), [
