@@ -41,6 +41,7 @@ function httpLines(route: HttpRoute, hasPage: boolean): Lines {
   return [
     ...routeRules(route, hasPage),
     ...holdRules('http-request', 'hold_request', route),
+    'http-request lua.drop_held if { var(txn.is_held) -m bool }',
     ...attemptRules(isH2),
     ...streamRules(route.timeoutMs),
     ...ANSWER_RULES,

@@ -40,6 +40,7 @@ export const PAUSE_SECTION = section('listen pause', [
   // Both passes apply the route's limits.
   'timeout client 48h',
   'timeout server 48h',
+  'timeout client-fin 1s',
   'tcp-request inspect-delay 20ms',
   'tcp-request content lua.drop_if_left if WAIT_END',
   `server admitted ${SOCKETS.admitted}`,

@@ -21,6 +21,9 @@ function CutMessages:http_headers(txn, message)
   if self.lacks_end then filter.register_data_filter(self, message.channel) end
 end
 
+-- Without this, HAProxy does not advance the filter's offset, and never ends an answer that came in parts.
+function CutMessages:http_payload() end
+
 function CutMessages:http_end()
   self.lacks_end = false
 end

@@ -41,10 +41,14 @@ end
 core.register_action('hold_request', { 'http-req' }, function(txn, hold_ms)
   if has_client_left(txn) then give_up(txn, 'CQ') end
   local waited_ms = hold(txn, hold_ms)
+  txn:set_var('txn.is_held', waited_ms ~= nil)
   if waited_ms == nil then return act.CONTINUE end
   act.wake_time(pause_ms(waited_ms))
   return act.YIELD
 end, 1)
+
+-- Runs if HAProxy has refused the yield, as it does once the client has left. Lua cannot see that behind a large body.
+core.register_action('drop_held', { 'http-req' }, function(txn) give_up(txn, 'CQ') end)
 
 core.register_action('drop_if_left', { 'tcp-req' }, function(txn)
   if has_client_left(txn) then txn:done() end

@@ -1,6 +1,8 @@
 import { READ_HEAD_BYTES_MAX, RETRIES_MAX } from '../config/names.ts';
 import { FAILED_TASK_VARIABLE, TERMINATION_VARIABLE } from '../log-format.ts';
 
+/** Leaves room for the 8 bytes that HAProxy stores beside each header and part of a body. */
+const NOT_FULL_BYTES_MAX = READ_HEAD_BYTES_MAX - 16_384;
 /** The two clocks that measure a timeout may be read this far apart. */
 const CLOCK_SLACK_MS = 20;
 
@@ -11,7 +13,7 @@ const CLOCK_SLACK_MS = 20;
  */
 export const GIVE_UP = `
 local function has_client_left(txn)
-  return not txn.req:may_recv() and txn.req:input() + txn.req:output() < ${READ_HEAD_BYTES_MAX / 2}
+  return not txn.req:may_recv() and txn.req:input() + txn.req:output() < ${NOT_FULL_BYTES_MAX}
 end
 
 local function give_up(txn, termination, status)
@@ -20,6 +22,9 @@ local function give_up(txn, termination, status)
   txn:done()
 end
 `;
+
+/** HAProxy 2.6 does not resume an action if the client leaves just as the task's connection is made. */
+const WAKE_MS = 30_000;
 
 /** In HAProxy's buffer, a first line takes 32 bytes and its reason phrase. Two take more than this, and one less. */
 const FIRST_LINE_BYTES_MAX = 60;
@@ -45,17 +50,22 @@ local function has_answer(txn)
   return status and (status >= 200 or status == 101 or has_second_head(txn))
 end
 
+local function await_change()
+  act.wake_time(${WAKE_MS})
+  coroutine.yield()
+end
+
 local function may_answer(txn)
   return txn.res:may_recv() and not txn:get_var('txn.has_ended') and not has_answer(txn)
 end
 
 core.register_action('await_news', { 'tcp-res' }, function(txn)
-  if may_answer(txn) then coroutine.yield() end
+  if may_answer(txn) then await_change() end
   if has_answer(txn) then txn:set_var('txn.answered', true) end
 end)
 
 core.register_action('await_answer', { 'tcp-res' }, function(txn)
-  while may_answer(txn) do coroutine.yield() end
+  while may_answer(txn) do await_change() end
   if has_answer(txn) then return end
   if has_client_left(txn) then give_up(txn, 'CH') end
   local waited_ms = txn.f:date(0, 'ms') - txn:get_var('txn.sent_ms')

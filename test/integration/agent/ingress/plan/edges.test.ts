@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { connect } from 'node:net';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { constants, gunzipSync } from 'node:zlib';
 import test from 'ava';
@@ -28,7 +28,15 @@ function answer({ url = '', headers }: IncomingMessage, response: ServerResponse
     open.set(url, response);
     response.writeHead(200, { 'content-type': `text/${value}` }).write(PART);
   } else if (kind === 'chunks') response.writeHead(200, { 'content-type': 'text/html' }).end(PAGE);
-  else if (kind === 'login') response.writeHead(401).end(PAGE.repeat(5));
+  else if (kind === 'large') {
+    const body = PAGE.repeat(Number(value));
+    response
+      .writeHead(200, {
+        'content-type': 'text/html',
+        ...(url.endsWith('sized') && { 'content-length': body.length }),
+      })
+      .end(body);
+  } else if (kind === 'login') response.writeHead(401).end(PAGE.repeat(5));
   else response.end(`${headers['x-real-ip']} ${headers.cookie?.length}`);
 }
 
@@ -117,6 +125,19 @@ test('compression: an answer in chunks that comes at once is compressed', async 
     headers: { 'accept-encoding': 'gzip' },
   });
   t.deepEqual([headers['content-encoding'], `${gunzipSync(body)}`], ['gzip', PAGE]);
+});
+
+test('large answers: by HTTP/2 they arrive whole, and their requests end', async (t) => {
+  const session = await lab.http2('web.test');
+  for (const pages of [9, 300])
+    for (const encoding of ['gzip', 'identity'])
+      for (const kind of ['sized', 'chunked']) {
+        const id = `${pages}-${encoding}-${kind}`;
+        const stream = session.request({ ':path': `/large/${pages}/${id}`, 'accept-encoding': encoding });
+        const [[headers], bytes] = await Promise.all([once(stream, 'response'), buffer(stream)]);
+        t.true(`${headers['content-encoding'] ? gunzipSync(bytes) : bytes}` === PAGE.repeat(pages), id);
+        t.like(await lab.lineOf(id), { status: 200, termination: '--' });
+      }
 });
 
 test('streams: silent events outlast the timeout that ends another silent answer', async (t) => {

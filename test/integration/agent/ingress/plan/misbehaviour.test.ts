@@ -166,10 +166,8 @@ test('a client that leaves in the middle of an answer is no failure of the task'
 
 test('a held request never runs if its client has left', async (t) => {
   const leaving = new AbortController();
-  const cells = CELLS.filter(({ name }) => !name.startsWith('upload')).map((cell) => ({
-    ...cell,
-    id: randomUUID(),
-  }));
+  // The end of a connection is seen only if all its data fit into HAProxy's buffer.
+  const cells = CELLS.map((cell) => ({ ...cell, body: cell.body?.subarray(0, 60_000), id: randomUUID() }));
   const sent = cells.map(({ send, method, body, id }) =>
     send({ host: 'starting.test', path: `/answers/${id}`, method, body, signal: leaving.signal }),
   );
