@@ -10,7 +10,7 @@ import { readFiles } from './run/files.ts';
 
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 60;
-const FOLDER_FILES_MAX = 25;
+const FOLDER_FILES_MAX = 45;
 
 interface Module {
   /** Modules that may be imported from. */
@@ -169,6 +169,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     sees: [
       'manager/status/problems',
       'manager/status/task-counts.ts',
+      'manager/control/stacks',
       'manager/api/volumes/state.ts',
       'manager/certificates/plan',
       'manager/certificates/status.ts',

@@ -9,6 +9,7 @@ import type {
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { NodeDescription, Revision, TaskStatus } from '#proto/types/objects.ts';
+import type { TaskFault } from '#proto/types/states.ts';
 
 /** Everything needed to run a task. */
 export interface TaskContext {
@@ -28,6 +29,7 @@ export interface TaskExit {
   readonly code: number;
   /** The reason, if the process did not just end by itself: out of memory, unhealthy. */
   readonly error?: string;
+  readonly fault?: TaskFault;
 }
 
 /**

@@ -4,7 +4,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
+import { TaskFaultError, TaskState } from '#proto/types/states.ts';
 import { type TaskController, type TaskExit, TemporaryError } from '../exec/executor.ts';
 import { exitError, failedStatus, routedStatus, statusInState, waitingStatus } from '../task/status.ts';
 import { nextStep, type Step, type TaskAction } from '../task/step.ts';
@@ -210,7 +210,7 @@ export class TaskManager implements AsyncDisposable {
     const error = exitError(exit.code, exit.error);
     const nowMs = this.#modules.clock.wallMs();
     if (error === undefined) return statusInState(running, TaskState.Complete, nowMs, info);
-    return failedStatus(running, error, nowMs, info);
+    return failedStatus(running, error, nowMs, { ...info, ...(exit.fault && { fault: exit.fault }) });
   }
 
   async #failed(action: TaskAction, error: unknown): Promise<void> {
@@ -223,7 +223,9 @@ export class TaskManager implements AsyncDisposable {
       return;
     }
     const { controller, clock } = this.#modules;
-    this.#move(failedStatus(this.#status, messageOf(error), clock.wallMs(), controller.info()));
+    const fault = error instanceof TaskFaultError ? error.fault : undefined;
+    const info = { ...controller.info(), ...(fault && { fault }) };
+    this.#move(failedStatus(this.#status, messageOf(error), clock.wallMs(), info));
   }
 
   /**

@@ -53,7 +53,10 @@ function addReads(service: Command): void {
       );
       await printTasks(client, { service: names }, opts);
       if (opts.quiet) return;
-      for (const line of await volumeStatusOf(client, services)) console.error(line);
+      const mounting = services
+        .filter(({ Spec }) => 'Mounts' in Spec.TaskTemplate.ContainerSpec)
+        .map(({ ID }) => ID);
+      for (const line of await volumeStatusOf(client, mounting)) console.error(line);
     });
   service
     .command('inspect <service...>')
@@ -165,5 +168,5 @@ async function change(
   );
   for (const warning of Warnings ?? []) console.error(warning);
   console.log(name);
-  if (!detach) await followProgress(client, service.ID);
+  if (!detach) await followProgress(client, service.ID, { earlierVersion: service.Version.Index });
 }

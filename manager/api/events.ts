@@ -3,8 +3,8 @@ import { type Owners, projectOf, projectOfName } from '#proto/types/access/owner
 import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
-import { OUT_OF_MEMORY_ERROR } from '#proto/types/states.ts';
 import { type TaskEnd, taskEndOf } from '../history/task-ends.ts';
+import { faultOf } from '../orchestrator/rollout/old-state.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { type EventBatch, notifies, type Store, type StoreEvent, type StoreView } from '../store/view.ts';
 import { type StackEvent, stackEvents } from './deployments/events.ts';
@@ -115,7 +115,7 @@ function taskEvents({ action, task }: TaskEnd, view: StoreView): ClusterEvent[] 
     ...(node && { 'node.id': node.id, 'node.name': nodeName(node) }),
     ...(action !== 'reject' && container?.exitCode !== undefined && { exitCode: String(container.exitCode) }),
     ...(error && { error }),
-    ...(error?.includes(OUT_OF_MEMORY_ERROR) && { oomKilled: 'true' }),
+    ...(faultOf(task.status) === 'out-of-memory' && { oomKilled: 'true' }),
   };
   return [{ type: 'task', action, id: task.id, attributes, project: projectOf(view, 'service', service) }];
 }

@@ -10,7 +10,6 @@ import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts'
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
-import type { RequestHistory } from '../dispatcher/requests/request-history.ts';
 import type { History } from '../history/history.ts';
 import type { LogBroker } from '../logs/broker.ts';
 import type { RouteRequests } from '../orchestrator/controller.ts';
@@ -31,7 +30,7 @@ export interface ManagerApiModules {
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */
-  readonly requests?: RouteRequests & Pick<RequestHistory, 'lastMinuteOf'>;
+  readonly requests?: RouteRequests;
   /** The load of services and nodes, now and in the past. A simulation has none. */
   readonly history?: Pick<History, 'current' | 'frames'>;
   /** Returns how long there has been no leader, or undefined if there is one. */

@@ -2,14 +2,16 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { Verdict } from '#proto/types/verdict.ts';
 import { servicesOfStack } from '../orchestrator/deployments/stack.ts';
-import { automaticRollbacksOf } from '../orchestrator/updates/rollbacks.ts';
+import { type JudgedRevision, judgedRevisionsOf } from '../orchestrator/rollout/verdicts.ts';
+import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { keptSpecOf } from '../store/kept-spec.ts';
 import type { StoreView } from '../store/view.ts';
 
 /* The spec history of services. Pure. */
 
-export interface ServiceRevision {
+export interface ServiceRevision extends Omit<JudgedRevision, 'row'> {
   readonly number: number;
   readonly specVersion: number;
   readonly createdAtMs: number;
@@ -20,8 +22,6 @@ export interface ServiceRevision {
   readonly deployment?: number;
   /** The caller who has written this spec, or AUTOMATIC. Absent if a manager ran release 0.3.0 then. */
   readonly author?: string;
-  /** The leader has written this spec, because the update to the one before had failed. */
-  readonly isRollback: boolean;
 }
 
 /** A service with the spec to go back to. */
@@ -33,23 +33,19 @@ export interface RestoredSpec {
 /** Returns the kept specs of a service and its current one, the oldest first. */
 export function revisionsOf(view: StoreView, service: Service): readonly ServiceRevision[] {
   const revisions: ServiceRevision[] = [];
-  const rollbacks = automaticRollbacksOf(view, service);
-  for (const row of view.revisionsOf(service.id)) {
+  const judged = judgedRevisionsOf(view, service);
+  for (const [index, { row, isRollback, keepsTasks }] of judged.entries()) {
     const { createdAtMs, specVersion } = row;
     const isCurrent = specVersion === service.specVersion;
     const spec = isCurrent ? service.spec : keptSpecOf(row);
     if (spec === undefined) continue;
-    const isRollback = rollbacks.has(specVersion);
     // The store gives a rollback the next number, as it must for managers of release 0.3.0.
     const deployment = (isRollback ? revisions.at(-1) : row)?.deployment;
-    const outcome = isCurrent ? currentOutcome(service) : row.outcome;
+    const outcome = isCurrent ? currentUpdateOf(service)?.message : row.outcome;
     const author = row.author ?? (isRollback ? AUTOMATIC : undefined);
     revisions.push({
-      number: row.number ?? 1,
-      specVersion,
-      createdAtMs,
-      spec,
-      isRollback,
+      ...{ number: row.number ?? 1, specVersion, createdAtMs, spec, isRollback, keepsTasks },
+      verdict: sharedVerdictOf(judged.slice(index)),
       ...(author !== undefined && { author }),
       ...(outcome !== undefined && { outcome }),
       ...(deployment !== undefined && { deployment }),
@@ -58,8 +54,10 @@ export function revisionsOf(view: StoreView, service: Service): readonly Service
   return revisions;
 }
 
-function currentOutcome({ update, specVersion }: Service): string | undefined {
-  return update?.targetVersion === specVersion ? update.message : undefined;
+/** A rollout that has continued with the next spec, as after scaling, has the verdict of that. */
+function sharedVerdictOf([own, ...later]: readonly JudgedRevision[]): Verdict | undefined {
+  const isContinued = own?.verdict?.isCutShort && later[0]?.keepsTasks;
+  return isContinued ? sharedVerdictOf(later) : own?.verdict;
 }
 
 /** Returns the spec of a revision. Throws NOT_FOUND if it is not kept, FAILED_PRECONDITION if it is the current one. */

@@ -44,7 +44,7 @@ export interface RunningDispatcher extends AsyncDisposable {
   /** The measured load of tasks. Filled only while this manager leads. */
   readonly loads: Pick<MeasuredLoads, 'of' | 'nanoCpusOf' | 'tasksOn' | 'machineOf' | 'isComplete'>;
   /** The requests of routes. Filled only while this manager leads. */
-  readonly requests: RouteRequests & Pick<RequestHistory, 'subscribe' | 'lastMinuteOf' | 'onMeasured'>;
+  readonly requests: RouteRequests & Pick<RequestHistory, 'subscribe' | 'onMeasured'>;
 }
 
 /** Creates and starts the parts. Disposing the result stops them in reverse order. */

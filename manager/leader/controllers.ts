@@ -18,6 +18,7 @@ import { releaseController } from '../orchestrator/release.ts';
 import { replicatedController } from '../orchestrator/replicated.ts';
 import { restartController } from '../orchestrator/restart.ts';
 import { rollingController } from '../orchestrator/rolling.ts';
+import { verdictController } from '../orchestrator/rollout/controller.ts';
 import { scheduleController } from '../orchestrator/schedule.ts';
 import { scheduledJobController } from '../orchestrator/schedules/controller.ts';
 import { updateController } from '../orchestrator/update.ts';
@@ -45,6 +46,7 @@ export const CONTROLLERS: readonly Controller[] = [
   volumeController,
   restartController,
   updateController,
+  verdictController,
   volumeRelocationController,
   backupScheduleController,
   autoscaleController,

@@ -1,12 +1,13 @@
 import type { DeploymentId } from '#proto/types/deployment.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
+import type { ErrorCounts } from '#proto/types/ingress/measured-requests.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { Change } from '../store/changes.ts';
 import type { Draft } from '../store/view.ts';
 import type { Recommendation } from './autoscale/recommend.ts';
-import type { Comparison } from './updates/canary-requests.ts';
+import type { Comparison } from './rollout/requests.ts';
 
 /** The services, nodes, volumes and stacks that a pass covers. They may have been removed from the store. */
 export interface Scope {
@@ -77,6 +78,17 @@ export interface RouteRequests {
   isAwaited(serviceId: ServiceId): boolean;
   /** Returns the requests of the service's canaries and of its other tasks, over periods of different length. */
   comparisonsOf(service: Service): readonly Comparison[];
+  recentOf(serviceId: ServiceId): RecentRequests | undefined;
+}
+
+/** The requests of one service in the last ten minutes. The tests choose its tasks by their spec version. */
+export interface RecentRequests {
+  readonly lastMinute: ErrorCounts;
+  /** For how long it has failed requests without a minute's pause; undefined if it does not. */
+  readonly failingForMs: number | undefined;
+  total(includes: (specVersion: number) => boolean): ErrorCounts;
+  /** Returns the last requests from the time on that gives the highest share of errors, so that a new fault counts in full. */
+  worst(includes: (specVersion: number) => boolean): ErrorCounts;
 }
 
 /** A time that measurements cover without a gap. */

@@ -6,9 +6,10 @@ import type { Controller, Plan } from './controller.ts';
 import { servesLeavingHost } from './dependencies/joins.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
+import { isMeantToEnd } from './rollout/done.ts';
 import { hasCanariesBeside, type ServiceState } from './service-state.ts';
 import { activeOf, isUnplaced, newestOf, type Slot } from './slots.ts';
-import { isMeantToEnd, isUp, taskToKeep } from './update-progress.ts';
+import { isUp, taskToKeep } from './update-progress.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
 /**

@@ -11,9 +11,10 @@ import { isBeingDeployed } from './deployments/stack.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { hasTasksOn } from './network-tasks.ts';
 import { rejectionsOf } from './rejections.ts';
-import { type ServiceState, updateConfigOf } from './service-state.ts';
+import { isFailure } from './rollout/judge.ts';
+import { updatePolicy } from './rollout/policies.ts';
+import type { ServiceState } from './service-state.ts';
 import { activeOf, newestOf, type Slot } from './slots.ts';
-import { isFailure, type Progress } from './update-progress.ts';
 
 /** Ended tasks that a slot keeps while its service is being deployed, whatever the swarm's limit. */
 const DEPLOYED_HISTORY_MIN = 3;
@@ -45,7 +46,6 @@ function planService(view: StoreView, service: Service, nowMs: number): Change[]
 
 function history(state: ServiceState, nowMs: number): Change[] {
   const { view, service } = state;
-  const progress: Progress = { state, config: updateConfigOf(service), nowMs };
   const requested = view.cluster?.spec.taskHistoryPerSlot ?? LIMITS.taskHistoryPerSlot;
   // A deployment counts failed tasks, and reports their logs.
   const least = requested >= 0 && isBeingDeployed(view, service) ? DEPLOYED_HISTORY_MIN : requested;
@@ -55,7 +55,7 @@ function history(state: ServiceState, nowMs: number): Change[] {
   );
   return slots.flatMap((slot) => {
     if (state.isGlobal && state.node(slot) === undefined) return slot.tasks.map(markForRemoval);
-    const dead = slot.tasks.filter((task) => isDead(task) && !isStillNeeded(progress, slot, task));
+    const dead = slot.tasks.filter((task) => isDead(task) && !isStillNeeded(state, slot, task, nowMs));
     const excess = limit < 0 ? [] : dead.slice(0, Math.max(0, dead.length - limit));
     const rejections = excess.length === 0 ? [] : rejectionsOf(slot);
     return excess.filter((task) => !rejections.includes(task)).map(drop);
@@ -66,11 +66,12 @@ function history(state: ServiceState, nowMs: number): Change[] {
  * Whether other controllers still need an ended task: the last task of a slot without active tasks, from which the
  * restart policy decides; or a failure that counts against a running update.
  */
-function isStillNeeded(progress: Progress, slot: Slot, task: Task): boolean {
+function isStillNeeded(state: ServiceState, slot: Slot, task: Task, nowMs: number): boolean {
   if (activeOf(slot).length === 0 && newestOf(slot) === task) return true;
-  const status = progress.state.service.update;
+  const status = state.service.update;
   if (status?.state !== 'updating' && status?.state !== 'rollback_started') return false;
-  return slot.tasks.find((other) => isFailure(progress, status, other)) === task;
+  const policy = updatePolicy(state, status, nowMs);
+  return slot.tasks.find((other) => isFailure(state, policy, other, nowMs)) === task;
 }
 
 /** Removes tasks whose service no longer exists. */

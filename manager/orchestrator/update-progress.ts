@@ -5,20 +5,9 @@ import { TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
-import { compareAge, endedAtMs, isActive, runningSinceMs, watchedSinceMs } from '#scheduler/slots.ts';
-import { endsDone } from './deployments/done.ts';
-import { isBeingDeployed } from './deployments/stack.ts';
+import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { openCanaryOf, type ServiceState } from './service-state.ts';
-import {
-  activeOf,
-  endedByItself,
-  hasSucceeded,
-  isAccepting,
-  isRunning,
-  isUnplaced,
-  isVacant,
-  type Slot,
-} from './slots.ts';
+import { activeOf, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
 
 /*
  * Measures the progress of an update from the stored tasks alone. The tasks of an update are those that match the
@@ -77,31 +66,6 @@ export function isOfUpdate(status: UpdateStatus, task: Task, nowMs: number): boo
 }
 
 /**
- * Whether a task counts as a failure of the update: it is not healthy by its deadline, or it ended by itself before it ran
- * or within the monitor period after its start. The start and end times both come from the clock of its node.
- */
-export function isFailure(progress: Progress, status: UpdateStatus, task: Task): boolean {
-  if (!isOfUpdate(status, task, progress.nowMs) || progress.state.isOutdated(task)) return false;
-  if (isActive(task)) return overdueAtMs(progress.state, task) <= progress.nowMs;
-  if (!endedByItself(task) || isMeantToEnd(progress.state, task)) return false;
-  const { startedAtMs, atMs } = task.status;
-  return startedAtMs === undefined || atMs - startedAtMs <= progress.config.monitorNs / NS_PER_MS;
-}
-
-/** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */
-export function isMeantToEnd(state: ServiceState, task: Task): boolean {
-  const { view, service } = state;
-  return endsDone(state, task) || (hasSucceeded(service, task) && isBeingDeployed(view, service));
-}
-
-/** The first failure of each slot, ordered by time. */
-export function failuresOf(progress: Progress, status: UpdateStatus): Task[] {
-  return progress.state.slots
-    .flatMap((slot) => slot.tasks.find((task) => isFailure(progress, status, task)) ?? [])
-    .sort((a, b) => endedAtMs(a) - endedAtMs(b) || compareAge(a, b));
-}
-
-/**
  * Returns when a task that is not healthy yet misses its deadline (label `shoal.update.deadline`); Infinity if it runs or is
  * held in Ready. Preparing and starting each get the full time. Each task that becomes healthy in time extends the deadline.
  */
@@ -126,20 +90,6 @@ function releasedAtMs(state: ServiceState, task: Task): number {
   if (task.nodeId === undefined && volumes.some(isAwaited)) return Number.POSITIVE_INFINITY;
   const outcomes = volumes.flatMap((volume) => volume.outcomes);
   return Math.max(0, ...outcomes.map(({ error, endedAtMs: atMs }) => (error && awaitsMove ? 0 : atMs)));
-}
-
-/**
- * Returns when the update's result in a slot is final: 0 if it already is, Infinity if the slot's tasks must change first.
- * The result is final at once if a task has failed, or if the slot runs a task that the update did not need to replace.
- */
-export function settledAtMs(progress: Progress, status: UpdateStatus, slot: Slot): number {
-  const { state, config, nowMs } = progress;
-  if (slot.tasks.some((task) => isFailure(progress, status, task))) return 0;
-  if (state.isOutdatedSlot(slot)) return Number.POSITIVE_INFINITY;
-  const fit = taskToKeep(state, slot);
-  if (fit === undefined) return 0;
-  if (fit.status.state !== TaskState.Running) return overdueAtMs(state, fit);
-  return isOfUpdate(status, fit, nowMs) ? watchedSinceMs(fit) + config.monitorNs / NS_PER_MS : 0;
 }
 
 /**

@@ -1,14 +1,19 @@
-import type { Task, UpdateStatus } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
-import { isActive } from '#scheduler/slots.ts';
+import type { UpdateStatus } from '#proto/types/objects.ts';
+import { hasFailed, type RolloutCause, ranWell, type Verdict } from '#proto/types/verdict.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
-import { type Wait, waitOfUpdate } from './dependencies/waiting.ts';
+import { waitOfUpdate } from './dependencies/waiting.ts';
 import { isBeingDeployed } from './deployments/stack.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
+import { isEndOfTask, reasonInStatus } from './rollout/causes.ts';
+import { judgeRollout } from './rollout/judge.ts';
+import { awaiting, limitOf, type RolloutPolicy, updatePolicy } from './rollout/policies.ts';
+import { isUpdating } from './rollout/readiness.ts';
+import { judgedRevisionsOf, verdictChange } from './rollout/verdicts.ts';
 import {
   hasCanariesBeside,
+  haveSameTasks,
   isRollback,
   openCanaryOf,
   type ServiceState,
@@ -16,17 +21,14 @@ import {
 } from './service-state.ts';
 import { activeOf, isUnplaced, taskNameOf } from './slots.ts';
 import {
-  failuresOf,
   inFlightUntilMs,
   isReplaceable,
   outdatedSlots,
   type Progress,
-  settledAtMs,
   taskToKeep,
   updatedSlots,
 } from './update-progress.ts';
-import { type CanaryErrors, canaryErrorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
-import { ROLLED_BACK } from './updates/rollbacks.ts';
+import { canaryErrorsOf, MEASURED_EVERY_MS } from './updates/canary-errors.ts';
 import {
   inheritStableRevision,
   rollbackTarget,
@@ -34,7 +36,7 @@ import {
   withoutStableRevision,
   withStableRevision,
 } from './updates/stable-revision.ts';
-import { type AwaitedMove, awaitedMoveOf } from './volumes/operations/update-moves.ts';
+import { awaitedMoveOf } from './volumes/operations/update-moves.ts';
 
 const IN_PROGRESS = 'update in progress';
 
@@ -64,10 +66,13 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
   if (!state.isSameTask(status.targetVersion)) return begin(state, nowMs);
   // The change of the spec does not affect tasks, for example scaling during an update: the update continues.
   const continued = { ...status, targetVersion: specVersion };
-  if (isRollback(status)) return { changes: [setStatus(state, continued)] };
-  return {
-    changes: [setStatus(state, withStableRevision(state, continued, stableVersionOf(state, status)))],
-  };
+  const next = isRollback(status)
+    ? continued
+    : withStableRevision(state, continued, stableVersionOf(state, status));
+  const pause = isUpdating(state.service)
+    ? undefined
+    : state.view.revision(state.service.id, status.targetVersion)?.verdict;
+  return { changes: [setStatus(state, next), ...(pause ? [verdictChange(state.service, pause)] : [])] };
 }
 
 function isUnfinished({ state }: UpdateStatus): boolean {
@@ -86,24 +91,78 @@ function begin(state: ServiceState, nowMs: number): Plan {
     message: IN_PROGRESS,
     targetVersion,
   };
-  return { changes: [setStatus(state, inheritStableRevision(state, status, nowMs))] };
+  return { changes: [setStatus(state, inheritStableRevision(state, status))] };
 }
 
 function continueUpdate(state: ServiceState, status: UpdateStatus, context: ReconcileContext): Plan {
-  if (status.state !== 'updating' && status.state !== 'rollback_started') return EMPTY_PLAN;
+  if (!isUpdating(state.service)) return EMPTY_PLAN;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs: context.nowMs };
+  const { policy, detail, isTrial, checkAtMs } = phaseOf(progress, status, context);
+  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, context.nowMs);
+  if (verdict === undefined) {
+    const message = status.state === 'updating' ? `${IN_PROGRESS}${detail}` : status.message;
+    const changes = message === status.message ? [] : [setStatus(state, { ...status, message })];
+    const times = [dueAtMs, ...checkAtMs].filter((ms) => ms > context.nowMs);
+    return joinPlans([{ changes }, ...times.map(waitUntil)]);
+  }
+  // The action `continue` applies only to failed tasks: new ones must not run without a dependency, for example.
+  const { cause } = verdict;
+  if (cause && hasFailed(verdict) && !(policy.continues && cause.task))
+    return { changes: stop(progress, status, { ...verdict, cause }) };
+  if (isTrial) return { changes: [setStatus(state, { ...status, promoted: true, message: IN_PROGRESS })] };
+  const ended = { ...completed(state, status, verdict, failedSlots), completedAtMs: context.nowMs };
+  return { changes: [verdictChange(state.service, verdict), setStatus(state, ended)] };
+}
+
+/** What an update is doing: it waits for a dependency, tries its canaries, or replaces the other tasks. */
+interface Phase {
+  readonly policy: RolloutPolicy;
+  /** The end of its message. */
+  readonly detail: string;
+  /** A success only promotes the canaries. */
+  readonly isTrial: boolean;
+  readonly checkAtMs: readonly number[];
+}
+
+function phaseOf(progress: Progress, status: UpdateStatus, context: ReconcileContext): Phase {
+  const { state, nowMs } = progress;
+  const rules = updatePolicy(state, status, nowMs);
   const wait = waitOfUpdate(state, context);
-  if (wait !== undefined) return awaitDependency(progress, status, wait);
-  const failures = failuresOf(progress, status);
-  const [first] = failures;
-  if (first !== undefined && areTooMany(progress, failures) && progress.config.failureAction !== 'continue')
-    return { changes: [stop(progress, status, reasonOf(state, first))] };
+  if (wait !== undefined) {
+    const policy = { ...rules, ...awaiting(state, wait, status.startedAtMs) };
+    return { policy, detail: `: ${wait.reason}`, isTrial: false, checkAtMs: [wait.untilMs ?? 0] };
+  }
+  const canariesOf = openCanaryOf(state.service);
+  const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
+  const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isReplaceable(state, slot));
+  const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
   const move = awaitedMoveOf(state, status, context);
-  const failsAtMs = move === undefined || retriesMoves(progress) ? Number.POSITIVE_INFINITY : move.failsAtMs;
-  if (failsAtMs <= context.nowMs) return { changes: [stop(progress, status, `because ${move?.message}`)] };
   const errors = canaryErrorsOf(progress, status, context);
-  if (errors?.tooMany !== undefined) return { changes: [stop(progress, status, errors.tooMany)] };
-  return joinPlans([maybeComplete(progress, status, errors, move), waitUntil(failsAtMs)]);
+  const policy: RolloutPolicy = {
+    ...rules,
+    slots,
+    notBeforeMs: isReplacing ? Number.POSITIVE_INFINITY : (errors?.measuredAtMs ?? 0),
+    obstacles: [
+      ...(move && !retriesMoves(progress)
+        ? [limitOf(move.failsAtMs, { kind: 'move', message: move.message })]
+        : []),
+      ...(errors?.tooMany ? [limitOf(0, errors.tooMany)] : []),
+    ],
+    unproven: errors?.unmeasured,
+  };
+  const canaries = isTrial || hasCanariesBeside(state.service) ? slots.length : undefined;
+  const threat = errors?.unmeasured ? `; it will be rolled back ${reasonInStatus(errors.unmeasured)}` : '';
+  // A task can miss its deadline before the last slot has settled.
+  const checkAtMs = [
+    ...slots.map((slot) => inFlightUntilMs(progress, slot)),
+    errors ? nowMs + MEASURED_EVERY_MS : 0,
+  ];
+  return {
+    policy,
+    detail: `${move ? `: ${move.message}` : detailOf(state, canaries)}${threat}`,
+    isTrial,
+    checkAtMs,
+  };
 }
 
 /** Whether the update waits for a move of a volume without a limit. A deployment must end, so its updates do not. */
@@ -111,123 +170,75 @@ function retriesMoves({ state, config }: Progress): boolean {
   return config.failureAction === 'continue' && !isBeingDeployed(state.view, state.service);
 }
 
-/**
- * Reports what the update waits for. It fails with the dependency, or if that makes no progress by the deadline. The action
- * `continue` then pauses, too: new tasks must not run without the dependency.
- */
-function awaitDependency(progress: Progress, status: UpdateStatus, wait: Wait): Plan {
-  const { state, config, nowMs } = progress;
-  const { reason, failure, isProgressing, untilMs = Number.POSITIVE_INFINITY } = wait;
-  const limitMs = settingsOf(state.service.spec).updateDeadlineMs;
-  const failsAtMs = isProgressing ? Number.POSITIVE_INFINITY : status.startedAtMs + limitMs;
-  const cause = failure ?? (failsAtMs <= nowMs ? `after ${limitMs / 1_000} s it still ${reason}` : undefined);
-  if (cause !== undefined) {
-    const failureAction = config.failureAction === 'rollback' ? 'rollback' : 'pause';
-    return {
-      changes: [stop({ ...progress, config: { ...config, failureAction } }, status, `because ${cause}`)],
-    };
-  }
-  const message = `${IN_PROGRESS}: ${reason}`;
-  const changes = message === status.message ? [] : [setStatus(state, { ...status, message })];
-  return joinPlans([{ changes }, waitUntil(Math.min(untilMs, failsAtMs))]);
-}
-
-function areTooMany({ state, config }: Progress, failures: readonly Task[]): boolean {
-  return failures.length > config.maxFailureRatio * state.slots.length;
-}
-
-function stop({ state, config }: Progress, status: UpdateStatus, reason: string): Change {
-  if (isRollback(status))
-    return setStatus(state, { ...status, state: 'rollback_paused', message: `rollback paused ${reason}` });
-  const pause = (message: string): Change => setStatus(state, { ...status, state: 'paused', message });
-  if (config.failureAction === 'pause') return pause(`update paused ${reason}`);
-  const target = rollbackTarget(state, status);
-  if ('refusal' in target) return pause(`update paused ${reason}; it is not rolled back: ${target.refusal}`);
-  const { id: serviceId } = state.service;
-  const number = state.view.revision(serviceId, target.specVersion ?? 0)?.number;
-  const message = `${ROLLED_BACK} ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
-  const update: UpdateStatus = { ...withoutStableRevision(status), state: 'rollback_started', message };
-  return { kind: 'rollBackService', serviceId, update, ...target };
-}
-
-function reasonOf({ service }: ServiceState, failed: Task): string {
-  if (!isActive(failed)) return `due to failure or early termination of task ${failed.id}`;
-  const { error, message } = failed.status;
-  const limit = `${settingsOf(service.spec).updateDeadlineMs / 1_000} s`;
-  return `because task ${taskNameOf(service, failed)} was not healthy within ${limit}: ${error ?? message}`;
-}
-
-function maybeComplete(
-  progress: Progress,
+/** Pauses the update or rolls it back. */
+function stop(
+  { state, config }: Progress,
   status: UpdateStatus,
-  errors?: CanaryErrors,
-  move?: AwaitedMove,
-): Plan {
-  const { state, nowMs } = progress;
-  const canariesOf = openCanaryOf(state.service);
-  const isTrial = canariesOf !== undefined && outdatedSlots(state).length > 0;
-  const slots = isTrial ? updatedSlots(state) : state.slots.filter((slot) => isReplaceable(state, slot));
-  const settledMs = slots.reduce(
-    (last, slot) => Math.max(last, settledAtMs(progress, status, slot)),
-    errors?.measuredAtMs ?? 0,
-  );
-  const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
-  if (isReplacing || settledMs > nowMs) {
-    // Also requeue at each task's deadline: a task can miss it before the last slot has settled.
-    const times = [settledMs, ...slots.map((slot) => inFlightUntilMs(progress, slot))];
-    if (errors !== undefined) times.push(nowMs + MEASURED_EVERY_MS);
-    const canaries = isTrial || hasCanariesBeside(state.service) ? slots.length : undefined;
-    const report = maybeReport(state, status, canaries, errors?.unmeasured, move);
-    return joinPlans([report, ...times.filter((ms) => ms > nowMs).map(waitUntil)]);
-  }
-  if (errors?.unmeasured !== undefined) return { changes: [stop(progress, status, errors.unmeasured)] };
-  if (isTrial) return { changes: [setStatus(state, { ...status, promoted: true, message: IN_PROGRESS })] };
-  return { changes: [setStatus(state, { ...completed(progress, status), completedAtMs: nowMs })] };
+  verdict: Verdict & { readonly cause: RolloutCause },
+): Change[] {
+  const { service } = state;
+  const reason = reasonInStatus(verdict.cause);
+  const pause = (to: UpdateStatus['state'], message: string): Change[] => [
+    verdictChange(service, verdict),
+    setStatus(state, { ...status, state: to, message }),
+  ];
+  if (isRollback(status)) return pause('rollback_paused', `rollback paused ${reason}`);
+  if (config.failureAction !== 'rollback') return pause('paused', `update paused ${reason}`);
+  const target = rollbackTarget(state, status);
+  if ('refusal' in target)
+    return pause('paused', `update paused ${reason}; it is not rolled back: ${target.refusal}`);
+  const number = state.view.revision(service.id, target.specVersion ?? 0)?.number;
+  const message = `update rolled back ${number ? `to revision ${number}, the last that ran well, ` : ''}${reason}`;
+  const update: UpdateStatus = { ...withoutStableRevision(status), state: 'rollback_started', message };
+  return [
+    verdictChange(service, { ...verdict, result: 'rolled-back' }),
+    { kind: 'rollBackService', serviceId: service.id, update, ...target },
+  ];
 }
 
-/**
- * Returns the final status. With too many failures (action `continue`) or no tasks, the spec does not become the stable
- * revision.
- */
-function completed(progress: Progress, status: UpdateStatus): UpdateStatus {
-  const { state } = progress;
-  const failures = failuresOf(progress, status);
-  const but = failures.length === 0 ? '' : `, but ${failures.length} of ${state.slots.length} tasks failed`;
+/** Returns the final status. With too many failures (action `continue`) or no tasks, the stable revision stays. */
+function completed(
+  state: ServiceState,
+  status: UpdateStatus,
+  verdict: Verdict,
+  failedSlots: number,
+): UpdateStatus {
+  const but = failedSlots === 0 ? '' : `, but ${failedSlots} of ${verdict.slots} tasks failed`;
   const ended: UpdateStatus = isRollback(status)
-    ? { ...status, state: 'rollback_completed', message: `rollback completed${but}${keptReason(status)}` }
+    ? {
+        ...status,
+        state: 'rollback_completed',
+        message: `rollback completed${but}${keptReason(state, status)}`,
+      }
     : { ...status, state: 'completed', message: `update completed${but}` };
-  const ranWell = state.slots.length > 0 && !areTooMany(progress, failures);
-  return ranWell
+  return ranWell(verdict)
     ? withoutStableRevision(ended)
     : withStableRevision(state, ended, stableVersionOf(state, status));
 }
 
 /**
- * Returns the rollback's reason as a suffix; empty if it only names an ended task, whose error `docker service ps` shows.
+ * Returns the reason of a rollback as a suffix. As in Swarm, there is none if a user has asked for it, or if it restores the
+ * spec before the one whose task has ended.
  */
-function keptReason({ message }: UpdateStatus): string {
-  return / because | to revision /.test(message) ? `: ${message}` : '';
+function keptReason({ view, service }: ServiceState, { message }: UpdateStatus): string {
+  const revisions = judgedRevisionsOf(view, service);
+  const at = revisions.findLastIndex(({ keepsTasks }) => !keepsTasks);
+  const [before, undone, rollback] = [revisions[at - 2], revisions[at - 1], revisions[at]];
+  const cause = rollback?.isRollback ? undone?.verdict?.cause : undefined;
+  const isUsual =
+    cause && isEndOfTask(cause) && (!before || !rollback || haveSameTasks(before.row, rollback.row));
+  return (cause && !isUsual) || (!cause && isBeingDeployed(view, service)) ? `: ${message}` : '';
 }
 
-/** Writes to the status what the update waits for, if a user can do something about it. */
-function maybeReport(
-  state: ServiceState,
-  status: UpdateStatus,
-  canaries: number | undefined,
-  unmeasured: string | undefined,
-  move: AwaitedMove | undefined,
-): Plan {
-  if (status.state !== 'updating') return EMPTY_PLAN;
+/** Returns what the update waits for, if a user can do something about it. */
+function detailOf(state: ServiceState, canaries: number | undefined): string {
   const waiting = state.slots.map((slot) => taskToKeep(state, slot)).find((task) => task && isUnplaced(task));
+  if (waiting !== undefined)
+    return `: task ${taskNameOf(state.service, waiting)} waits: ${waiting.status.error}`;
   const { name } = state.service.spec;
-  let message = IN_PROGRESS;
-  if (move !== undefined) message += `: ${move.message}`;
-  else if (waiting !== undefined)
-    message += `: task ${taskNameOf(state.service, waiting)} waits: ${waiting.status.error}`;
-  else if (canaries !== undefined)
-    message += `: ${canaries} of ${tasksOfTrial(state)} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;
-  if (unmeasured !== undefined) message += `; it will be rolled back ${unmeasured}`;
-  return message === status.message ? EMPTY_PLAN : { changes: [setStatus(state, { ...status, message })] };
+  return canaries === undefined
+    ? ''
+    : `: ${canaries} of ${tasksOfTrial(state)} tasks are canaries; "shoal service promote ${name}" replaces the others now, "shoal service rollback ${name}" goes back`;
 }
 
 /** Counts one task for each slot, and the old tasks that run beside a canary. */

@@ -15,6 +15,7 @@ import type {
 } from '#proto/types/objects.ts';
 import type { IpamConfig, NodeSpec } from '#proto/types/specs.ts';
 import type { DesiredState, NodeRole } from '#proto/types/states.ts';
+import type { Verdict } from '#proto/types/verdict.ts';
 import { type RowOf, TABLES, type TableName } from './schema.ts';
 
 export type { TableName };
@@ -112,6 +113,13 @@ export type Change =
   | { readonly kind: 'releaseTask'; readonly taskId: TaskId }
   | { readonly kind: 'allocateService'; readonly serviceId: ServiceId; readonly endpoint: Endpoint }
   | { readonly kind: 'setUpdateStatus'; readonly serviceId: ServiceId; readonly update: UpdateStatus }
+  /** Stores the verdict on a revision, whose version stays. Managers of releases before 0.5.0 skip this change. */
+  | {
+      readonly kind: 'setVerdict';
+      readonly serviceId: ServiceId;
+      readonly specVersion: number;
+      readonly verdict: Verdict;
+    }
   /**
    * Swaps spec and previousSpec, which creates a revision. Also sets the update status if `update` is given, because its
    * targetVersion must be the new specVersion. With `specVersion`, restores the spec of that kept revision instead of

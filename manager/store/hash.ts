@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
+import type { Task } from '#proto/types/objects.ts';
 import { NO_PARTS, type PendingParts } from './parts.ts';
-import { TABLES } from './schema.ts';
+import { TABLES, type TableName } from './schema.ts';
 import { keyOf, type Tables } from './tables.ts';
 
 /**
@@ -11,15 +12,18 @@ import { keyOf, type Tables } from './tables.ts';
 export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PARTS): string {
   const hash = createHash('sha256');
   for (const table of TABLES) {
-    for (const row of tables.all(table)) {
-      // Release 0.3.0 reads revisions without their authors.
-      const hashed = table === 'revision' ? { ...row, author: undefined } : row;
-      hash.update(`${table} ${keyOf(table, row)} ${JSON.stringify(hashed, sorted)}\n`);
-    }
+    for (const row of tables.all(table))
+      hash.update(`${table} ${keyOf(table, row)} ${JSON.stringify(hashed(table, row), sorted)}\n`);
   }
   for (const { proposer, serial, number, count, data } of parts)
     hash.update(`part ${term} ${proposer} ${serial} ${number} ${count} ${data.length}\n`).update(data);
   return hash.digest('hex');
+}
+
+/** Leaves out the fields that managers of older releases drop without harm. */
+function hashed(table: TableName, row: object): object {
+  if (table === 'task') return { ...row, status: { ...(row as Task).status, fault: undefined } };
+  return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
 }
 
 /** Sorts the keys of objects for JSON.stringify; arrays keep their order. */

@@ -13,6 +13,7 @@ import {
   SLEEP,
   serviceSpec,
   updateStatus,
+  verdict,
 } from '#proto/convert/service.ts';
 import {
   type Converter,
@@ -63,7 +64,9 @@ export interface EntryContent {
   readonly part?: TransactionPart;
 }
 
-type Kind = Change['kind'];
+/** The changes that are a kind of the message `Change`. */
+type Essential = Exclude<Change, ChangeOf<'setVerdict'>>;
+type Kind = Essential['kind'];
 type Bodies<Kinds extends Kind> = {
   readonly [K in Kinds]: Converter<Omit<ChangeOf<K>, 'kind'>, NonNullable<wire.Change[K]>>;
 };
@@ -180,14 +183,14 @@ const bodies: Bodies<Kind> = {
   }),
 };
 
-const change: Converter<Change, wire.Change> = {
+const change: Converter<Essential, wire.Change> = {
   needOf: (value) => converterOf(value.kind).needOf?.(value),
   toWire: (value) => ({ [value.kind]: converterOf(value.kind).toWire(value) }),
   fromWire(message) {
     for (const key of Object.keys(message)) {
       if (!Object.hasOwn(bodies, key)) continue;
       const kind = key as Kind;
-      return { kind, ...(converterOf(kind).fromWire(message[kind]) as object) } as Change;
+      return { kind, ...(converterOf(kind).fromWire(message[kind]) as object) } as Essential;
     }
     throw invalid('the kind of this change is unknown to this version of Shoal: use a newer one');
   },
@@ -203,7 +206,16 @@ const expectation = messageConverter<Expectation, wire.Expectation>('expectation
   version: uint64,
 });
 
-const transaction = messageConverter<LoggedTransaction, Omit<wire.Transaction, 'needs'>>('transaction', {
+const setVerdict = messageConverter<Omit<ChangeOf<'setVerdict'>, 'kind'>, wire.SetVerdict>('set verdict', {
+  serviceId,
+  specVersion: uint64,
+  verdict,
+});
+
+const essentials = messageConverter<
+  Omit<LoggedTransaction, 'changes'> & { readonly changes: readonly Essential[] },
+  Omit<wire.Transaction, 'needs' | 'verdicts'>
+>('transaction', {
   proposer: uint64,
   serial: uint64,
   atMs: uint64,
@@ -212,13 +224,32 @@ const transaction = messageConverter<LoggedTransaction, Omit<wire.Transaction, '
   changes: list(change),
 });
 
+const transaction: Converter<LoggedTransaction, Omit<wire.Transaction, 'needs'>> = {
+  toWire: ({ changes, ...rest }) => ({
+    ...essentials.toWire({ ...rest, changes: changes.filter(isEssential) }),
+    verdicts: changes.filter((each) => each.kind === 'setVerdict').map(setVerdict.toWire),
+  }),
+  fromWire(message) {
+    const value = essentials.fromWire(message);
+    const verdicts = message.verdicts.map((each) => ({
+      kind: 'setVerdict' as const,
+      ...setVerdict.fromWire(each),
+    }));
+    return verdicts.length === 0 ? value : { ...value, changes: [...value.changes, ...verdicts] };
+  },
+};
+
+function isEssential(each: Change): each is Essential {
+  return each.kind !== 'setVerdict';
+}
+
 const HEADER = encode('LogEntry', { format: FORMAT });
 
 /**
  * Returns the newest feature that the changes use, with the release that it needs; undefined if all releases can read them.
  */
 export function releaseNeededByChanges(changes: readonly Change[]): Need | undefined {
-  return newestNeed(changes.map((each) => change.needOf?.(each)));
+  return newestNeed(changes.filter(isEssential).map((each) => change.needOf?.(each)));
 }
 
 /**
@@ -237,7 +268,9 @@ export function encodeTransaction(value: LoggedTransaction): Uint8Array {
 
 /** Returns the encoded size of the largest change, in bytes. */
 export function largestChangeBytes(changes: readonly Change[]): number {
-  return changes.reduce((max, each) => Math.max(max, encode('Change', change.toWire(each)).length), 0);
+  return changes
+    .filter(isEssential)
+    .reduce((max, each) => Math.max(max, encode('Change', change.toWire(each)).length), 0);
 }
 
 /**

@@ -1,13 +1,12 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/deployment.ts';
-import type { NetworkId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
+import type { NetworkId, SecretOrConfigId, ServiceId } from '../types/ids.ts';
 import { rowConverter } from './common.ts';
 import { networkSpec } from './network.ts';
-import { serviceSpec } from './service.ts';
+import { failedTask, serviceSpec } from './service.ts';
 import {
   flag,
   id,
-  int64,
   list,
   messageConverter,
   optional,
@@ -48,6 +47,7 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   ),
   // Without `since`: an older leader restarts such a task and takes the deployment back, as it always has.
   mayEnd: optional(optionalTextList),
+  ignoresRequests: optional(flag),
   replaces: flag,
   observeMs: uint64,
   restores: optional(uint64),
@@ -70,13 +70,7 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   atMs: uint64,
   isPending: optional(flag),
   isLeft: optional(flag),
-});
-
-const failedTask = messageConverter<types.FailedTask, wire.DeploymentFailureTask>('failed task', {
-  id: id<TaskId>(),
-  name: text,
-  node: optional(text),
-  exitCode: optional(int64),
+  requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });
 
 const failure = messageConverter<types.DeploymentFailure, wire.DeploymentFailure>('failure of a deployment', {

@@ -1,6 +1,6 @@
 import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
-import type { NetworkId, ServiceId } from '../types/ids.ts';
+import type { NetworkId, ServiceId, TaskId } from '../types/ids.ts';
 import type {
   Endpoint,
   JobResult,
@@ -26,6 +26,7 @@ import {
   type UpdateOrder,
 } from '../types/specs.ts';
 import type { UpdateState } from '../types/states.ts';
+import { CAUSE_KINDS, type FailedTask, type Verdict } from '../types/verdict.ts';
 import type { Need } from '../types/version.ts';
 import { STABLE_REVISIONS } from '../types/version.ts';
 import { ACCESS } from './access/caller.ts';
@@ -232,6 +233,26 @@ export const service = rowConverter<Service, wire.Service>('service', {
   isConfined: optional(since(ACCESS, flag)),
 });
 
+export const failedTask = messageConverter<FailedTask, wire.FailedTask>('failed task', {
+  id: id<TaskId>(),
+  name: text,
+  node: optional(text),
+  exitCode: optional(int64),
+});
+
+export const verdict = messageConverter<Verdict, wire.Verdict>('verdict', {
+  result: word('result', { succeeded: true, failed: true, 'rolled-back': true, replaced: true }),
+  slots: uint64,
+  isCutShort: optional(flag),
+  cause: optional(
+    messageConverter('cause', {
+      kind: word('cause', CAUSE_KINDS),
+      message: text,
+      task: optional(failedTask),
+    }),
+  ),
+});
+
 export const revision = rowConverter<Revision, wire.Revision>('revision', {
   serviceId: id<ServiceId>(),
   specVersion: uint64,
@@ -242,6 +263,7 @@ export const revision = rowConverter<Revision, wire.Revision>('revision', {
   number: optional(uint64),
   settings: optional(since(REVISIONS, serviceSettings)),
   outcome: optional(text),
+  verdict: optional(verdict),
   deployment: optional(uint64),
   // Without `since`: an upgrade can be undone at the price of the authors.
   author: optional(text),

@@ -158,7 +158,7 @@ export const longDuration = integer('duration in nanoseconds', Number.MIN_SAFE_I
  */
 export function word<Word extends string>(
   name: string,
-  words: Readonly<Record<Word, true>>,
+  words: Readonly<Record<Word, unknown>>,
 ): Converter<Word, string> {
   const known = new Map(Object.keys(words).map((each) => [each, each as Word]));
   const check = (value: string): Word => {

@@ -1,7 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '../types/objects.ts';
-import { type DesiredState, TaskState } from '../types/states.ts';
+import { type DesiredState, FAULT_WORDS, type TaskFault, TaskState } from '../types/states.ts';
 import { portItems, rowConverter } from './common.ts';
 import {
   code,
@@ -17,6 +17,7 @@ import {
   text,
   uint32,
   uint64,
+  word,
 } from './shape.ts';
 
 export const taskState = code<TaskState>('task state', Object.values(TaskState));
@@ -42,6 +43,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   atMs: uint64,
   message: text,
   error: optional(text),
+  fault: optional(word<TaskFault>('fault of a task', FAULT_WORDS)),
   container: optional(container),
   meshAddr: optional(text),
   ports: optional(portItems),

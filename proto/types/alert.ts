@@ -4,7 +4,7 @@ import type { Problem, ProblemKind, ProblemLevel } from './problem.ts';
 export type AlertEvent = 'began' | 'ended';
 
 /** A problem that has lasted. Its texts are those of its beginning, or of the last time that it became worse. */
-export interface Alert extends Stored, Omit<Problem, 'key' | 'sinceMs' | 'causedBy'> {
+export interface Alert extends Stored, Omit<Problem, 'key' | 'sinceMs' | 'causedBy' | 'deployment'> {
   readonly id: string;
   /** At most one alert of a key is open. */
   readonly problemKey: string;

@@ -1,6 +1,8 @@
-import type { Id, NetworkId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
+import type { Id, NetworkId, SecretOrConfigId, ServiceId } from './ids.ts';
+import type { ErrorCounts } from './ingress/measured-requests.ts';
 import type { Stored } from './objects.ts';
 import type { NetworkSpec, ServiceSpec } from './specs.ts';
+import type { FailedTask } from './verdict.ts';
 
 export type DeploymentId = Id<'deployment'>;
 
@@ -61,6 +63,8 @@ export interface DeploymentSpec {
   readonly replaces: boolean;
   /** How long all changed services must run without a failure. */
   readonly observeMs: number;
+  /** Whether it succeeds however many requests its new tasks fail. */
+  readonly ignoresRequests?: boolean;
   /** The number of the deployment that it restores. All its services then change at once, and no job runs. */
   readonly restores?: number;
   readonly message?: string;
@@ -98,6 +102,8 @@ export interface ChangedService {
   readonly isPending?: boolean;
   /** The service does not go back, because a user has changed or removed it, or its old spec is no longer possible. */
   readonly isLeft?: boolean;
+  /** The requests of the old tasks, if those of the new ones are compared with them. Dropped when the deployment has ended. */
+  readonly requestsBefore?: ErrorCounts;
 }
 
 export interface DeploymentFailure {
@@ -108,14 +114,6 @@ export interface DeploymentFailure {
   readonly task?: FailedTask;
   /** The task's last log lines, without the values of its secrets. Absent until they were read. */
   readonly logLines?: readonly string[];
-}
-
-export interface FailedTask {
-  readonly id: TaskId;
-  readonly name: string;
-  /** The hostname of its node. */
-  readonly node?: string;
-  readonly exitCode?: number;
 }
 
 /** Returns the status with which a deployment is stored. */

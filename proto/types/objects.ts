@@ -22,7 +22,16 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from './specs.ts';
-import type { DesiredState, NodeRole, NodeState, Reachability, TaskState, UpdateState } from './states.ts';
+import type {
+  DesiredState,
+  NodeRole,
+  NodeState,
+  Reachability,
+  TaskFault,
+  TaskState,
+  UpdateState,
+} from './states.ts';
+import type { Verdict } from './verdict.ts';
 import type { ManagersBackup } from './volumes/backup-state.ts';
 
 /**
@@ -279,6 +288,8 @@ export interface Revision extends Stored {
   readonly settings?: ServiceSettings;
   /** The last message of the update to this spec, if it was replaced and its tasks were updated. */
   readonly outcome?: string;
+  /** Absent while the rollout goes on, and if a release before 0.5.0 has ended it or has written this manager's snapshot. */
+  readonly verdict?: Verdict;
   /** Number of the stack deployment that wrote this spec, from 1. Changes in quick succession form one deployment. */
   readonly deployment?: number;
   /** The caller who has written this spec. No decision may depend on it: a manager that ran release 0.3.0 has lost it. */
@@ -319,6 +330,8 @@ export interface TaskStatus {
   readonly atMs: number;
   readonly message: string;
   readonly error?: string;
+  /** The kind of `error`, if it is one that managers act on. Read it with `faultOf`. */
+  readonly fault?: TaskFault;
   /** Time at which the task first ran, on its node's clock. Kept in all later statuses. */
   readonly startedAtMs?: number;
   readonly container?: { readonly id: string; readonly pid?: number; readonly exitCode?: number };

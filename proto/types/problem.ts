@@ -49,4 +49,6 @@ export interface Problem {
   readonly sinceMs?: number;
   /** The key of the problem of which this one is an effect. */
   readonly causedBy?: string;
+  /** The number of the stack's deployment soon after which it began. */
+  readonly deployment?: number;
 }

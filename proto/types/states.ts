@@ -1,3 +1,5 @@
+import { type FailureCode, ShoalError } from '../base/errors.ts';
+
 /**
  * States of a task in the order of its life; a task never returns to an earlier one. Numbers have gaps for future
  * states. Each state has one writer:
@@ -53,14 +55,28 @@ export function isAskedToStop({ desired }: { readonly desired: DesiredState }): 
   return desired > TaskState.Complete;
 }
 
-/** Docker's words in the error of a task that was stopped because of its health check. */
-export const UNHEALTHY_ERROR = 'dockerexec: unhealthy container';
+/** The words that the error of a task contains for each fault. Those for `unhealthy` are Docker's. */
+export const FAULT_WORDS = {
+  unhealthy: 'dockerexec: unhealthy container',
+  /** The kernel has killed a process of the task. */
+  'out-of-memory': ': out of memory',
+  'login-refused': ': the registry has refused the stored login',
+} as const;
+export type TaskFault = keyof typeof FAULT_WORDS;
 
-/** The words in the error of a task in which the kernel has killed a process for lack of memory. */
-export const OUT_OF_MEMORY_ERROR = ': out of memory';
+/** Ends a task with a fault. */
+export class TaskFaultError extends ShoalError {
+  readonly fault: TaskFault | undefined;
 
-/** The words in the error of a task whose image its registry has not given to the service's login. */
-export const LOGIN_REFUSED_ERROR = ': the registry has refused the stored login';
+  constructor(
+    code: FailureCode,
+    message: string,
+    { fault, ...opts }: ErrorOptions & { fault?: TaskFault | undefined },
+  ) {
+    super(code, message, opts);
+    this.fault = fault;
+  }
+}
 
 export type NodeState = 'unknown' | 'down' | 'ready' | 'disconnected';
 export type NodeRole = 'worker' | 'manager';

@@ -1,6 +1,6 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
-import { LOGIN_REFUSED_ERROR } from '#proto/types/states.ts';
+import { FAULT_WORDS, TaskFaultError } from '#proto/types/states.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { RegistryFailure } from '../image/cluster/tag-choice.ts';
 import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '../image/reference.ts';
@@ -147,8 +147,8 @@ export function classifyRegistryError(
 export function namingRefusedLogin(error: unknown, auth: RegistryAuth | undefined): unknown {
   const status = answerIn(error)?.status;
   if (!hasCredentials(auth) || (status !== 401 && status !== 403)) return error;
-  const message = `${messageOf(error)}${LOGIN_REFUSED_ERROR}, which may have expired`;
-  return new ShoalError(codeOf(error), message, { cause: error });
+  const message = `${messageOf(error)}${FAULT_WORDS['login-refused']}, which may have expired`;
+  return new TaskFaultError(codeOf(error), message, { cause: error, fault: 'login-refused' });
 }
 
 function answerIn(error: unknown): RegistryError | undefined {

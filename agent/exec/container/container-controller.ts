@@ -3,6 +3,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
+import { TaskFaultError } from '#proto/types/states.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
 import type { FolderFills } from '../../core/files/folders/folder-fills.ts';
@@ -178,7 +179,12 @@ export class ContainerController implements TaskController {
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
     const exit = await this.#modules.containers.wait(id, 'not-running', signal);
     const error = exitReason(exit);
-    return { code: exit.exitCode, ...(error ? { error } : {}) };
+    const isKilled = exit.oomKilled && exit.exitCode !== 0;
+    return {
+      code: exit.exitCode,
+      ...(error && { error }),
+      ...(isKilled && { fault: 'out-of-memory' as const }),
+    };
   }
 
   /** Also requires `Running`: like Docker, the engine reports every ended container with a health check as unhealthy. */
@@ -192,7 +198,7 @@ export class ContainerController implements TaskController {
     const error = unhealthyReason(this.#modules.containers.summary(id).state.Health);
     await this.#hooks.preStop(id, signal);
     await ignoring('NOT_MODIFIED', this.#modules.containers.stop(id, { graceMs: this.#graceMs() }));
-    return { code: this.#modules.containers.summary(id).state.ExitCode, error };
+    return { code: this.#modules.containers.summary(id).state.ExitCode, error, fault: 'unhealthy' };
   }
 
   async drain(signal: AbortSignal, drainMs: () => number | undefined = () => undefined): Promise<void> {
@@ -344,8 +350,8 @@ function authFor(
 }
 
 /** Returns the failure of a task whose container exited before it was ready. */
-function failure({ code, error }: TaskExit): Error {
-  return new Error(exitError(code, error));
+function failure({ code, error, fault }: TaskExit): Error {
+  return new TaskFaultError('INTERNAL', exitError(code, error) ?? '', { fault });
 }
 
 async function ignoring(code: ReturnType<typeof codeOf>, work: Promise<void>): Promise<void> {

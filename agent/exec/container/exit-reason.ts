@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
-import { OUT_OF_MEMORY_ERROR, UNHEALTHY_ERROR } from '#proto/types/states.ts';
+import { FAULT_WORDS } from '#proto/types/states.ts';
 import type { HealthState } from '../../core/containers/container-types.ts';
 import type { ContainerExit } from '../../core/engine.ts';
 
@@ -20,17 +20,17 @@ const OUTPUT_TAIL_CHARS = 200;
 
 /** Returns what is known about the end of a container beyond its exit code. */
 export function exitReason({ exitCode, oomKilled, error }: ContainerExit): string | undefined {
-  if (oomKilled && exitCode === KILLED) return `container was killed${OUT_OF_MEMORY_ERROR}`;
+  if (oomKilled && exitCode === KILLED) return `container was killed${FAULT_WORDS['out-of-memory']}`;
   // The kernel killed another process of the container, perhaps long before.
   if (oomKilled && exitCode !== 0)
-    return `a process of the container was killed before${OUT_OF_MEMORY_ERROR}`;
+    return `a process of the container was killed before${FAULT_WORDS['out-of-memory']}`;
   const signal = Object.entries(constants.signals).find(([, number]) => BY_SIGNAL + number === exitCode);
   return error ?? CODES[exitCode] ?? (signal && `ended by ${signal[0]}`);
 }
 
 /** Returns Docker's message for a container stopped as unhealthy, followed by the result of its last failed check. */
 export function unhealthyReason(health: HealthState | undefined): string {
-  const reason = UNHEALTHY_ERROR;
+  const reason = FAULT_WORDS.unhealthy;
   const last = health?.Log.findLast(({ ExitCode }) => ExitCode !== 0);
   if (last === undefined) return reason;
   const output = shortened(oneLine(last.Output));

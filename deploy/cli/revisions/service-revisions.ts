@@ -58,13 +58,19 @@ function revisionsOf(client: EngineClient, name: string): Promise<readonly Revis
 /** Returns a row for each revision, the newest first. */
 export function historyRows(revisions: readonly RevisionView[], nowMs: number): string[][] {
   return revisions
-    .map(({ Revision, CreatedAt, Author = '', Outcome = '', Spec }, index) => {
+    .map(({ Revision, CreatedAt, Author = '', Outcome, Result, Cause, Spec }, index) => {
       const before = revisions[index - 1];
       const first = Revision === 1 ? 'created' : 'oldest kept';
       const changed =
         before === undefined ? first : differenceSummary(specDifference(before.Spec, Spec)) || 'nothing';
       const created = `${humanAge(Date.parse(CreatedAt), nowMs)} ago`;
-      return [String(Revision), created, harmless(Author), changed, Outcome];
+      return [
+        String(Revision),
+        created,
+        harmless(Author),
+        changed,
+        harmless(Outcome ?? (Result === 'failed' ? `failed: ${Cause?.Message}` : '')),
+      ];
     })
     .reverse();
 }

@@ -51,5 +51,6 @@ export async function waitUnlessDetached(
   { client, given }: EditContext,
   earlier?: ApiService,
 ): Promise<void> {
-  if (!given.last(DETACH)) await followProgress(client, id, { earlier, isQuiet: given.last(QUIET) });
+  if (!given.last(DETACH))
+    await followProgress(client, id, { earlierVersion: earlier?.Version.Index, isQuiet: given.last(QUIET) });
 }

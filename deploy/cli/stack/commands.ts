@@ -35,6 +35,7 @@ export function deployCommand(): Command {
       'how long changed services must run without a failure (default: 5s)',
       parseNanoseconds,
     )
+    .option('--ignore-requests', 'do not go back if the new tasks fail more requests than the old ones')
     .addHelpText('after', EXIT_HELP)
     .action(async (name: string | undefined, opts: DeployOpts) => {
       await (await import('./deploy.ts')).deploy(name, opts, command);

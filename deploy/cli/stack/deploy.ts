@@ -57,6 +57,7 @@ export interface DeployOpts {
   readonly message?: string;
   /** Nanoseconds. */
   readonly observe?: number;
+  readonly ignoreRequests?: boolean;
 }
 
 interface Run extends WatchModules {
@@ -182,7 +183,7 @@ async function imagePrefixOf({ loaded, stack }: Run): Promise<string> {
 
 async function requestOf(run: Run): Promise<DeploymentRequest> {
   const { stack, builds, directory } = run.loaded;
-  const { keepOrphans, replace = false, observe, message } = run.opts;
+  const { keepOrphans, replace = false, observe, ignoreRequests, message } = run.opts;
   const pulled = stack.Services.filter((service) => buildFor(service, builds) === undefined);
   const [credentials, commit] = await Promise.all([
     credentialsFor(pulled.map(imageOf)),
@@ -199,6 +200,7 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
     KeepOthers: keepOrphans,
     Replace: replace,
     ...(observe !== undefined && { Observe: observe }),
+    ...(ignoreRequests && { IgnoreRequests: true }),
     ...(message && { Message: message }),
     ...(commit && { GitCommit: commit }),
   };

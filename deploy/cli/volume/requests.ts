@@ -78,6 +78,6 @@ export function withRetries(client: Client): Client {
 }
 
 function lostContact(cause: unknown): Error {
-  const text = `no answer for ${OUTAGE_MS_MAX / 1_000} seconds, so the result is unknown: see "shoal volume ls" on another manager`;
+  const text = `no answer for ${OUTAGE_MS_MAX / 1_000} seconds, so the result is unknown: ask another manager`;
   return new Error(`${text}\n${errorText(cause)}`, { cause });
 }

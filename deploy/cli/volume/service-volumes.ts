@@ -5,12 +5,6 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { ApiService } from '../service-spec.ts';
 
-/** Returns a function that tells whether the tasks of a slot mount a volume. */
-export function mountsVolume(service: ApiService, name: string): (slot: number) => boolean {
-  const mountsOf = mountsBySlot(service);
-  return (slot) => mountsOf(slot).some(({ source }) => source === name);
-}
-
 /** Returns the names of the volumes that managers follow for a service: those of its only replica, or with the slot in the name. */
 export function followedVolumesOf(service: ApiService): string[] {
   const replicas = service.Spec.Mode.Replicated?.Replicas ?? 0;

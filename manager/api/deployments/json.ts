@@ -59,6 +59,8 @@ export interface DeploymentRequest extends StackJson {
   readonly Replace?: boolean;
   /** Nanoseconds; 5 seconds if absent. */
   readonly Observe?: number;
+  /** The deployment does not go back if its new tasks fail more requests than the old ones. */
+  readonly IgnoreRequests?: boolean;
   readonly Message?: string;
   readonly GitCommit?: string;
 }

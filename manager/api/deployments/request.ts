@@ -66,6 +66,7 @@ const bodyField = objectField<Body>({
   RequestID: ['RequestID', textField],
   KeepOthers: ['KeepOthers', booleanField],
   Replace: ['Replace', booleanField],
+  IgnoreRequests: ['IgnoreRequests', booleanField],
   Observe: ['Observe', givenIntegerField],
   Message: ['Message', textField],
   GitCommit: ['GitCommit', textField],
@@ -136,6 +137,7 @@ function settingsOf({
   KeepOthers = false,
   Replace = false,
   Observe,
+  IgnoreRequests,
   Message,
   GitCommit,
 }: Body): StackRequest['settings'] {
@@ -150,6 +152,7 @@ function settingsOf({
     keepsOthers: KeepOthers,
     replaces: Replace,
     observeMs,
+    ...(IgnoreRequests && { ignoresRequests: true }),
     ...(message !== undefined && { message }),
     ...(gitCommit !== undefined && { gitCommit }),
   };

@@ -7,10 +7,11 @@ import { withLoginOf } from '../../control/stacks/rollback-logins.ts';
 import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
-import type { ManagerApiModules } from '../manager.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
+import { rolloutView, type VerdictView, verdictView } from './rollout.ts';
 
 /** One spec that a service had or has; part of the reply of GET /shoal/services/{id}/revisions. */
-export interface RevisionView {
+export interface RevisionView extends Partial<VerdictView> {
   readonly Revision: number;
   readonly CreatedAt: string;
   /** The caller who has written the spec, or `(automatic)`; absent if unknown. */
@@ -26,13 +27,22 @@ export interface RestoredView {
 }
 
 /** Returns the routes for earlier specs of services, and for canaries of updates. */
-export function revisionRoutes({ reads, writes }: Handlers): Route[] {
+export function revisionRoutes(
+  { reads, writes }: Handlers,
+  { clock }: Pick<ClusterApiModules, 'clock'>,
+): Route[] {
   return [
     route(
       'GET /shoal/services/{id}/revisions',
       'view',
       reads((view, request) => json(revisionsOf(view, findService(view, request.ref)).map(revisionView))),
       'Returns the kept specs of a service.',
+    ),
+    route(
+      'GET /shoal/services/{id}/rollout',
+      'view',
+      reads((view, { ref, query }) => json(rolloutView(view, findService(view, ref), query, clock.wallMs()))),
+      'Returns whether the current spec of a service runs.',
     ),
     route(
       'POST /shoal/services/{id}/rollback',
@@ -52,16 +62,17 @@ export function revisionRoutes({ reads, writes }: Handlers): Route[] {
   ];
 }
 
-function revisionView(revision: ServiceRevision, at: number, all: readonly ServiceRevision[]): RevisionView {
-  const { number, createdAtMs, author, spec } = revision;
+function revisionView(revision: ServiceRevision): RevisionView {
+  const { number, createdAtMs, author, spec, verdict } = revision;
   // An earlier revision has kept the last message of its update.
-  const isOvertaken = at < all.length - 1 && revision.outcome?.startsWith('update in progress');
+  const isOvertaken = verdict?.isCutShort;
   const outcome = isOvertaken ? 'replaced before its update ended' : revision.outcome;
   return {
     Revision: number,
     CreatedAt: timestamp(createdAtMs),
     ...(author !== undefined && { Author: author }),
     ...(outcome !== undefined && { Outcome: outcome }),
+    ...(verdict && verdictView(verdict)),
     Spec: serviceSpec.encode(spec),
   };
 }

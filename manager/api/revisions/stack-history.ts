@@ -12,7 +12,7 @@ import type { StackPlanView } from '../deployments/json.ts';
 import { loginsIn } from '../deployments/logins.ts';
 import { planStack } from '../deployments/plan.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
-import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
+import type { ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
 
 /** Part of the reply of GET /shoal/stacks/{name}/deployments. */
@@ -54,10 +54,7 @@ export interface RollbackPlanView extends StackPlanView {
 }
 
 /** Returns the routes that list and restore the deployments of a stack. */
-export function stackHistoryRoutes(
-  { reads, writes }: Handlers,
-  { clock }: Pick<ClusterApiModules, 'clock'>,
-): Route[] {
+export function stackHistoryRoutes({ reads, writes }: Handlers): Route[] {
   const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
   // A plan is never forwarded: a leader of release 0.3.0 would ignore the parameter and roll back.
   const plan = reads((_view, request, manager) => plans.run(() => planRollback(manager, request)));
@@ -66,7 +63,7 @@ export function stackHistoryRoutes(
     route(
       'GET /shoal/stacks/{name}/deployments',
       'view',
-      reads((view, request) => json(historyOf(view, request.ref, clock.wallMs()).map(deploymentView))),
+      reads((view, request) => json(historyOf(view, request.ref).map(deploymentView))),
       'Returns the deployments of a stack with their results.',
     ),
     route(

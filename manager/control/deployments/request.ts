@@ -28,7 +28,10 @@ export interface StackRequest {
   /** By the name and digest of each image; absent until the images are pinned. */
   readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;
-  readonly settings: Pick<DeploymentSpec, 'keepsOthers' | 'replaces' | 'observeMs' | 'message' | 'gitCommit'>;
+  readonly settings: Pick<
+    DeploymentSpec,
+    'keepsOthers' | 'replaces' | 'observeMs' | 'ignoresRequests' | 'message' | 'gitCommit'
+  >;
   readonly survey?: Survey;
   /** What earlier steps have found. */
   readonly problems: readonly Problem[];

@@ -2,9 +2,10 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { Deployment, DeploymentResult } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
 import { servicesOfStack } from '../../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../../store/view.ts';
-import { type JudgedRevision, judgedRevisionsOf } from './verdicts.ts';
+import { revisionsOf, type ServiceRevision } from '../revisions.ts';
 
 /*
  * The deployments of a stack in one list. Those of `shoal deploy` and of rollbacks are stored. All others, such as those of
@@ -30,19 +31,19 @@ export interface HistoryEntry {
 
 interface ServiceChange {
   readonly service: Service;
-  readonly revision: JudgedRevision;
+  readonly revision: ServiceRevision;
 }
 
 interface ServiceHistory {
   readonly service: Service;
-  readonly revisions: readonly JudgedRevision[];
+  readonly revisions: readonly ServiceRevision[];
 }
 
 /** Returns the deployments of a stack whose specs are all kept, the oldest first. Throws NOT_FOUND for an unknown stack. */
-export function historyOf(view: StoreView, stack: string, nowMs: number): HistoryEntry[] {
+export function historyOf(view: StoreView, stack: string): HistoryEntry[] {
   const histories = servicesOfStack(view, stack).map((service) => ({
     service,
-    revisions: judgedRevisionsOf(view, service, nowMs),
+    revisions: revisionsOf(view, service),
   }));
   const stored = new Map(view.deployments.byStack(stack).map((row) => [row.number, row]));
   if (histories.length + stored.size === 0) throw stackNotFound(stack);
@@ -63,7 +64,7 @@ export function stackNotFound(stack: string): ShoalError {
 }
 
 /** Returns the deployment of a service's oldest kept spec; 0 if all specs since its creation are kept. */
-function firstKnown([first]: readonly JudgedRevision[]): number {
+function firstKnown([first]: readonly ServiceRevision[]): number {
   return first === undefined || first.number === 1 ? 0 : (first.deployment ?? 0);
 }
 
@@ -93,8 +94,8 @@ function derivedEntry(
   const changed = changesOf(histories, number);
   const state = stateAfter(histories, number);
   const times = changed.map(({ revision }) => revision.createdAtMs);
-  const result = resultOf(changed.map(({ revision }) => revision.result));
-  const failed = changed.find(({ revision }) => revision.failure !== undefined);
+  const result = resultOf(changed.map(({ revision }) => revision.verdict?.result));
+  const failed = changed.find(({ revision }) => hasFailed(revision.verdict));
   // Scaling repairs no failed deployment.
   const keepsFailure = before?.isGood === false && changed.every(({ revision }) => revision.keepsTasks);
   return {
@@ -103,15 +104,19 @@ function derivedEntry(
     endedAtMs: Math.max(...times),
     changed,
     ...(result && { result }),
-    ...(failed && { failure: `${failed.service.spec.name}: ${failed.revision.failure}` }),
+    ...(failed && { failure: `${failed.service.spec.name}: ${failureOf(failed.revision)}` }),
     isGood: result === 'succeeded' && !keepsFailure && !state.some(hasFailedUpdate),
     specs: state.map(({ revision }) => revision.spec),
   };
 }
 
+function failureOf({ outcome, verdict }: ServiceRevision): string | undefined {
+  return outcome ?? verdict?.cause?.message;
+}
+
 /** A service that has never run well is no reason to distrust the deployments that leave it alone. */
-function hasFailedUpdate({ revision: { result, outcome, spec } }: ServiceChange): boolean {
-  return outcome !== undefined && !isJob(spec.mode) && (result === 'failed' || result === 'rolled-back');
+function hasFailedUpdate({ revision: { verdict, outcome, spec } }: ServiceChange): boolean {
+  return outcome !== undefined && !isJob(spec.mode) && hasFailed(verdict);
 }
 
 /** Combines the results of the changed services. The stack is as it was before only if all of them were rolled back. */

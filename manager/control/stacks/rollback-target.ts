@@ -11,15 +11,10 @@ import { type HistoryEntry, historyOf, stackNotFound } from './history.ts';
  * Returns the deployment with this number; by default the last good one, or the good one before if the stack has that. Throws
  * NOT_FOUND for an unknown stack or number, FAILED_PRECONDITION if there is no good deployment to go back to.
  */
-export function rollbackTargetOf(
-  view: StoreView,
-  stack: string,
-  nowMs: number,
-  number?: number,
-): HistoryEntry {
+export function rollbackTargetOf(view: StoreView, stack: string, number?: number): HistoryEntry {
   const services = servicesOfStack(view, stack);
   if (services.length === 0) throw stackNotFound(stack);
-  const history = historyOf(view, stack, nowMs);
+  const history = historyOf(view, stack);
   const found =
     number === undefined ? lastGood(history, services) : history.find((each) => each.number === number);
   if (found !== undefined) return found;

@@ -64,7 +64,7 @@ export class StackRollbacks {
   prepare(stack: string, number?: number, logins?: Logins): PreparedRollback {
     const { store, clock, random } = this.#modules;
     const [view, nowMs] = [store.view(), clock.wallMs()];
-    const target = rollbackTargetOf(view, stack, nowMs, number);
+    const target = rollbackTargetOf(view, stack, number);
     const specs = withNewestLogins(view, stack, target.specs, logins);
     const isDeployment = mayWriteTable('deployment', view, nowMs);
     const restored = withNetworksRestored(

@@ -1,5 +1,5 @@
 import type { RequestCounts } from '#proto/types/ingress/measured-requests.ts';
-import type { Comparison } from '../../orchestrator/updates/canary-requests.ts';
+import type { Comparison } from '../../orchestrator/rollout/requests.ts';
 
 /** The recent requests are those of the newest slices. */
 const SLICE_MS = 10_000;

@@ -11,14 +11,15 @@ import {
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { idleMsOf } from '../../orchestrator/autoscale/settings.ts';
-import type { MeasuredSpan, RouteRequests } from '../../orchestrator/controller.ts';
+import type { MeasuredSpan, RecentRequests, RouteRequests } from '../../orchestrator/controller.ts';
+import { isBeingDeployed } from '../../orchestrator/deployments/stack.ts';
+import type { Comparison } from '../../orchestrator/rollout/requests.ts';
 import { hasOpenCanaries, isCanary } from '../../orchestrator/updates/canaries.ts';
-import type { Comparison } from '../../orchestrator/updates/canary-requests.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import type { LivenessClock } from '../liveness-clock.ts';
 import type { ManagerReport } from '../manager-report.ts';
 import { CanaryTrial } from './canary-trial.ts';
-import { LastMinute } from './last-minute.ts';
+import { RequestPeriods } from './recent-requests.ts';
 
 export interface RequestHistoryModules {
   readonly store: Pick<Store, 'view'>;
@@ -46,7 +47,7 @@ export class RequestHistory implements RouteRequests {
   readonly #lastRequestMs = new Map<ServiceId, number>();
   readonly #awaitedMs = new Map<ServiceId, number>();
   readonly #trials = new Map<ServiceId, CanaryTrial>();
-  readonly #lastMinutes = new Map<ServiceId, LastMinute>();
+  readonly #recent = new Map<ServiceId, RequestPeriods>();
   readonly #listeners = new Set<(services: Services) => void>();
   readonly #measurementListeners = new Set<MeasurementListener>();
   /** Added up when a rate is first read after a measurement. */
@@ -56,7 +57,7 @@ export class RequestHistory implements RouteRequests {
     this.#modules = modules;
   }
 
-  /** Calls `changed` with the services for which a request waits, or whose canaries had requests. */
+  /** Calls `changed` with the services for which a request waits, or whose requests are being judged. */
   subscribe(changed: (services: Services) => void): () => void {
     this.#listeners.add(changed);
     return () => void this.#listeners.delete(changed);
@@ -100,8 +101,8 @@ export class RequestHistory implements RouteRequests {
     return this.#trialOf(service)?.comparisons ?? [];
   }
 
-  lastMinuteOf(serviceId: ServiceId): ReturnType<LastMinute['total']> | undefined {
-    return this.#lastMinutes.get(serviceId)?.total(this.#modules.livenessClock.nowMs());
+  recentOf(serviceId: ServiceId): RecentRequests | undefined {
+    return this.#recent.get(serviceId);
   }
 
   /** Returns the requests per second that all nodes send to a task; undefined if no node has a recent measurement. */
@@ -121,17 +122,17 @@ export class RequestHistory implements RouteRequests {
   }
 
   forgetService(serviceId: ServiceId): void {
-    for (const map of [this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#lastMinutes])
+    for (const map of [this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#recent])
       map.delete(serviceId);
   }
 
   clear(): void {
-    for (const map of [this.#nodes, this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#lastMinutes])
+    for (const map of [this.#nodes, this.#lastRequestMs, this.#awaitedMs, this.#trials, this.#recent])
       map.clear();
     this.#rates = undefined;
   }
 
-  /** Records a node's measurement, and returns the services whose canaries had requests. */
+  /** Records a node's measurement, and returns the services whose requests are being judged. */
   #record(view: StoreView, nodeId: NodeId, bytes: Uint8Array, nowMs: number): ServiceId[] {
     const measured = decoded(bytes);
     if (measured === undefined) return [];
@@ -145,17 +146,17 @@ export class RequestHistory implements RouteRequests {
     for (const take of this.#measurementListeners) take(nodeId, counted);
     for (const { serviceId, tasks } of counted) {
       for (const id of sleepersBehind(view, serviceId)) this.#lastRequestMs.set(id, nowMs);
-      this.#count(serviceId, tasks, nowMs);
+      this.#count(view, serviceId, tasks);
     }
     return measured.services.flatMap(({ serviceId, tasks }) =>
-      this.#maybeCompare(view, serviceId, tasks, nowMs) ? serviceId : [],
+      this.#maybeCompare(view, serviceId, tasks, nowMs) || isDeployed(view, serviceId) ? serviceId : [],
     );
   }
 
-  #count(id: ServiceId, tasks: readonly TaskRequests[], nowMs: number): void {
-    const counts = this.#lastMinutes.get(id) ?? new LastMinute();
-    this.#lastMinutes.set(id, counts);
-    counts.add(tasks, nowMs);
+  #count(view: StoreView, id: ServiceId, tasks: readonly TaskRequests[]): void {
+    const recent = this.#recent.get(id) ?? new RequestPeriods(() => this.#modules.livenessClock.nowMs());
+    this.#recent.set(id, recent);
+    for (const counts of tasks) recent.add(view.tasks.get(counts.taskId)?.specVersion ?? 0, counts);
   }
 
   /** The other tasks count only in periods in which canaries had requests, so that a fault of all tasks shows in both. */
@@ -182,6 +183,11 @@ export class RequestHistory implements RouteRequests {
   #isValid({ untilMs }: NodeEntry): boolean {
     return this.#modules.livenessClock.nowMs() - untilMs < VALID_MS;
   }
+}
+
+function isDeployed(view: StoreView, id: ServiceId): boolean {
+  const service = view.services.get(id);
+  return service !== undefined && isBeingDeployed(view, service);
 }
 
 /** Returns the services that may sleep among a service and those that authenticate its requests. */

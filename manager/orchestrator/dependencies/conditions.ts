@@ -3,7 +3,9 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Dependency } from '#proto/types/settings/value-types.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
 import { failedTaskOf, resultOfRun } from '../jobs.ts';
+import { currentVerdictOf } from '../rollout/verdicts.ts';
 import { currentUpdateOf, isPaused, type ServiceState } from '../service-state.ts';
 import { isLost, isUnconfirmed, taskNameOf } from '../slots.ts';
 
@@ -63,8 +65,10 @@ function hasCompleted(state: ServiceState): boolean {
 export function failureOf(state: ServiceState, countsRestarts: boolean): string | undefined {
   const { service } = state;
   const { name, mode } = service.spec;
-  if (!isJob(mode))
-    return isPaused(service) ? `service ${name} reports: ${currentUpdateOf(service)?.message}` : undefined;
+  if (!isJob(mode)) {
+    const isStopped = isPaused(service) && hasFailed(currentVerdictOf(state.view, service));
+    return isStopped ? `service ${name} reports: ${currentUpdateOf(service)?.message}` : undefined;
+  }
   if (isScheduled(service.spec)) {
     const run = service.schedule?.runs.at(-1);
     return run?.result === 'failed'

@@ -6,8 +6,8 @@ import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#pr
 import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isSamePort } from '../rollout/readiness.ts';
 import { type RouteBook, routesOfOthers } from '../routes/book.ts';
-import { isSamePort } from './readiness.ts';
 import { stackOf } from './stack.ts';
 import type { StepInput } from './step.ts';
 import { changesTasks } from './wanted-spec.ts';

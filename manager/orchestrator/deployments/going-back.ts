@@ -1,18 +1,20 @@
 import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { ChangedService, DeploymentStatus } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
-import type { Service, UpdateStatus } from '#proto/types/objects.ts';
+import type { Service, Task, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
 import type { Change } from '../../store/changes.ts';
 import { stateOf } from '../in-scope.ts';
 import { resultOfRun } from '../jobs.ts';
+import { isFailure, judgeRollout } from '../rollout/judge.ts';
+import { startPolicy } from '../rollout/policies.ts';
+import { isUpdating, readinessOf } from '../rollout/readiness.ts';
 import { isPaused, type ServiceState } from '../service-state.ts';
 import { isUp } from '../update-progress.ts';
 import { specWriteChanges } from '../updates/spec-writes.ts';
 import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
-import { type Cause, causeOfStoppedUpdate, failedTasks, judge } from './failures.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
-import { isUpdating, readinessOf } from './readiness.ts';
 import { restartsOf } from './restarts.ts';
 import {
   enter,
@@ -24,6 +26,7 @@ import {
   stoppingUntilMs,
   withStatus,
 } from './step.ts';
+import { type Cause, causeOfStoppedUpdate } from './verdicts.ts';
 import { isUnchangedButScaled, specToWrite } from './wanted-spec.ts';
 
 /*
@@ -137,7 +140,6 @@ function rollbackStatus(
   return {
     state: 'rollback_started',
     startedAtMs: nowMs,
-    // It must not begin with ROLLED_BACK, or the next spec of the service would count as an automatic rollback.
     message: `earlier spec restored because deployment ${number} ${status.failure ? 'failed' : 'was aborted'}`,
     targetVersion: service.specVersion,
     ...(startsFirst && { startsFirst }),
@@ -213,39 +215,37 @@ function watchOldVersion({ view, nowMs }: StepInput, entry: ChangedService): Out
     return left(entry, interferenceMessage(name, service ? 'changed' : 'removed'));
   const state = stateOf(view, service);
   if (readinessOf(state).isUp && !isUpdating(service) && !isPaused(service)) return { entry };
-  const verdict = judge(state, { nowMs, sinceMs, answeredFromMs: 0, failureRatioMax: 1 });
-  const cause = verdict.cause ?? causeOfPause(state, sinceMs);
+  const policy = { ...startPolicy(state, sinceMs), notBeforeMs: Number.POSITIVE_INFINITY };
+  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, nowMs);
+  // A pause without a failed task lasts.
+  const pause = isPaused(service) && failedSlots === 0 ? causeOfStoppedUpdate(state) : undefined;
+  const cause = hasFailed(verdict) ? verdict?.cause : pause;
   if (cause !== undefined)
     return left(entry, `the earlier version of ${name} does not run: ${cause.message}`);
-  const resumption = maybeResume(state, sinceMs, nowMs);
+  const resumption = maybeResume(state, (task) => isFailure(state, policy, task, nowMs), nowMs);
   return {
     entry,
     changes: [...restartsOf(state, sinceMs), ...(resumption.changes ?? [])],
-    dueAtMs: Math.min(verdict.cause ? 0 : verdict.dueAtMs, resumption.dueAtMs ?? Number.POSITIVE_INFINITY),
+    dueAtMs: Math.min(dueAtMs, resumption.dueAtMs ?? Number.POSITIVE_INFINITY),
   };
-}
-
-/** Returns the cause if a rollback has paused for another reason than a task that has ended. */
-function causeOfPause(state: ServiceState, sinceMs: number): Cause | undefined {
-  const isLasting =
-    isPaused(state.service) && state.slots.every((slot) => failedTasks(state, slot, sinceMs).length === 0);
-  return isLasting ? causeOfStoppedUpdate(state, sinceMs) : undefined;
 }
 
 /**
  * Continues a rollback that a failed task has paused, once every slot with a failure has a running task again. All services
  * go back at once, so a task may fail only because another service is restarting.
  */
-function maybeResume(state: ServiceState, sinceMs: number, nowMs: number): Omit<Outcome, 'entry'> {
+function maybeResume(
+  state: ServiceState,
+  isFailed: (task: Task) => boolean,
+  nowMs: number,
+): Omit<Outcome, 'entry'> {
   const { id: serviceId, update } = state.service;
   if (update === undefined || !isPaused(state.service)) return {};
-  const failing = state.slots.filter((slot) => failedTasks(state, slot, sinceMs).length > 0);
+  const failing = state.slots.filter(({ tasks }) => tasks.some(isFailed));
   if (!failing.every(isUp)) return {};
   // Tasks that were created at the start of an update count against it.
   const fromMs =
-    Math.max(
-      ...failing.flatMap((slot) => failedTasks(state, slot, sinceMs)).map(({ createdAtMs }) => createdAtMs),
-    ) + 1;
+    Math.max(...failing.flatMap(({ tasks }) => tasks.filter(isFailed)).map((task) => task.createdAtMs)) + 1;
   if (fromMs > nowMs) return { dueAtMs: fromMs };
   const resumed: UpdateStatus = {
     ...update,

@@ -1,24 +1,22 @@
-import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { isJob } from '#proto/types/specs.ts';
-import { watchedSinceMs } from '#scheduler/slots.ts';
-import { isPaused, type ServiceState } from '../service-state.ts';
-import { isRunning } from '../slots.ts';
-import { type Cause, causeOfStoppedUpdate, judge, type Verdict } from './failures.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
+import type { Change } from '../../store/changes.ts';
+import { stateOf } from '../in-scope.ts';
+import { judgeRollout } from '../rollout/judge.ts';
+import { isUpdating } from '../rollout/readiness.ts';
+import { verdictChange } from '../rollout/verdicts.ts';
+import { isPaused } from '../service-state.ts';
 import { fail } from './going-back.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
-import { isWritten, type Member, Members } from './members.ts';
-import { isUpdating } from './readiness.ts';
+import { isWritten, Members, type WrittenMember } from './members.ts';
 import { restartsOf } from './restarts.ts';
 import { leavingServices } from './stack.ts';
-import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs } from './step.ts';
+import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
+import { type Cause, causeOfStoppedUpdate, failureOf, policyOf, withRequestsBefore } from './verdicts.ts';
 import { planWrites, whyImpossible, withEntries } from './writes.ts';
 
 /* The stages of a deployment while nothing has failed. */
-
-/** A new database without a health check counts as running at once, but takes about this long to create its files. */
-const FIRST_START_MS = 30_000;
 
 export function begin(input: StepInput): Step {
   const { view, deployment } = input;
@@ -46,81 +44,68 @@ function causeOfRemoval({ view, deployment }: StepInput): Cause | undefined {
 }
 
 /** The stages `updating` and `observing`. */
-export function update(input: StepInput): Step {
+export function update(given: StepInput): Step {
+  const input = withOldRequests(given);
   const { view, deployment } = input;
   const { status } = deployment;
   const members = new Members(view, deployment);
   const written = members.all.filter(isWritten);
-  const verdicts = written.map((member) => verdictOf(input, members, member));
-  const cause = causeOfRemoval(input) ?? verdicts.find((verdict) => verdict.cause)?.cause;
-  if (cause !== undefined) return fail(input, cause);
+  const checks = written.map((member) => check(input, members, member));
+  const failed = checks.find(({ cause }) => cause);
+  const cause = causeOfRemoval(input) ?? failed?.cause;
+  if (cause !== undefined) return after(failed?.changes ?? [], fail(input, cause));
   const writes = status.stage === 'updating' ? planWrites(input, members) : undefined;
   if (writes !== undefined) return 'status' in writes ? writes : fail(input, writes);
   const isOpen = status.stage === 'updating' && members.all.some((member) => members.isUnwritten(member));
-  if (!isOpen && written.every(({ readiness }) => readiness?.isUp))
-    return status.stage === 'updating' ? { status: enter(input, 'observing') } : observe(input, written);
+  const isUp = !isOpen && written.every(({ readiness }) => readiness?.isUp);
+  if (isUp && status.stage === 'updating') return { status: enter(input, 'observing') };
+  if (isUp && checks.every(({ changes }) => changes))
+    return after(
+      checks.flatMap(({ changes = [] }) => changes),
+      removeOthers(input),
+    );
   return {
     status,
-    changes: written.flatMap(({ state, entry }) => (state && entry ? restartsOf(state, entry.atMs) : [])),
-    requeueAtMs: Math.min(...verdicts.map((verdict) => (verdict.cause ? 0 : verdict.dueAtMs))),
+    changes: isUp ? [] : written.flatMap(({ state, entry }) => (state ? restartsOf(state, entry.atMs) : [])),
+    requeueAtMs: Math.min(...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
   };
 }
 
-function verdictOf({ view, deployment, nowMs }: StepInput, members: Members, member: Member): Verdict {
-  const { wanted, state } = member;
-  const entry = member.entry as ChangedService;
-  const interference = interferenceWith(view, deployment, entry);
+function withOldRequests(input: StepInput): StepInput {
+  const { view, deployment } = input;
+  const changed = deployment.status.changed.map((entry) => {
+    const service = view.services.get(entry.serviceId);
+    return service ? withRequestsBefore(input, entry, stateOf(view, service)) : entry;
+  });
+  return withStatus(input, { ...deployment.status, changed });
+}
+
+function after(changes: readonly Change[], step: Step): Step {
+  return { ...step, changes: [...changes, ...(step.changes ?? [])] };
+}
+
+/** Where a written service stands: it has failed, it has a verdict that `changes` store, or it must be checked again. */
+interface Check {
+  readonly cause?: Cause;
+  readonly changes?: readonly Change[];
+  readonly dueAtMs?: number;
+}
+
+function check(input: StepInput, members: Members, member: WrittenMember): Check {
+  const { state, entry } = member;
+  const interference = interferenceWith(input.view, input.deployment, entry);
   if (state === undefined || interference === 'removed' || interference === 'changed') {
     const message = interferenceMessage(entry.name, interference === 'changed' ? 'changed' : 'removed');
     return { cause: { service: entry.name, message } };
   }
-  if (interference === 'rolled-back') return { cause: causeOfStoppedUpdate(state, entry.atMs) };
-  const verdict = judge(state, {
-    nowMs,
-    sinceMs: entry.atMs,
-    answeredFromMs: answeredFromMs(members, member),
-    failureRatioMax:
-      entry.action === 'update' ? (wanted.update?.maxFailureRatio ?? UPDATE_DEFAULTS.maxFailureRatio) : 1,
-  });
-  return !verdict.cause && isPaused(state.service)
-    ? { cause: causeOfStoppedUpdate(state, entry.atMs) }
-    : verdict;
-}
-
-/** Returns from when the new services that a member depends on can be expected to answer; Infinity while one is starting. */
-function answeredFromMs(members: Members, dependent: Member): number {
-  const times = members
-    .prerequisitesOf(dependent)
-    .map(({ member: { state, readiness, entry, wanted }, condition }) => {
-      if (state === undefined || entry === undefined || condition !== 'started' || isJob(wanted.mode))
-        return 0;
-      if (!readiness?.isUp) return Number.POSITIVE_INFINITY;
-      return Math.max(
-        lastStartMs(state, Number.POSITIVE_INFINITY),
-        entry.action === 'create' ? entry.atMs + FIRST_START_MS : 0,
-      );
-    });
-  return Math.max(0, ...times);
-}
-
-/** Returns when the last of a service's running tasks started. Only a restart after a failure counts beyond `untilMs`. */
-function lastStartMs({ slots }: ServiceState, untilMs: number): number {
-  return slots
-    .flatMap(({ tasks }) => tasks.filter(isRunning))
-    .map((task) => Math.min(watchedSinceMs(task), task.attempt ? Number.POSITIVE_INFINITY : untilMs))
-    .reduce((last, ms) => Math.max(last, ms), 0);
-}
-
-/** Waits until every update has completed and the newest task has run for the time of observation. */
-function observe(input: StepInput, written: readonly Member[]): Step {
-  const { spec, status } = input.deployment;
-  const states = written
-    .flatMap(({ state }) => state ?? [])
-    .filter(({ service }) => !isJob(service.spec.mode));
-  if (states.some(({ service }) => isUpdating(service))) return { status };
-  const endsAtMs =
-    Math.max(0, ...states.map((state) => lastStartMs(state, status.stageSinceMs))) + spec.observeMs;
-  return endsAtMs > input.nowMs ? { status, requeueAtMs: endsAtMs } : removeOthers(input);
+  if (interference === 'rolled-back') return { cause: causeOfStoppedUpdate(state) };
+  const { service } = state;
+  const { verdict, dueAtMs } = judgeRollout(state, policyOf(input, members, member, state), input.nowMs);
+  // A restart has written no spec, so it says nothing about one.
+  const changes = verdict && entry.action !== 'restart' ? [verdictChange(service, verdict)] : [];
+  if (verdict?.cause && hasFailed(verdict)) return { cause: failureOf(state, verdict.cause), changes };
+  if (isPaused(service)) return { cause: causeOfStoppedUpdate(state) };
+  return verdict && !isUpdating(service) ? { changes } : { dueAtMs };
 }
 
 /** Removes the services that have left the stack. From here on, the deployment cannot go back. */

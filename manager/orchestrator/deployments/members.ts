@@ -9,9 +9,9 @@ import { TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import { stateOf } from '../in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../jobs.ts';
+import { type Readiness, readinessOf } from '../rollout/readiness.ts';
 import { openCanaryOf, type ServiceState } from '../service-state.ts';
 import { outdatedSlots } from '../update-progress.ts';
-import { type Readiness, readinessOf } from './readiness.ts';
 import { changesTasks, isUnchanged } from './wanted-spec.ts';
 
 /** A service that a deployment wants the stack to have. */
@@ -23,6 +23,8 @@ export interface Member {
   /** What the deployment has done to the service. */
   readonly entry: ChangedService | undefined;
 }
+
+export type WrittenMember = Member & { readonly entry: ChangedService };
 
 /** A member that another one depends on. */
 interface Prerequisite {
@@ -121,7 +123,8 @@ export class Members {
 }
 
 /** Whether the deployment has given a member its wanted spec, or has restarted it. */
-export function isWritten({ entry }: Member): boolean {
+export function isWritten(member: Member): member is WrittenMember {
+  const { entry } = member;
   return entry !== undefined && !entry.isPending;
 }
 

@@ -3,9 +3,9 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
 import { AWAITED } from '../dependencies/conditions.ts';
 import { stateOf } from '../in-scope.ts';
+import { desiredOf, readinessOf } from '../rollout/readiness.ts';
+import { whatIsAwaited } from '../rollout/waits.ts';
 import { isWritten, type Member, Members } from './members.ts';
-import { desiredOf, readinessOf } from './readiness.ts';
-import { whatIsAwaited } from './waits.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
 
 interface ServiceProgress {

@@ -18,7 +18,7 @@ import { keptDeployments } from './stack.ts';
 const STOP_WAIT_MS_MAX = 120_000;
 
 /** Everything from which the next step of a deployment is decided. */
-export interface StepInput extends Pick<Observations, 'imageFetches' | 'failureLogs'> {
+export interface StepInput extends Pick<Observations, 'imageFetches' | 'failureLogs' | 'requests'> {
   readonly view: StoreView;
   readonly deployment: Deployment;
   readonly nowMs: number;
@@ -45,7 +45,7 @@ export function endedStatus(
   result: DeploymentResult,
   nowMs: number,
 ): DeploymentStatus {
-  const changed = status.changed.map(({ before: _before, ...entry }) => entry);
+  const changed = status.changed.map(({ before: _before, requestsBefore: _requests, ...entry }) => entry);
   return { ...status, changed, result, endedAtMs: nowMs };
 }
 

@@ -1,11 +1,13 @@
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import type { Change } from '../../store/changes.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
 import { stateOf } from '../in-scope.ts';
+import { readinessOf } from '../rollout/readiness.ts';
 import type { ServiceState } from '../service-state.ts';
 import { outdatedSlots } from '../update-progress.ts';
 import { resumeChanges, specWriteChanges } from '../updates/spec-writes.ts';
@@ -18,11 +20,10 @@ import {
   surroundingsOf,
   whyUnwritable,
 } from './conflicts.ts';
-import type { Cause } from './failures.ts';
 import type { Member, Members } from './members.ts';
-import { readinessOf } from './readiness.ts';
 import { leavingServices, servicesOfStack } from './stack.ts';
 import { removal, type Step, type StepInput } from './step.ts';
+import type { Cause } from './verdicts.ts';
 import { specToWrite } from './wanted-spec.ts';
 
 /* Gives services their wanted specs, and records in the same transaction what they go back to. */
@@ -101,8 +102,14 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
   const before = isRestart ? undefined : specToGoBackTo(input, wanted.name, state);
   const hasRun = runs || member.entry?.action === 'run';
   const action = isRestart ? 'restart' : hasRun ? 'run' : state && before ? 'update' : 'create';
+  const { ignoresRequests, restores } = deployment.spec;
+  // Going back to a service that was down would help no request.
+  const isCompared =
+    action === 'update' && member.readiness?.ready && !ignoresRequests && restores === undefined;
+  const compared = isCompared &&
+    routesOf(wanted).length > 0 && { requestsBefore: { requests: 0, serverErrors: 0 } };
   return {
-    entry: { name: wanted.name, serviceId, action, atMs: nowMs, ...(before && { before }) },
+    entry: { name: wanted.name, serviceId, action, atMs: nowMs, ...(before && { before }), ...compared },
     changes: [
       ...(isSame
         ? []

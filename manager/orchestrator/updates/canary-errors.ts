@@ -3,13 +3,15 @@ import type { ConnectionCounts } from '#proto/types/load.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { RolloutCause } from '#proto/types/verdict.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import { getsRequests } from '../autoscale/settings.ts';
 import type { Observations, TaskLoads } from '../controller.ts';
+import { causeOf } from '../rollout/causes.ts';
+import { percent, whyCanariesAreWorse } from '../rollout/requests.ts';
 import { openCanaryOf } from '../service-state.ts';
 import { isRunning, taskNameOf } from '../slots.ts';
 import { isOfUpdate, type Progress } from '../update-progress.ts';
-import { percent, whyCanariesAreWorse } from './canary-requests.ts';
 
 /* Decides whether canaries fail: by the requests of their routes, and by their connections (`shoal.update.canary.errors`). */
 
@@ -27,14 +29,16 @@ const RESETS_MAX = 4;
 /** The verdict on an update, based on the measurements of its canaries. */
 export interface CanaryErrors {
   /** Why the update must be rolled back now. */
-  readonly tooMany: string | undefined;
+  readonly tooMany: RolloutCause | undefined;
   /** Why the update must be rolled back after the hold time: a canary is not measured. */
-  readonly unmeasured: string | undefined;
+  readonly unmeasured: RolloutCause | undefined;
   /** Until when the update waits for measurements; 0 if every canary is measured. */
   readonly measuredAtMs: number;
 }
 
 interface MeasuredTask {
+  /** Returns a cause that names the task. */
+  readonly cause: (what: string) => RolloutCause;
   readonly name: string;
   readonly isCanary: boolean;
   readonly sinceMs: number;
@@ -81,6 +85,7 @@ function connectionErrorsOf(
 function measuredTasks({ state, nowMs }: Progress, status: UpdateStatus, loads: TaskLoads): MeasuredTask[] {
   const running = state.slots.flatMap(({ tasks }) => tasks.filter(isRunning));
   return running.map((task) => ({
+    cause: (what) => causeOf(state, task, 'requests', what),
     name: taskNameOf(state.service, task),
     isCanary: isOfUpdate(status, task, nowMs) && !state.isOutdated(task),
     sinceMs: runningSinceMs(task) ?? nowMs,
@@ -99,15 +104,16 @@ function waitFor(
   const late = missing.find(({ sinceMs }) => sinceMs + MEASURED_AFTER_MS <= nowMs);
   const sinceMs = Math.max(...missing.map((task) => task.sinceMs));
   return {
-    unmeasured:
-      late &&
-      `because the connections of task ${late.name} are not measured (label ${SERVICE_SETTINGS.canaryErrorsMax.label})`,
+    unmeasured: late && {
+      ...late.cause(''),
+      message: `the connections of task ${late.name} are not measured (label ${SERVICE_SETTINGS.canaryErrorsMax.label})`,
+    },
     measuredAtMs: sinceMs + config.monitorNs / NS_PER_MS + MEASURED_AFTER_MS,
   };
 }
 
 /**
- * Returns a message that names a canary with too many failed connections; undefined if there is none. The other tasks are
+ * Returns a cause that names a canary with too many failed connections; undefined if there is none. The other tasks are
  * the baseline: if they exceed the limit too, or have had fewer connections than the canary, the kernel's counters may
  * overcount for this service, and only `certainErrors` are used.
  */
@@ -115,14 +121,14 @@ function tooManyErrors(
   canaries: readonly MeasuredTask[],
   others: readonly ConnectionCounts[],
   errorsMax: number,
-): string | undefined {
+): RolloutCause | undefined {
   const isExact = (counts: ConnectionCounts): boolean =>
     shareOf(others) <= errorsMax && totalOf(others) >= totalOf([counts]);
-  for (const { name, counts } of canaries) {
+  for (const { cause, counts } of canaries) {
     if (counts === undefined) continue;
     if (!exceedsErrorShare(isExact(counts) ? counts : certainErrors(counts), errorsMax)) continue;
     const share = `${percent(shareOf([counts]))} of ${totalOf([counts])} connections`;
-    return `because task ${name} refused or reset ${share}: the limit is ${percent(errorsMax)}`;
+    return cause(`refused or reset ${share}: the limit is ${percent(errorsMax)}`);
   }
   return undefined;
 }

@@ -1,16 +1,13 @@
-import { NS_PER_MS } from '#proto/base/duration.ts';
-import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
-import type { Task, UpdateStatus } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
+import type { UpdateStatus } from '#proto/types/objects.ts';
+import { hasFailed, ranWell } from '#proto/types/verdict.ts';
 import { isOlderEngine, STABLE_REVISIONS } from '#proto/types/version.ts';
-import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isBeingDeployed } from '../deployments/stack.ts';
+import { judgedRevisionsOf } from '../rollout/verdicts.ts';
 import { routesOfOthers } from '../routes/book.ts';
 import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
-import { isRunning } from '../slots.ts';
 
 /*
  * Finds the stable revision of a service: the last revision that ran well, to which a failed update rolls back. Each update
@@ -52,69 +49,23 @@ function hasOlderManager({ nodes }: StoreView): boolean {
 }
 
 /** Returns the status of an update that begins, with its stable revision. */
-export function inheritStableRevision(
-  state: ServiceState,
-  status: UpdateStatus,
-  nowMs: number,
-): UpdateStatus {
-  const version = lastStableVersion(state, nowMs);
+export function inheritStableRevision(state: ServiceState, status: UpdateStatus): UpdateStatus {
+  const version = lastStableVersion(state);
   // Use the newest revision with the same tasks, so that a rollback keeps later changes of labels or update settings.
   const newest = versionsBefore(state).findLast((each) => isAlike(state, each, version)) ?? version;
   const isUsual = newest === previousVersion(state) && !state.isSameTask(newest);
   return isUsual ? status : withStableRevision(state, status, newest);
 }
 
-function lastStableVersion(state: ServiceState, nowMs: number): number {
-  const { update, id } = state.service;
+function lastStableVersion(state: ServiceState): number {
+  const { update } = state.service;
   if (update?.state === 'updating' || (update && isRollback(update))) return stableVersionOf(state, update);
-  const proven = provenVersion(state, nowMs);
-  if (proven !== undefined) return proven;
-  if (update === undefined) return firstVersion(state, nowMs);
-  const version = stableVersionOf(state, update);
-  // The revision of a completed update may be gone: many later changes that do not affect tasks push it out of the history.
-  const isKnown = update.stableVersion !== undefined || state.view.revision(id, version) !== undefined;
-  return isKnown ? version : previousVersion(state);
-}
-
-/**
- * Returns the earlier spec version that all slots have run for the monitor period, if there is one. The update status alone
- * can miss such a version: its update may have been paused by a temporary failure, or have begun without tasks.
- */
-function provenVersion(state: ServiceState, nowMs: number): number | undefined {
-  const { specVersion, previousSpec } = state.service;
-  const monitorMs = (previousSpec?.update?.monitorNs ?? UPDATE_DEFAULTS.monitorNs) / NS_PER_MS;
-  const versions = new Set<number>();
-  for (const { tasks } of state.slots) {
-    const earlier = tasks.filter((task) => task.specVersion < specVersion);
-    if (earlier.length === 0) continue;
-    const running = earlier.findLast((task) => isRunning(task) && ranMs(task, nowMs) >= monitorMs);
-    if (running === undefined) return undefined;
-    versions.add(running.specVersion);
-  }
-  const [first = NONE] = versions;
-  return first !== NONE && [...versions].every((each) => isAlike(state, each, first)) ? first : undefined;
-}
-
-/** Returns the spec version of a service before its first update: NONE if tasks have failed and none has run for long. */
-function firstVersion(state: ServiceState, nowMs: number): number {
-  const tasks = state.slots.flatMap((slot) => slot.tasks).filter((task) => state.isOutdated(task));
-  const ranWell = tasks.findLast((task) => hasRunLong(task, nowMs));
-  if (ranWell !== undefined) return ranWell.specVersion;
-  return tasks.some(hasFailed) ? NONE : (tasks[0]?.specVersion ?? previousVersion(state));
-}
-
-function hasFailed({ status }: Task): boolean {
-  return status.state === TaskState.Failed || status.state === TaskState.Rejected;
-}
-
-/** Whether a task has run for the default monitor period. */
-export function hasRunLong(task: Task, nowMs: number): boolean {
-  return ranMs(task, nowMs) >= UPDATE_DEFAULTS.monitorNs / NS_PER_MS;
-}
-
-function ranMs(task: Task, nowMs: number): number {
-  const untilMs = task.status.state === TaskState.Running ? nowMs : endedAtMs(task);
-  return untilMs - (runningSinceMs(task) ?? untilMs);
+  const earlier = judgedRevisionsOf(state.view, state.service).slice(0, -1);
+  const proven = earlier.findLast(({ verdict }) => ranWell(verdict))?.row.specVersion ?? NONE;
+  if (proven !== NONE || update?.stableVersion !== undefined)
+    return Math.max(proven, update?.stableVersion ?? NONE);
+  // A first spec that has had no chance to run is better than one that has failed.
+  return earlier.some(({ verdict }) => hasFailed(verdict)) ? NONE : previousVersion(state);
 }
 
 /** The target of an automatic rollback, as fields of the change `rollBackService`, or the reason why there is no target. */
@@ -153,17 +104,12 @@ export function requestedRollback(
   const { update: before } = state.service;
   if (before === undefined) return { update };
   const isUsual = before.state === 'completed' && before.stableVersion === undefined;
-  if (isUsual && !hasFailedOutcome(state, previousVersion(state))) return { update };
+  if (isUsual && judgedRevisionsOf(state.view, state.service).at(-2)?.verdict?.result === 'succeeded')
+    return { update };
   const target = openCanaryOf(state.service) && rollbackTarget(state, before);
   if (target && !('refusal' in target)) return { update, ...target };
   const stable = stableVersionOf(state, before);
   return { update: stable === previousVersion(state) ? update : withStableRevision(state, update, stable) };
-}
-
-/** Whether the update to an earlier revision did not complete, or completed with failed tasks. */
-function hasFailedOutcome({ view, service }: ServiceState, version: number): boolean {
-  const outcome = view.revision(service.id, version)?.outcome;
-  return outcome !== undefined && !/^(update|rollback) completed(:|$)/.test(outcome);
 }
 
 function previousVersion({ service }: ServiceState): number {

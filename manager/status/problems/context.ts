@@ -1,20 +1,18 @@
 import { isoTime } from '#proto/base/duration.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import type { RequestCounts } from '#proto/types/ingress/measured-requests.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ProblemSubject } from '#proto/types/problem.ts';
+import type { RouteRequests } from '../../orchestrator/controller.ts';
 import { stackOf } from '../../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../../store/view.ts';
-
-type ErrorCounts = Pick<RequestCounts, 'requests' | 'serverErrors'>;
 
 /** What problems are found from. */
 export interface ProblemContext {
   readonly view: StoreView;
   readonly nowMs: number;
-  /** The requests of the last minute, which only the leader knows. */
-  readonly requests?: { lastMinuteOf(id: ServiceId): ErrorCounts | undefined } | undefined;
+  /** The recent requests, which only the leader knows. */
+  readonly requests?: Pick<RouteRequests, 'recentOf'> | undefined;
 }
 
 /** How long a single failure stays a problem if nothing is tried after it. An operator has seen it by then. */

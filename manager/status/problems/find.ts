@@ -10,7 +10,7 @@ import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { nodeProblems } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
-import { deploymentProblems, updateProblemOf } from './rollbacks.ts';
+import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
 import { managersBackupProblemOf, volumeProblems } from './volumes.ts';
 
@@ -49,7 +49,9 @@ function problemsOfService(context: ProblemContext, service: Service): Problem[]
   if (service.pendingDelete || isOneOff(service.spec)) return [];
   const state = new ServiceState(context.view, service);
   const own = isJob(service.spec.mode) ? jobProblemOf(state, context.nowMs) : serviceProblems(state, context);
-  const named = [own ?? []].flat().map((problem) => withRefusedLogin(state, problem));
+  const named = [own ?? []]
+    .flat()
+    .map((problem) => withDeployment(context, service, withRefusedLogin(state, problem)));
   return [named, updateProblemOf(context, service) ?? []].flat();
 }
 

@@ -1,7 +1,8 @@
 import type { Task } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
-import { isTerminal, LOGIN_REFUSED_ERROR } from '#proto/types/states.ts';
+import { isTerminal } from '#proto/types/states.ts';
 import { registryOf } from '../../orchestrator/images/image-name.ts';
+import { faultOf } from '../../orchestrator/rollout/old-state.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { isRunning } from '../../orchestrator/slots.ts';
 import { doubtfulSlots, taskText } from './slots.ts';
@@ -27,5 +28,5 @@ function refusedTaskOf(state: ServiceState): Task | undefined {
   return doubtfulSlots(state)
     .filter(({ tasks }) => !tasks.some(isRunning))
     .map(({ tasks }) => tasks.findLast(({ status }) => isTerminal(status.state)))
-    .find((task) => task?.status.error?.includes(LOGIN_REFUSED_ERROR));
+    .find((task) => task && faultOf(task.status) === 'login-refused');
 }

@@ -1,12 +1,12 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
-import type { Problem } from '#proto/types/problem.ts';
-import { compareAge } from '#scheduler/slots.ts';
+import type { Problem, ProblemKind } from '#proto/types/problem.ts';
+import { historyOf } from '../../control/stacks/history.ts';
 import { isBeingDeployed, servicesOfStack } from '../../orchestrator/deployments/stack.ts';
+import { isEndOfTask } from '../../orchestrator/rollout/causes.ts';
+import { isAutomaticRollback, stoppingVerdictOf } from '../../orchestrator/rollout/verdicts.ts';
 import { currentUpdateOf, isPaused } from '../../orchestrator/service-state.ts';
-import { endedByItself } from '../../orchestrator/slots.ts';
-import { isAutomaticRollback } from '../../orchestrator/updates/rollbacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import { FAILURE_SHOWN_MS, type ProblemContext, serviceSubject } from './context.ts';
 import { taskText } from './slots.ts';
@@ -63,12 +63,33 @@ export function updateProblemOf({ view, nowMs }: ProblemContext, service: Servic
   };
 }
 
-/** Returns the last failure of a task of the spec that has failed, or else the last message of the update to it. */
+/** Returns the cause in the verdict; for a task that has ended, with its node. */
 function failureOf(view: StoreView, service: Service): string | undefined {
-  const failed = isPaused(service) ? service.specVersion : (service.previousSpecVersion ?? 0);
-  const tasks = view.tasks
-    .byService(service.id)
-    .filter((task) => task.specVersion === failed && endedByItself(task));
-  const last = tasks.toSorted(compareAge).at(-1);
-  return last ? taskText({ view, service }, last) : view.revision(service.id, failed)?.outcome;
+  const cause = stoppingVerdictOf(view, service)?.cause;
+  const task = cause?.task && isEndOfTask(cause) ? view.tasks.get(cause.task.id) : undefined;
+  return task ? taskText({ view, service }, task) : cause?.message;
+}
+
+/** Faults that a new version can cause, and that may take a while to show. */
+const BLAMED_KINDS: readonly ProblemKind[] = ['crash-loop', 'server-errors', 'too-few-tasks', 'job-failed'];
+const SOON_MS = 15 * 60_000;
+
+/** Returns a problem with the stack's last deployment, if it began during that or soon after, and the stack can go back. */
+export function withDeployment(
+  { view, nowMs, requests }: ProblemContext,
+  service: Service,
+  problem: Problem,
+): Problem {
+  const { kind, causedBy, subject, cause } = problem;
+  const { stack } = subject;
+  if (stack === undefined || causedBy !== undefined || !BLAMED_KINDS.includes(kind)) return problem;
+  const failingForMs = kind === 'server-errors' ? requests?.recentOf(service.id)?.failingForMs : undefined;
+  const sinceMs = failingForMs === undefined ? problem.sinceMs : nowMs - failingForMs;
+  const [last, ...earlier] = sinceMs === undefined ? [] : historyOf(view, stack).toReversed();
+  if (last?.result !== 'succeeded' || last.stored?.spec.restores !== undefined || sinceMs === undefined)
+    return problem;
+  const isSoon = sinceMs >= last.createdAtMs && sinceMs <= last.endedAtMs + SOON_MS;
+  if (!isSoon || !earlier.some(({ isGood }) => isGood)) return problem;
+  const hint = `it began soon after deployment ${last.number}, which "shoal stack rollback ${stack}" undoes`;
+  return { ...problem, cause: `${cause}; ${hint}`, deployment: last.number };
 }

@@ -68,7 +68,7 @@ export function vacancyProblem(state: ServiceState, { task, sinceMs, causedBy }:
 }
 
 function serverErrorsOf({ view, service }: ServiceState, context: ProblemContext): Problem | undefined {
-  const { requests = 0, serverErrors = 0 } = context.requests?.lastMinuteOf(service.id) ?? {};
+  const { requests = 0, serverErrors = 0 } = context.requests?.recentOf(service.id)?.lastMinute ?? {};
   if (serverErrors < ERRORS_MIN || serverErrors < ERROR_SHARE_MIN * requests) return undefined;
   const { name } = service.spec;
   return {

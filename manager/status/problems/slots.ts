@@ -2,11 +2,12 @@ import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { isAskedToStop, isTerminal, OUT_OF_MEMORY_ERROR, TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { MEMORY_BYTES, textOfAmount } from '#scheduler/demand.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { waitOfFirstTasks } from '../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../orchestrator/explain/task-reason.ts';
+import { faultOf } from '../../orchestrator/rollout/old-state.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import {
   endedByItself,
@@ -123,7 +124,7 @@ export function taskText(
   { slot, nodeId, status, specVersion }: Task,
 ): string {
   const node = nodeId && view.nodes.get(nodeId)?.description?.hostname;
-  const isKilled = status.error?.includes(OUT_OF_MEMORY_ERROR);
+  const isKilled = faultOf(status) === 'out-of-memory';
   const limit =
     isKilled && specVersion === taskVersionOf(service) && service.spec.task.resources?.limits?.memoryBytes;
   const note = limit ? ` (its limit is ${textOfAmount(MEMORY_BYTES, limit)})` : '';
@@ -135,8 +136,7 @@ export function nextAfterFailure({ service }: ServiceState, task: Task): string 
   const { slot, status } = task;
   const { name } = service.spec;
   const isInHistory = ranMs(task, endedAtMs(task)) >= MEASURED_MS;
-  if (isInHistory && status.error?.includes(OUT_OF_MEMORY_ERROR))
-    return `shoal service load ${name} --since 12h`;
+  if (isInHistory && faultOf(status) === 'out-of-memory') return `shoal service load ${name} --since 12h`;
   return status.container ? lastLinesCommand(slotName(service, slot)) : `shoal service explain ${name}`;
 }
 

@@ -5,6 +5,7 @@ import type { Service, ServiceSettings } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { ChangeOf } from '../changes.ts';
 import type { NewRow, Writer } from './writer.ts';
 
 /* Revisions of services: one for each accepted spec. Tasks refer to them, and replaced ones are kept for rollbacks. */
@@ -49,6 +50,14 @@ export function putRevision(
       ...maybeDeployment(writer, id, spec),
     }),
   });
+}
+
+export function setVerdict(
+  writer: Writer,
+  { serviceId, specVersion, verdict }: ChangeOf<'setVerdict'>,
+): void {
+  const row = writer.get('revision', revisionKey(serviceId, specVersion));
+  if (row !== undefined) writer.putUndated('revision', { ...row, verdict });
 }
 
 /** Returns the revision number that users see. A new run of a job has the same spec, so it keeps the number. */

@@ -13,7 +13,7 @@ import type { StoreEvent } from '../view.ts';
 import { putDeployment, setDeploymentStatus } from './deployments.ts';
 import { setJobSchedule } from './job-schedules.ts';
 import { allocateNode, putNode, setManagerStatus, setNodeRole, setNodeSpec, setNodeStatus } from './nodes.ts';
-import { keepRevisions } from './revisions.ts';
+import { keepRevisions, setVerdict } from './revisions.ts';
 import { allocateAttachment, allocateNetwork, putRow } from './rows.ts';
 import {
   allocateService,
@@ -85,6 +85,7 @@ const APPLY: { readonly [Kind in Change['kind']]: (writer: Writer, change: Chang
   releaseTask,
   allocateService,
   setUpdateStatus,
+  setVerdict,
   rollBackService,
   annotateSpec,
   scaleService,

@@ -108,13 +108,17 @@ export class Writer {
 
   /** Creates or replaces a row and sets its version and times. */
   put<Table extends TableName>(table: Table, row: NewRow<Table>): void {
-    const key = keyOf(table, row as RowOf<Table>);
-    const written = this.#recordWrite(table, key, true);
-    const createdAtMs = written.row?.createdAtMs ?? this.atMs;
+    const createdAtMs = this.get(table, keyOf(table, row as RowOf<Table>))?.createdAtMs ?? this.atMs;
     const stamped = { ...row, version: this.version, createdAtMs, updatedAtMs: this.atMs };
+    this.putUndated(table, stamped as unknown as RowOf<Table>);
+  }
+
+  /** Like `put`, and keeps the version and the times of `row`. */
+  putUndated<Table extends TableName>(table: Table, row: RowOf<Table>): void {
+    const written = this.#recordWrite(table, keyOf(table, row), true);
     written.isDeferred = false;
-    written.row = Object.freeze(stamped) as unknown as RowOf<Table>;
-    this.#tables.put(table, written.row as RowOf<Table>);
+    written.row = Object.freeze(row) as RowOf<Table>;
+    this.#tables.put(table, row);
   }
 
   /** Changes an existing row. If the result equals the row, nothing is written and the row keeps its version. */

@@ -1,6 +1,7 @@
 import type { NetworkId, TaskId } from '#proto/types/ids.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '#proto/types/objects.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
+import type { TaskFault } from '#proto/types/states.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import type { StringTable } from './string-table.ts';
 
@@ -34,7 +35,16 @@ const ALL_PLACED: AllPlaced<
 > &
   AllPlaced<
     TaskStatus,
-    'state' | 'atMs' | 'message' | 'error' | 'startedAtMs' | 'container' | 'meshAddr' | 'ports' | 'imagePorts'
+    | 'state'
+    | 'atMs'
+    | 'message'
+    | 'error'
+    | 'startedAtMs'
+    | 'container'
+    | 'meshAddr'
+    | 'ports'
+    | 'imagePorts'
+    | 'fault'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -58,6 +68,7 @@ const FLAGS = {
   unreleased: 4096,
   imagePorts: 8192,
   joinedTask: 16_384,
+  fault: 32_768,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -88,6 +99,7 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   writeNetworks(task.networks, strings);
   if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
   if (task.joinedTaskId !== undefined) writer.text(task.joinedTaskId);
+  if (status.fault !== undefined) writer.text(status.fault);
   return writer;
 }
 
@@ -100,6 +112,7 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, join
     (meshAddr === undefined ? 0 : FLAGS.meshAddr) +
     (ports === undefined ? 0 : FLAGS.ports) +
     (imagePorts === undefined ? 0 : FLAGS.imagePorts) +
+    (status.fault === undefined ? 0 : FLAGS.fault) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -205,6 +218,7 @@ export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: S
   task.networks = readNetworks(strings);
   if (flags & FLAGS.imagePorts) status.imagePorts = readCounts();
   if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
+  if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
   Object.freeze(status);
   return Object.freeze(task);
 }

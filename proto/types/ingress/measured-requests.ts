@@ -34,6 +34,8 @@ export interface RequestCounts {
   readonly latencies: readonly number[];
 }
 
+export type ErrorCounts = Pick<RequestCounts, 'requests' | 'serverErrors'>;
+
 /** With four buckets for each doubling, a bucket's limit is at most 19 % above the latencies in it. */
 const BUCKETS_PER_DOUBLING = 4;
 /** The last bucket begins at about two minutes. */

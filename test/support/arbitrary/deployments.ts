@@ -1,4 +1,5 @@
 import type * as types from '#proto/types/deployment.ts';
+import type { FailedTask } from '#proto/types/verdict.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyId, anyInteger, anyServiceSpec, count, flag, object, shortList, text, texts } from './specs.ts';
 
@@ -19,6 +20,7 @@ const spec = object<types.DeploymentSpec>(
     networkSpecs: shortList(text.map((name) => ({ name }))),
     inactive: texts,
     mayEnd: texts,
+    ignoresRequests: flag,
     restores: count,
     message: text,
     gitCommit: text,
@@ -33,10 +35,15 @@ const changedService = object<types.ChangedService>(
     action: fc.constantFrom('create', 'update', 'run', 'restart', 'remove'),
     atMs: fc.nat(),
   },
-  { before: anyServiceSpec, isPending: flag, isLeft: flag },
+  {
+    before: anyServiceSpec,
+    isPending: flag,
+    isLeft: flag,
+    requestsBefore: object({ requests: count, serverErrors: count }, {}),
+  },
 );
 
-const failedTask = object<types.FailedTask>(
+const failedTask = object<FailedTask>(
   { id: anyId<'task'>(), name: text },
   { node: text, exitCode: anyInteger },
 );

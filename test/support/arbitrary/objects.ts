@@ -130,6 +130,10 @@ export const anyRevision = object<Revision>(
     number: count,
     settings: anyServiceSettings,
     outcome: text,
+    verdict: fc.constantFrom(
+      { result: 'succeeded', slots: 2 },
+      { result: 'failed', slots: 1, cause: { kind: 'move', message: 'no room' } },
+    ),
     deployment: count,
     author: text,
   },
@@ -148,6 +152,7 @@ export const anyTaskStatus = object<TaskStatus>(
   { state: anyTaskState, atMs: count, message: text },
   {
     error: text,
+    fault: fc.constantFrom('unhealthy', 'out-of-memory', 'login-refused'),
     startedAtMs: count,
     container: object({ id: text }, { pid: uint32, exitCode: fc.integer() }),
     meshAddr: text,

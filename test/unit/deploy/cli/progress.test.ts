@@ -1,71 +1,76 @@
 import test from 'ava';
-import { followProgress } from '#deploy/cli/progress/service.ts';
-import type { ApiService } from '#deploy/cli/service-spec.ts';
+import { ApiError } from '#deploy/cli/engine-client.ts';
+import { followProgress, followVolumeStart } from '#deploy/cli/progress/service.ts';
+import { rolloutView } from '#manager/api/revisions/rollout.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import {
+  deployed,
+  JOB,
+  SimulatedStack,
+  spec,
+} from '../../manager/orchestrator/deployments/simulated-stack.ts';
 
-const IDLE = {
-  ID: 's',
-  Spec: { Name: 'web', Mode: {} },
-  ServiceStatus: { RunningTasks: 0, DesiredTasks: 0 },
-};
+type Client = Parameters<typeof followProgress>[0];
 
-/** Follows a service without tasks whose update passes these states. */
-function follow(...statuses: readonly (readonly [State: string, Message: string])[]): Promise<void> {
-  let asked = 0;
-  const call = async (_method: string, path: string): Promise<unknown> => {
-    if (path === '/tasks') return [];
-    const [State, Message] = statuses[Math.min(asked++, statuses.length - 1)] ?? [];
-    return [{ ...IDLE, UpdateStatus: { State, Message } }];
+/** Answers from a simulated cluster, in which four seconds pass after each request. */
+function clientOf(sim: SimulatedStack): Client {
+  const call = async (_method: string, _path: string, { query }: { query: Record<string, string> }) => {
+    const seen = rolloutView(sim.view, sim.get(sim.idOf('web')), new URLSearchParams(query), sim.nowMs);
+    sim.advance(4_000);
+    return seen;
   };
-  return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
+  return { call } as Client;
 }
 
-const ROLLED_BACK = ['rollback_completed', 'rollback completed'] as const;
+function write(sim: SimulatedStack, wanted: ServiceSpec): Promise<void> {
+  const known = sim.view.services.byName(wanted.name);
+  sim.commit([{ kind: 'putService', service: { id: known?.id ?? ('web' as never), spec: wanted } }]);
+  return followProgress(clientOf(sim), 'web', { earlierVersion: known?.version, isQuiet: true });
+}
 
-test('progress: the update fails and is rolled back, the command fails', async (t) => {
-  const message = 'the update failed, and service web went back to an earlier spec: rollback completed';
-  await t.throwsAsync(follow(['updating', 'update in progress'], ROLLED_BACK), { message });
-  await t.throwsAsync(follow(['rollback_started', 'update rolled back due to …'], ROLLED_BACK), { message });
-});
-
-test('progress: a user has requested the rollback, or it had ended before, the command succeeds', async (t) => {
-  await t.notThrowsAsync(follow(['rollback_started', 'manually requested rollback'], ROLLED_BACK));
-  await t.notThrowsAsync(follow(ROLLED_BACK));
-});
-
-test('progress: an update that follows a rollback and is rolled back too fails the command', async (t) => {
-  const rolledBackAt = (StartedAt: string): object => ({
-    ...IDLE,
-    UpdateStatus: { State: ROLLED_BACK[0], StartedAt },
-  });
-  const call = async (_method: string, path: string): Promise<unknown> =>
-    path === '/tasks' ? [] : [rolledBackAt('now')];
-  const earlier = rolledBackAt('before') as ApiService;
-  await t.throwsAsync(followProgress({ call } as Parameters<typeof followProgress>[0], 's', { earlier }), {
-    message: /the update failed/,
+test('progress: a new service that keeps crashing fails the command, and names the task', async (t) => {
+  await t.throwsAsync(write(new SimulatedStack(), spec('web:crash')), {
+    message: 'service shop_web does not run: task shop_web.1 failed: exit code 1',
   });
 });
 
-/** Follows a service with a replica for each state, whose restarts are used up. */
-function followTasks(...states: readonly string[]): Promise<void> {
-  const Tasks = states.map((State, at) => ({
-    ...{ ID: `t${at}`, Name: `web.${at + 1}`, State },
-    ...{ Reason: 'task: non-zero exit (3)', Final: State !== 'running' },
-  }));
-  const Spec = {
-    ...{ Name: 'web', Mode: { Replicated: { Replicas: states.length } } },
-    TaskTemplate: { RestartPolicy: { MaxAttempts: 2 } },
-  };
-  const RunningTasks = states.filter((state) => state === 'running').length;
-  const service = { ...IDLE, Spec, ServiceStatus: { RunningTasks, DesiredTasks: states.length } };
-  const replies: Record<string, unknown> = { '/services': [service], '/tasks': Tasks };
-  const call = async (_method: string, path: string): Promise<unknown> => replies[path] ?? { Tasks };
-  return followProgress({ call } as Parameters<typeof followProgress>[0], 's');
-}
+test('progress: a service that finds no node fails the command', async (t) => {
+  const task = { placement: { constraints: ['node.labels.gpu==yes'] } };
+  await t.throwsAsync(write(new SimulatedStack(), spec('web:1', { task })), { message: /no suitable node/ });
+});
 
 test('progress: a task that has ended and is not restarted ends the wait', async (t) => {
-  await t.notThrowsAsync(followTasks('complete'));
-  await t.notThrowsAsync(followTasks('running', 'complete'));
-  await t.throwsAsync(followTasks('running', 'failed'), {
-    message: 'task web.2 has failed: task: non-zero exit (3)',
+  const task = { restart: { condition: 'none' } } as const;
+  await t.notThrowsAsync(write(new SimulatedStack(), spec('web:ends', { task })));
+  await t.notThrowsAsync(write(new SimulatedStack(), spec('web:1', JOB)));
+  await t.throwsAsync(write(new SimulatedStack(), spec('web:crash', { ...JOB, task })), {
+    message: /exit code 1/,
   });
+});
+
+test('progress: an update that is paused or rolled back fails the command, and a later one without a change succeeds', async (t) => {
+  await t.throwsAsync(write(deployed(spec('web:1')), spec('web:bad')), {
+    message: /^update paused: update paused due/,
+  });
+  const sim = deployed(spec('web:1'));
+  await t.throwsAsync(write(sim, spec('web:bad', { update: { failureAction: 'rollback' } })), {
+    message: 'the update failed, and service shop_web went back to an earlier spec: rollback completed',
+  });
+  await t.notThrowsAsync(write(sim, spec('web:1')));
+});
+
+test('progress: without a change, a service that ran well and crashes now fails the command', async (t) => {
+  const sim = deployed(spec('web:1'));
+  sim.actsAs.set('web:1', 'crash');
+  sim.settle();
+  await t.throwsAsync(write(sim, spec('web:1')), { message: /does not run/ });
+});
+
+test('progress: a manager that stores no verdicts is named, and no success is reported', async (t) => {
+  const call = () => Promise.reject(new ApiError(404, 'page not found'));
+  await t.throwsAsync(followProgress({ call }, 'web'), { message: /cannot tell whether it runs/ });
+});
+
+test('progress: nothing is awaited after a move if no replica uses the volume', async (t) => {
+  t.false(await followVolumeStart(clientOf(deployed(spec('web:1'))), 'web', 'data'));
 });

@@ -5,6 +5,7 @@ import { assert } from '#proto/base/assert.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { NodeState } from '#proto/types/states.ts';
+import { justMeasured } from '#test/support/requests.ts';
 import { ApiLab, node } from '../api/lab.ts';
 
 /** The API and the leader's alerts on a virtual clock. Receivers are functions; the host of an address is its name. */
@@ -75,9 +76,9 @@ export class AlertLab implements AsyncDisposable {
   #lead(blindMs: number): void {
     const { store, clock } = this.api.opened;
     const knownFromMs = clock.monotonicMs() + blindMs;
-    const lastMinuteOf = () =>
-      this.hasErrors && clock.monotonicMs() >= knownFromMs ? { requests: 20, serverErrors: 10 } : undefined;
-    const modules = { store, clock, random: seededRandom(1), log: nullLog, requests: { lastMinuteOf } };
+    const recentOf = () =>
+      this.hasErrors && clock.monotonicMs() >= knownFromMs ? justMeasured(20, 10) : undefined;
+    const modules = { store, clock, random: seededRandom(1), log: nullLog, requests: { recentOf } };
     this.#term = new AbortController();
     this.#running = keepAlerts({ ...modules, callReceiver: this.#callReceiver }, this.#term.signal);
   }

@@ -6,6 +6,7 @@ import { inheritedSightings, type Sightings, sightingsAfter } from '#manager/ale
 import { findProblems } from '#manager/status/problems/find.ts';
 import type { Alert, AlertReceiver } from '#proto/types/alert.ts';
 import type { Problem } from '#proto/types/problem.ts';
+import { justMeasured } from '#test/support/requests.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { deployed, START_FIRST, spec } from '../orchestrator/deployments/simulated-stack.ts';
 
@@ -40,12 +41,12 @@ class Watch {
   }
 
   pass(seconds: number): void {
-    const lastMinuteOf = (id: string) =>
-      this.hasErrors && id === this.sim.idOf('db') ? { requests: 50, serverErrors: 50 } : undefined;
+    const recentOf = (id: string) =>
+      this.hasErrors && id === this.sim.idOf('db') ? justMeasured(50, 50) : undefined;
     for (let left = seconds; left > 0; left -= 5) {
       this.sim.advance(5_000);
       const { view, nowMs } = this.sim;
-      const problems = [...findProblems({ view, nowMs, requests: { lastMinuteOf } }), ...this.more];
+      const problems = [...findProblems({ view, nowMs, requests: { recentOf } }), ...this.more];
       this.#sightings = sightingsAfter(this.#sightings, { view, problems, elapsedMs: 5_000, leadingMs: 1e6 });
       const { changes } = planAlerts({ view, problems, sightings: this.#sightings, nowMs });
       if (changes.length > 0) this.sim.commit(changes);

@@ -293,9 +293,8 @@ test('progress: old tasks and earlier runs are not the success of a change', (t)
     task('c', 'failed', 1),
     task(failed, 'failed', 1),
   ]);
-  const UpdateStatus = { State: 'paused', StartedAt: at(0), Message: `update paused due to task ${failed}` };
   t.deepEqual(
-    tellingTasks({ ...SERVICE, UpdateStatus }, rows).map(({ id }) => id),
+    tellingTasks({ Cause: { Kind: 'task-ended', Message: '', TaskID: failed } }, rows).map(({ id }) => id),
     [failed, 'b'],
   );
   const tasks = [task('a', 'complete', 1, { JobIteration: { Index: 0 } })];

@@ -51,11 +51,13 @@ export class SimulatedCluster {
   /** Nodes that do not report the data-plane version that they have applied. */
   readonly silentNodes = new Set<NodeId>();
   readonly silentMachines = new Set<NodeId>();
+  /** How far the clocks of nodes are ahead of the leader's. */
+  readonly skewsMs = new Map<NodeId | undefined, number>();
   /** What nodes measure; without it, nothing is known of loads, as in forecasts. */
   loads: TaskLoads | undefined;
   requests: RouteRequests | undefined;
   readonly #tables = new Tables();
-  readonly #work = new PendingWork(RECONCILE_OPTS.tasksMax);
+  #work = new PendingWork(RECONCILE_OPTS.tasksMax);
   #version = 1;
   #view: StoreView | undefined;
   /** The version and the time of the last check of the whole cluster. */
@@ -242,6 +244,12 @@ export class SimulatedCluster {
     return result;
   }
 
+  /** Forgets all that a leader has in memory. */
+  changeLeader(): void {
+    this.#work = new PendingWork(RECONCILE_OPTS.tasksMax);
+    this.#work.add('all');
+  }
+
   /** Gives the controllers new advice on these services. */
   advise(advice: ReconcileContext['scaleAdvice'], services: ReadonlySet<ServiceId>): void {
     this.#scaleAdvice = advice;
@@ -305,7 +313,8 @@ export class SimulatedCluster {
       nowMs: this.nowMs,
     });
     if (step.kind === 'rest') return undefined;
-    if (step.kind === 'mark') return statusInState(status, step.to, this.nowMs);
+    const nodeMs = this.nowMs + (this.skewsMs.get(task.nodeId) ?? 0);
+    if (step.kind === 'mark') return statusInState(status, step.to, nodeMs);
     const kinds = {
       prepare: 'prepare',
       start: 'start',
@@ -316,8 +325,8 @@ export class SimulatedCluster {
     const spec = this.view.revision(task.serviceId, task.specVersion)?.task as TaskSpec;
     const outcome = this.outcome(task, spec, kinds[step.action]);
     if (outcome === 'hangs' || (outcome === 'works' && step.action === 'wait')) return undefined;
-    if (outcome === 'fails') return failedStatus(status, 'task: non-zero exit (1)', this.nowMs);
-    return statusInState(status, step.to, this.nowMs);
+    if (outcome === 'fails') return failedStatus(status, 'task: non-zero exit (1)', nodeMs);
+    return statusInState(status, step.to, nodeMs);
   }
 
   #appliedVersions(): ReadonlyMap<NodeId, number> {

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { statusLines } from '#deploy/cli/status/text.ts';
-import { LastMinute } from '#manager/dispatcher/requests/last-minute.ts';
+import { RequestPeriods } from '#manager/dispatcher/requests/recent-requests.ts';
 import { type ProblemContext, timeText } from '#manager/status/problems/context.ts';
 import { findProblems } from '#manager/status/problems/find.ts';
 import { statusView } from '#manager/status/view.ts';
@@ -253,10 +253,12 @@ test('status: a scheduled job has failed until a later run completes, and is ove
 test('status: server errors are a problem from 10 errors and 5 % of the requests of the last minute', (t) => {
   const sim = deployed(spec('web:1'));
   const withCounts = (requests: number, serverErrors: number, ageMs = 0) => {
-    const counts = new LastMinute();
-    counts.add([{ requests: requests - 1, serverErrors }], 0);
-    counts.add([{ requests: 1, serverErrors: 0 }], 1_000);
-    return lines(sim, { requests: { lastMinuteOf: () => counts.total(ageMs) } });
+    let nowMs = 0;
+    const counts = new RequestPeriods(() => nowMs);
+    counts.add(1, { requests: requests - 1, serverErrors });
+    counts.add(2, { requests: 1, serverErrors: 0 });
+    nowMs = ageMs;
+    return lines(sim, { requests: { recentOf: () => counts } });
   };
   t.deepEqual(withCounts(200, 10, 59_000), ['error: service shop_web fails 5 % of its requests']);
   t.deepEqual([withCounts(201, 10), withCounts(10, 9), withCounts(200, 10, MINUTE_MS)], [[], [], []]);

@@ -1,3 +1,4 @@
+import type { RolloutView } from '../../../../api/revisions/rollout.ts';
 import type { ServiceHealth } from '../../../../status/service-health.ts';
 import { type State, serviceState } from '../tones.ts';
 import type { ServiceJson, TaskJson } from './replies.ts';
@@ -15,8 +16,11 @@ export function changeState(service: ServiceJson, health: ServiceHealth): State 
 }
 
 /** Returns the task that has made the update fail, and the first ones that should run and do not. */
-export function tellingTasks(service: ServiceJson, rows: readonly TaskRow[]): TaskRow[] {
-  const named = /\btask (\w{25})\b/.exec(updateState(service)?.text ?? '')?.[1];
+export function tellingTasks(
+  rollout: Pick<RolloutView, 'RolledBack' | 'Cause'>,
+  rows: readonly TaskRow[],
+): TaskRow[] {
+  const named = (rollout.RolledBack ?? rollout.Cause)?.TaskID;
   const waiting = rows.filter(
     ({ id, isCurrent, isRunning, state }) => id !== named && isCurrent && !isRunning && state.tone !== 'done',
   );

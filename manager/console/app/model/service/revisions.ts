@@ -57,10 +57,8 @@ export function revisionRows(revisions: readonly RevisionView[]): RevisionRow[] 
     .reverse();
 }
 
-/** Returns how the update to a revision went, if there was one. The whole message is `Outcome`. */
-export function outcomeState({ Outcome }: RevisionView): State | undefined {
-  if (Outcome === undefined) return undefined;
-  if (/^update (rolled back|paused)|^rollback paused|, but /.test(Outcome))
-    return { tone: 'error', text: 'failed' };
-  return /^(update|rollback) completed/.test(Outcome) ? { tone: 'done', text: 'completed' } : undefined;
+/** Returns how the rollout of a revision went. A success is shown only if it has replaced tasks. */
+export function outcomeState({ Outcome, Result }: RevisionView): State | undefined {
+  if (Result === 'failed' || Result === 'rolled-back') return { tone: 'error', text: 'failed' };
+  return Result === 'succeeded' && Outcome !== undefined ? { tone: 'done', text: 'completed' } : undefined;
 }

@@ -1,4 +1,5 @@
 import { h } from 'preact';
+import type { RolloutView } from '../../../../api/revisions/rollout.ts';
 import { apiPath } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -32,7 +33,10 @@ function Effects({ service }: { readonly service: ServiceJson }): Content {
   const { tasks = [], rows } = useServiceTasks(service);
   const update = updateState(service);
   const run = isJob(service.Spec) && awaitedRun(service, tasks);
-  const reasons = tellingTasks(service, rows.data ?? []).map(
+  const rollout = useApi<RolloutView>(apiPath`/shoal/services/${service.ID}/rollout`, {
+    on: ['service', 'task'],
+  });
+  const reasons = tellingTasks(rollout.data ?? {}, rows.data ?? []).map(
     ({ name, state, reason }) => html`<p>${name} ${h(Badge, state)} <span class="muted">${reason}</span></p>`,
   );
   const count = status && `${status.RunningTasks} of ${counted(status.DesiredTasks, 'task')} running`;

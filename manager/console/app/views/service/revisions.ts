@@ -22,7 +22,7 @@ export function RevisionsTab(props: ServiceProps): Content {
 }
 
 function revisionCard(row: RevisionRow, { service, project }: ServiceProps): Content {
-  const { Revision, Author, CreatedAt, Outcome, isCurrent, changes } = row;
+  const { Revision, Author, CreatedAt, Outcome, Cause, isCurrent, changes } = row;
   const outcome = outcomeState(row);
   const note = html`${h(Time, { at: CreatedAt })}${Author !== undefined && ` by ${Author}`}`;
   const actions = html`
@@ -42,7 +42,7 @@ function revisionCard(row: RevisionRow, { service, project }: ServiceProps): Con
   return h(
     Card,
     { key: Revision, title: `Revision ${Revision}`, note, actions },
-    Outcome !== undefined && Outcome !== 'update completed' && html`<p>${Outcome}</p>`,
+    (Cause || !outcome) && (Outcome ?? Cause) && html`<p>${Outcome ?? Cause?.Message}</p>`,
     changes?.length
       ? h(Differences, { changes })
       : html`<p class="muted">${changes ? 'No setting has changed.' : oldest}</p>`,

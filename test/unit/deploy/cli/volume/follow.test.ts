@@ -3,7 +3,6 @@ import { ApiError } from '#deploy/cli/engine-client.ts';
 import { followDrain } from '#deploy/cli/volume/drain.ts';
 import { followOperation, followRemoval } from '#deploy/cli/volume/follow.ts';
 import { chooseBackup } from '#deploy/cli/volume/restore.ts';
-import { StartWatch, type WatchedTask } from '#deploy/cli/volume/start-watch.ts';
 import type { BackupView } from '#manager/api/volumes/backup-replies.ts';
 import { AT, outcome, replying, volumeView } from './support.ts';
 
@@ -37,45 +36,6 @@ test('drain: a move that fails is an error; a volume without users stays without
   });
   const unused = volumeView({ Users: [] });
   await t.notThrowsAsync(followDrain(replying([unused]), [unused]));
-});
-
-function task(ID: string, State: string, changes: Partial<WatchedTask> = {}): WatchedTask {
-  const DesiredState = State === 'failed' ? 'shutdown' : 'running';
-  const Status = { State, Timestamp: AT, ...(State !== 'running' && { Err: `cause of ${ID}` }) };
-  return { ID, Slot: 1, NodeID: 'w2', DesiredState, Status, ...changes };
-}
-
-const watchSlot = (bound: number): StartWatch =>
-  new StartWatch({
-    nodeId: 'w2',
-    replicas: 1,
-    isBound: (slot) => slot === bound,
-    startedIds: new Set(['known']),
-  });
-
-test('start: a task counts when it has run for a second on the node of the data', (t) => {
-  const watch = watchSlot(1);
-  const earlier = [task('a', 'failed'), task('b', 'running', { NodeID: 'w1' })];
-  t.is(watch.next(earlier, 0).state, 'starting');
-  t.is(watch.next(earlier, 2_000).state, 'starting');
-  t.is(watch.next([...earlier, task('c', 'running')], 3_000).state, 'starting');
-  t.is(watch.next([...earlier, task('c', 'running')], 4_000).state, 'running');
-});
-
-test('start: a task that fails, or finds no node in time, gives its cause', (t) => {
-  const crashing = watchSlot(1);
-  crashing.next([task('a', 'running')], 0);
-  t.like(crashing.next([task('a', 'failed')], 500), { cause: 'its task has the state failed: cause of a' });
-  const waiting = watchSlot(1);
-  const pending = [task('a', 'pending', { NodeID: '' })];
-  t.is(waiting.next(pending, 0).state, 'starting');
-  t.like(waiting.next(pending, 31_000), { cause: 'its task has the state pending: cause of a' });
-});
-
-test('start: nothing is awaited if no replica uses the volume, or its task is known to run', (t) => {
-  t.is(watchSlot(2).next([task('a', 'running')], 0).state, 'needless');
-  t.is(watchSlot(1).next([task('known', 'running')], 0).state, 'needless');
-  t.is(watchSlot(1).next([], 0).state, 'starting');
 });
 
 test('restore: chooses the newest backup of this cluster, or the one whose id starts as given', (t) => {

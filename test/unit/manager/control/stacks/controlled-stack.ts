@@ -55,7 +55,7 @@ export class ControlledStack extends DeployedStack {
     this.sim.advance(runMs);
   }
 
-  shoalDeploy(images: string, runMs = RUN_MS): void {
+  shoalDeploy(images: string, runMs = RUN_MS, observeMs = 1_000): void {
     const { sim } = this;
     const objects = { networks: [], secrets: [], configs: [] };
     const spec = {
@@ -63,7 +63,7 @@ export class ControlledStack extends DeployedStack {
       services: this.#specsOf(images),
       keepsOthers: false,
       replaces: false,
-      observeMs: 1_000,
+      observeMs,
     };
     sim.commit([newDeployment(sim.view, { stack: 'shop', spec }, newId(this.#random), sim.nowMs)]);
     sim.advance(runMs);
@@ -96,7 +96,7 @@ export class ControlledStack extends DeployedStack {
 
   /** Each deployment with its result and the services that it has changed. */
   get history(): string[] {
-    return historyOf(this.sim.view, 'shop', this.sim.nowMs).map(({ number, result = 'running', changed }) =>
+    return historyOf(this.sim.view, 'shop').map(({ number, result = 'running', changed }) =>
       [number, result, ...changed.map(({ service }) => service.spec.name.replace('shop_', ''))].join(' '),
     );
   }

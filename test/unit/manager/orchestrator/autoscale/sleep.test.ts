@@ -1,6 +1,6 @@
 import test from 'ava';
 import { describeSleep } from '#manager/orchestrator/autoscale/idleness.ts';
-import { readinessOf } from '#manager/orchestrator/deployments/readiness.ts';
+import { readinessOf } from '#manager/orchestrator/rollout/readiness.ts';
 import { ServiceState } from '#manager/orchestrator/service-state.ts';
 import { shownUpdateOf } from '#manager/orchestrator/updates/shown-status.ts';
 import type { ServiceId } from '#proto/types/ids.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { TaskState, UNHEALTHY_ERROR } from '#proto/types/states.ts';
+import { FAULT_WORDS, TaskState } from '#proto/types/states.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
 import { clusterRow, nodeRow } from '../../leader/rows.ts';
 import { deployed, JOB, SimulatedStack, START_FIRST, spec } from './simulated-stack.ts';
@@ -89,7 +89,7 @@ test('a new service that keeps failing is reported within 15 seconds, also witho
 
 test('a new service fails with its first task that is unhealthy or may not be restarted', (t) => {
   for (const [condition, error, message] of [
-    ['any', `task: non-zero exit (143): ${UNHEALTHY_ERROR}: 503`, 'is unhealthy: 503'],
+    ['any', `task: non-zero exit (143): ${FAULT_WORDS.unhealthy}: 503`, 'is unhealthy: 503'],
     ['none', 'exit 3', 'failed: exit 3'],
   ] as const) {
     const sim = new SimulatedStack();

@@ -1,8 +1,10 @@
 import test from 'ava';
+import { rolloutView } from '#manager/api/revisions/rollout.ts';
 import { volumeViews } from '#manager/api/volumes/view.ts';
 import { beginMove, cancelOperation } from '#manager/orchestrator/volumes/operations/requests.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import type { Outcome } from '../../../leader/simulated-cluster.ts';
 import { mount } from '../reporting-cluster.ts';
 import { MINUTE_MS, OperatedCluster } from './operated-cluster.ts';
 
@@ -319,4 +321,22 @@ test('a service that mounts the volumes of two others: waits if their constraint
   const archive = cluster.deploy('archive', [mount('data'), mount('uploads')]);
   t.regex(cluster.reason(archive), /^volume data is on a and volume uploads on b/);
   t.regex(cluster.obstacle('data'), /also needs volume uploads.*node a cannot run .*node b cannot run/);
+});
+
+test('move: the start of the next task is a success after a second, and its failure names the cause', (t) => {
+  const seenAfter = (ms: number, outcome: Outcome): string | undefined => {
+    const cluster = new OperatedCluster();
+    const db = cluster.database();
+    cluster.advance(MINUTE_MS);
+    const query = new URLSearchParams({ volume: 'data', since: new Date(cluster.nowMs).toISOString() });
+    cluster.outcome = ({ nodeId }, _spec, step) => (nodeId === 'b' && step === 'run' ? outcome : 'works');
+    move(cluster, 'data', 'b');
+    cluster.advance(ms);
+    const { Result, Cause } = rolloutView(cluster.view, cluster.get(db), query, cluster.nowMs);
+    return Cause?.Message ?? Result;
+  };
+  t.deepEqual(
+    [seenAfter(999, 'works'), seenAfter(1_000, 'works'), seenAfter(0, 'fails')],
+    [undefined, 'succeeded', 'task db.1 failed: exit code 1'],
+  );
 });

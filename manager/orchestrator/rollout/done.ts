@@ -1,9 +1,9 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { isBeingDeployed, stackOf } from '../deployments/stack.ts';
 import type { ServiceState } from '../service-state.ts';
-import { isDone } from '../slots.ts';
-import { stackOf } from './stack.ts';
+import { hasSucceeded, isDone } from '../slots.ts';
 
 /**
  * Whether a task is done, or is about to be marked so: it has exited with 0 while a deployment that allows this changes its
@@ -26,4 +26,10 @@ function mayEndIn({ view }: ServiceState, { stack, spec, status }: Deployment): 
   if (status.stage !== 'going-back') return spec.mayEnd ?? [];
   const good = view.deployments.byStack(stack).findLast((each) => each.status.result === 'succeeded');
   return [...(spec.mayEnd ?? []), ...(good?.spec.mayEnd ?? [])];
+}
+
+/** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */
+export function isMeantToEnd(state: ServiceState, task: Task): boolean {
+  const { view, service } = state;
+  return endsDone(state, task) || (hasSucceeded(service, task) && isBeingDeployed(view, service));
 }

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { whyCanariesAreWorse } from '#manager/orchestrator/rollout/requests.ts';
 import { isCanary } from '#manager/orchestrator/updates/canaries.ts';
-import { whyCanariesAreWorse } from '#manager/orchestrator/updates/canary-requests.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { latencyBucketOf, type RequestCounts } from '#proto/types/ingress/measured-requests.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
@@ -29,7 +29,7 @@ function verdict(labels: LabelMap, canaries: RequestCounts, others: RequestCount
     task: { container: { image: 'web' } },
     mode: { kind: 'global' },
   };
-  return whyCanariesAreWorse(spec, { canaries, others });
+  return whyCanariesAreWorse(spec, { canaries, others })?.message;
 }
 
 /** Begins an update of `web`. Each of two nodes gets 10 requests a second, and sends a tenth of them to the canary. */
@@ -149,9 +149,9 @@ test('whyCanariesAreWorse: latency counts with the label, in the median and in t
     );
   t.is(
     judged(30, () => 128),
-    "because the median of the canaries' latency was 130 ms in 30 requests, that of the other tasks 32 ms in 2000 requests: the limit is 2 times as much",
+    "the median of the canaries' latency was 130 ms in 30 requests, that of the other tasks 32 ms in 2000 requests: the limit is 2 times as much",
   );
-  t.regex(judged(300, (index) => (index % 5 ? 32 : 900)) ?? '', /^because the 95th percentile/);
+  t.regex(judged(300, (index) => (index % 5 ? 32 : 900)) ?? '', /^the 95th percentile/);
   t.is(
     judged(300, () => 128, {}),
     undefined,

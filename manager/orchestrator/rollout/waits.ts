@@ -1,11 +1,11 @@
-import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
+import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { unconfirmedStateMessage } from '../explain/task-reason.ts';
 import { currentUpdateOf, openCanaryOf, type ServiceState } from '../service-state.ts';
-import { endedByItself, hasSucceeded, nodeNameOf, type Slot, taskNameOf } from '../slots.ts';
+import { endedByItself, hasSucceeded, type Slot, taskNameOf } from '../slots.ts';
 import { isReplaceable } from '../update-progress.ts';
+import { activityOf, endOf } from './causes.ts';
 import { isCurrent, missingPortOf, type Readiness } from './readiness.ts';
 
 /** Returns what a service waits for until it runs its current spec; undefined if it waits for nothing. */
@@ -47,26 +47,4 @@ function describeOpenTask(state: ServiceState, slot: Slot): string | undefined {
   const failed = task.attempt && !isTerminal(task.status.state) ? tasks.findLast(endedByItself) : undefined;
   const again = failed === undefined ? '' : `; the task before it ended with: ${endOf(failed)}`;
   return `${name} ${activityOf(state, task)}${again}`;
-}
-
-/** Returns what a task is doing, such as `is preparing on node-1`. */
-export function activityOf({ view }: ServiceState, task: Task): string {
-  const { status, nodeId, desired } = task;
-  if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
-  // A starting task runs already: its error names what it lacks so far, such as a listener on its port.
-  if (status.error !== undefined)
-    return `${status.state === TaskState.Starting ? 'is not ready' : 'cannot start'}: ${status.error}`;
-  if (nodeId === undefined) return 'waits for a node';
-  const where = `on ${nodeNameOf(view.nodes, nodeId)}`;
-  if (status.state === TaskState.Ready && desired === TaskState.Ready)
-    return `waits ${where} for ${task.attempt ? 'its restart delay' : 'the task before it to stop'}`;
-  const name = taskStateName(status.state);
-  // In other states the message only repeats the state.
-  return status.message === name || status.state !== TaskState.Preparing
-    ? `is ${name} ${where}`
-    : `is ${name} ${where}: ${status.message}`;
-}
-
-export function endOf({ status }: Task): string {
-  return status.state === TaskState.Complete ? 'exit code 0' : (status.error ?? status.message);
 }

@@ -1,11 +1,17 @@
-import { bucketLimitMs, type RequestCounts } from '#proto/types/ingress/measured-requests.ts';
+import {
+  bucketLimitMs,
+  type ErrorCounts,
+  type RequestCounts,
+} from '#proto/types/ingress/measured-requests.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { RolloutCause } from '#proto/types/verdict.ts';
 
 /*
- * Decides by the requests of routes whether canaries are worse than the other tasks: labels `shoal.update.canary.5xx` and
- * `shoal.update.canary.latency`. Each share counts with the end of its confidence interval that favours the canaries.
+ * Decides by the requests of routes whether new tasks are worse than old ones: canaries (labels `shoal.update.canary.5xx` and
+ * `shoal.update.canary.latency`), or those of a deployment. Each share counts with the end of its confidence interval that
+ * favours the new tasks.
  */
 
 /** The requests of all canaries, and those that the other tasks had at the same time. */
@@ -14,7 +20,7 @@ export interface Comparison {
   readonly others: RequestCounts;
 }
 
-/** Fewer failed requests than this never fail the canaries. */
+/** Fewer failed requests than this never fail the new tasks. */
 const FAILURES_MIN = 5;
 /** Half the width of a confidence interval, in standard errors. High, because repeated checks multiply false alarms. */
 const DEVIATIONS = 3;
@@ -27,28 +33,47 @@ const PERCENTILES = [
 const SLOWER_MS_MIN = 10;
 
 /** Returns why the update must be rolled back; undefined if the requests give no reason. */
-export function whyCanariesAreWorse(spec: ServiceSpec, comparison: Comparison): string | undefined {
-  const { canaryServerErrorsMax, canaryLatencyFactorMax } = settingsOf(spec);
+export function whyCanariesAreWorse(spec: ServiceSpec, comparison: Comparison): RolloutCause | undefined {
+  const { canaries, others } = comparison;
+  const factor = settingsOf(spec).canaryLatencyFactorMax;
   // Without requests of other tasks, a fault of the canaries looks like one of their database: only an explicit limit applies.
   const hasLimit = SERVICE_SETTINGS.canaryServerErrorsMax.label in (spec.labels ?? {});
-  if (comparison.others.requests === 0 && !hasLimit) return undefined;
-  return (
-    maybeTooManyErrors(comparison, canaryServerErrorsMax) ??
-    (canaryLatencyFactorMax === undefined ? undefined : maybeTooSlow(comparison, canaryLatencyFactorMax))
-  );
+  if (others.requests === 0 && !hasLimit) return undefined;
+  const message =
+    maybeTooManyErrors(spec, ['the canaries', canaries], ['the other tasks', others]) ??
+    (factor === undefined ? undefined : maybeTooSlow(comparison, factor));
+  return message === undefined ? undefined : { kind: 'requests', message };
 }
 
-function maybeTooManyErrors({ canaries, others }: Comparison, excessMax: number): string | undefined {
-  if (canaries.serverErrors < FAILURES_MIN) return undefined;
+/** Returns why a deployment must go back; undefined if the requests give no reason. */
+export function whyNewTasksAreWorse(
+  spec: ServiceSpec,
+  own: ErrorCounts,
+  old: ErrorCounts,
+): RolloutCause | undefined {
+  if (old.requests === 0) return undefined;
+  const message = maybeTooManyErrors(spec, [`the new tasks of ${spec.name}`, own], ['the old ones', old]);
+  return message === undefined ? undefined : { kind: 'requests', message };
+}
+
+type Named = readonly [name: string, counts: ErrorCounts];
+
+function maybeTooManyErrors(
+  spec: ServiceSpec,
+  [name, own]: Named,
+  [otherName, others]: Named,
+): string | undefined {
+  const excessMax = settingsOf(spec).canaryServerErrorsMax;
+  if (own.serverErrors < FAILURES_MIN) return undefined;
   const usual = others.requests === 0 ? 0 : intervalOf(others.serverErrors, others.requests).high;
-  if (intervalOf(canaries.serverErrors, canaries.requests).low <= usual + excessMax) return undefined;
-  const ofCanaries = `because the canaries answered ${describeErrors(canaries)} with a status 5xx`;
+  if (intervalOf(own.serverErrors, own.requests).low <= usual + excessMax) return undefined;
+  const answers = `${name} answered ${describeErrors(own)} with a status 5xx`;
   return others.requests === 0
-    ? `${ofCanaries}, and no other task had requests: the limit is ${percent(excessMax)}`
-    : `${ofCanaries}, the other tasks ${describeErrors(others)}: the limit is ${percent(excessMax)} more`;
+    ? `${answers}, and no other task had requests: the limit is ${percent(excessMax)}`
+    : `${answers}, ${otherName} ${describeErrors(others)}: the limit is ${percent(excessMax)} more`;
 }
 
-function describeErrors({ serverErrors, requests }: RequestCounts): string {
+function describeErrors({ serverErrors, requests }: ErrorCounts): string {
   return `${serverErrors} of ${requests} requests (${percent(serverErrors / requests)})`;
 }
 
@@ -62,7 +87,7 @@ function maybeTooSlow({ canaries, others }: Comparison, factor: number): string 
     if (intervalOf(slowerThan(own, limitMs), sum(own)).low <= expected) continue;
     const figures = (latencies: readonly number[]): string =>
       `${Number(percentileMs(latencies, slowerShare).toPrecision(2))} ms in ${sum(latencies)} requests`;
-    return `because the ${name} of the canaries' latency was ${figures(own)}, that of the other tasks ${figures(usual)}: the limit is ${factor} times as much`;
+    return `the ${name} of the canaries' latency was ${figures(own)}, that of the other tasks ${figures(usual)}: the limit is ${factor} times as much`;
   }
   return undefined;
 }

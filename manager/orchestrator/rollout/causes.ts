@@ -1,0 +1,85 @@
+import type { Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { FAULT_WORDS, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
+import type { RolloutCause } from '#proto/types/verdict.ts';
+import type { ServiceState } from '../service-state.ts';
+import { endedByItself, nodeNameOf, taskNameOf } from '../slots.ts';
+import { faultOf } from './old-state.ts';
+
+/* Puts the failures of tasks into words. */
+
+/** Returns the cause for a task that has ended by itself, or has missed the deadline of an update. */
+export function causeOfFailure(state: ServiceState, task: Task): RolloutCause {
+  const end = endOf(task);
+  if (!endedByItself(task)) {
+    const limit = settingsOf(state.service.spec).updateDeadlineMs / 1_000;
+    return causeOf(state, task, 'not-ready', `was not healthy within ${limit} s: ${end}`);
+  }
+  // An unhealthy task was stopped, so its exit code is no cause.
+  if (faultOf(task.status) === 'unhealthy')
+    return causeOf(state, task, 'unhealthy', `is unhealthy${end.split(FAULT_WORDS.unhealthy)[1] ?? ''}`);
+  const what =
+    task.status.state === TaskState.Complete
+      ? 'exited with code 0, but its restart policy expects it to keep running: if it is meant to end, set `restart: "no"`'
+      : `failed: ${end.replace(/^task: non-zero exit \((\d+)\)/, 'exit code $1')}`;
+  return causeOf(state, task, 'task-ended', what);
+}
+
+export function causeOfDelay(state: ServiceState, task: Task): RolloutCause {
+  return causeOf(state, task, 'not-ready', `did not become ready in time: it ${activityOf(state, task)}`);
+}
+
+export function causeOf(
+  { service, view }: Pick<ServiceState, 'service' | 'view'>,
+  task: Task,
+  kind: RolloutCause['kind'],
+  what: string,
+): RolloutCause {
+  const { id, nodeId, status } = task;
+  const name = taskNameOf(service, task);
+  const exitCode = endedByItself(task) ? status.container?.exitCode : undefined;
+  return {
+    kind,
+    message: `task ${name} ${what}`,
+    task: {
+      id,
+      name,
+      ...(nodeId !== undefined && { node: nodeNameOf(view.nodes, nodeId) }),
+      ...(exitCode !== undefined && { exitCode }),
+    },
+  };
+}
+
+/** Whether Swarm's status names only the task for this cause, because `docker service ps` shows its error. */
+export function isEndOfTask({ kind }: RolloutCause): boolean {
+  return kind === 'task-ended' || kind === 'unhealthy';
+}
+
+/** Returns the end of the status of an update that a cause has stopped. */
+export function reasonInStatus(cause: RolloutCause): string {
+  return isEndOfTask(cause)
+    ? `due to failure or early termination of task ${cause.task?.id}`
+    : `because ${cause.message}`;
+}
+
+/** Returns what a task is doing, such as `is preparing on node-1`. */
+export function activityOf({ view }: ServiceState, task: Task): string {
+  const { status, nodeId, desired } = task;
+  if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
+  // A starting task runs already: its error names what it lacks so far, such as a listener on its port.
+  if (status.error !== undefined)
+    return `${status.state === TaskState.Starting ? 'is not ready' : 'cannot start'}: ${status.error}`;
+  if (nodeId === undefined) return 'waits for a node';
+  const where = `on ${nodeNameOf(view.nodes, nodeId)}`;
+  if (status.state === TaskState.Ready && desired === TaskState.Ready)
+    return `waits ${where} for ${task.attempt ? 'its restart delay' : 'the task before it to stop'}`;
+  const name = taskStateName(status.state);
+  // In other states the message only repeats the state.
+  return status.message === name || status.state !== TaskState.Preparing
+    ? `is ${name} ${where}`
+    : `is ${name} ${where}: ${status.message}`;
+}
+
+export function endOf({ status }: Task): string {
+  return status.state === TaskState.Complete ? 'exit code 0' : (status.error ?? status.message);
+}
