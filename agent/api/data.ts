@@ -2,15 +2,11 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import type { MergeReply, SurveyReply, SurveyRequest } from '#proto/api/node.ts';
+import { implement } from '#proto/api/routes.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
-import {
-  DATA_ROUTES,
-  type MergeReply,
-  type SurveyReply,
-  type SurveyRequest,
-} from '#proto/http/data-routes.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json, streamReply } from '#proto/http/types.ts';
 import { hostPathContent } from '../core/files/helpers/host-path-job.ts';
 import { isLocalPath } from '../core/linux/files/local-paths.ts';
@@ -26,29 +22,15 @@ const ASKED_MAX = 2_000;
 export function dataRoutes({ engine }: { engine: Engine }): Route[] {
   const folders = new Folders(engine.modules);
   return [
-    route(
-      DATA_ROUTES.survey,
-      'engine',
-      async (request) => json(await survey(engine.modules, surveyRequestOf(await request.json<unknown>()))),
-      'Returns what this node has at `Paths`, the options of `Volumes`, and to what its plain `Containers` write.',
+    implement('POST /shoal/survey', async (request) =>
+      json(await survey(engine.modules, surveyRequestOf(await request.json<unknown>()))),
     ),
-    route(
-      DATA_ROUTES.pack,
-      'engine',
-      async ({ ref }) => streamReply('application/x-tar', await folders.pack(ref)),
-      "Returns the files of this node's folder of a volume that no container uses.",
+    implement('GET /shoal/folders/{name}', async ({ ref }) =>
+      streamReply('application/x-tar', await folders.pack(ref)),
     ),
-    route(
-      DATA_ROUTES.merge,
-      'engine',
-      async ({ ref, body }) => json(await folders.merge(ref, body)),
-      'Adds the files of a tar archive to such a folder, and replaces none.',
-    ),
-    route(
-      DATA_ROUTES.setAside,
-      'engine',
-      ({ ref }) => folders.setAside(ref).then(() => emptyReply()),
-      'Sets such a folder aside.',
+    implement('PUT /shoal/folders/{name}', async ({ ref, body }) => json(await folders.merge(ref, body))),
+    implement('POST /shoal/folders/{name}/set-aside', ({ ref }) =>
+      folders.setAside(ref).then(() => emptyReply()),
     ),
   ];
 }

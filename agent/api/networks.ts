@@ -53,7 +53,7 @@ export function networkRoutes({ engine, cluster }: NetworkModules): Route[] {
       handle({ engine, cluster: () => cluster?.(request.caller) }, request);
   return [
     route('GET /networks', 'view', on(list)),
-    route('GET /networks/', 'view', on(list), 'The same as `GET /networks`.'),
+    route('GET /networks/', 'view', on(list)),
     route('GET /networks/{id}', 'view', on(inspect)),
     route('POST /networks/create', 'deploy', on(create)),
     route('POST /networks/prune', 'deploy', on(prune)),

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
+import { ApiError } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { currentLogin, endpointOf } from './endpoint.ts';
-import { ApiError, EngineClient } from './engine-client.ts';
+import { EngineClient } from './engine-client.ts';
 
 export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
 
@@ -28,15 +29,6 @@ export function clientFor(command: Command): EngineClient {
   } catch (error) {
     throw new Error(`${from}: ${messageOf(error)}`, { cause: error });
   }
-}
-
-/** Returns the API path of an object. The name is escaped, so that it cannot select another route. */
-export function pathOf(
-  kind: 'services' | 'networks' | 'nodes' | 'secrets' | 'configs' | 'volumes',
-  name: string,
-): string {
-  if (name === '') throw new Error(`an empty name was given: name one of the ${kind}`);
-  return `/${kind}/${encodeURIComponent(name)}`;
 }
 
 /** Runs a command for each name and reports errors one by one, as Docker does. The exit code is 1 if any failed. */

@@ -1,8 +1,8 @@
 import { Option } from 'commander';
+import { ApiError, callApi } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
 import { endpointOf, type TlsFlags } from './endpoint.ts';
-import { ApiError, EngineClient } from './engine-client.ts';
+import { EngineClient } from './engine-client.ts';
 
 /** Options of the commands that read from a Docker daemon. */
 export interface SourceOpts extends TlsFlags {
@@ -28,7 +28,7 @@ export async function sourceClient(opts: SourceOpts): Promise<EngineClient> {
   const { host, tls } = endpointOf(opts.from, opts);
   const client = new EngineClient(host, undefined, tls);
   try {
-    await client.call('GET', '/version');
+    await callApi(client, 'GET /version');
     return client;
   } catch (error) {
     const older =
@@ -39,22 +39,4 @@ export async function sourceClient(opts: SourceOpts): Promise<EngineClient> {
     const message = `cannot reach the Docker daemon at ${host}: ${reason}; name its address with --from, and TLS with --tlsverify`;
     throw new Error(message, { cause: error });
   }
-}
-
-/** A network as the Engine API returns it. */
-export interface ApiNetwork {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver: string;
-  readonly Scope: string;
-  readonly EnableIPv4?: boolean;
-  readonly EnableIPv6?: boolean;
-  readonly Internal?: boolean;
-  readonly Attachable?: boolean;
-  readonly Labels?: LabelMap | null;
-  readonly Options?: LabelMap | null;
-  readonly IPAM?: {
-    readonly Driver?: string;
-    readonly Config?: readonly { readonly Subnet?: string; readonly Gateway?: string }[] | null;
-  };
 }

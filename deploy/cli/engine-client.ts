@@ -1,35 +1,35 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import {
+  ApiError,
+  type ArgList,
+  type Line,
+  type LineOf,
+  requestOf,
+  type SendOpts,
+} from '#proto/api/client.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import { addressOf, hostAndPort } from '../node/config/hosts.ts';
 import type { TlsSettings } from './endpoint.ts';
 import { connectBySsh, sshArguments } from './ssh-connection.ts';
-
-/** An Engine API response with a status of 400 or more. */
-export class ApiError extends Error {
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.name = 'ApiError';
-    this.status = status;
-  }
-}
 
 /** Whether the daemon lacks the route, as an older release does. */
 export function isUnknownRoute(error: unknown): boolean {
   return error instanceof ApiError && error.status === 404 && error.message === 'page not found';
 }
 
-export interface CallOpts {
+export interface CallOpts extends SendOpts {
   readonly query?: Readonly<Record<string, string>> | URLSearchParams;
-  /** Body to send as JSON. */
-  readonly body?: unknown;
-  /** Body to send unchanged, for example a build context. */
-  readonly content?: { readonly type: string; readonly data: AsyncIterable<Uint8Array> | Uint8Array };
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly signal?: AbortSignal;
+}
+
+/** Yields the lines of a route that streams JSON. */
+export function apiLines<Of extends Line>(
+  client: Pick<EngineClient, 'lines'>,
+  line: Of,
+  ...args: ArgList<Of>
+): AsyncGenerator<LineOf<Of>> {
+  return client.lines(...requestOf(line, ...args));
 }
 
 const SWITCHING_PROTOCOLS = 101;
@@ -89,9 +89,9 @@ export class EngineClient {
   }
 
   /** Returns the raw connection of a request that takes it over, such as the start of an exec. Each direction ends separately. */
-  async hijack(path: string, opts: Pick<CallOpts, 'query' | 'body'>): Promise<Duplex> {
+  async hijack(method: string, path: string, opts: CallOpts): Promise<Duplex> {
     const headers = { Connection: 'Upgrade', Upgrade: 'tcp' };
-    const response = await this.#send('POST', path, { ...opts, headers });
+    const response = await this.#send(method, path, { ...opts, headers });
     const status = response.statusCode ?? 500;
     if (status === SWITCHING_PROTOCOLS) return response.socket;
     throw new ApiError(status, messageOf(await readBodyText(response), status));

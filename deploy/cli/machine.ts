@@ -1,23 +1,8 @@
 import { Command } from 'commander';
+import { callApi } from '#proto/api/client.ts';
 import { clientFor } from './context.ts';
 import { type ListOpts, listCommand, printList } from './list.ts';
 import { humanAge, humanSize, printJson } from './output.ts';
-
-interface ApiContainer {
-  readonly Id: string;
-  readonly Names: readonly string[];
-  readonly Image: string;
-  readonly Command: string;
-  readonly Created: number;
-  readonly Status: string;
-}
-
-interface ApiImage {
-  readonly Id: string;
-  readonly RepoTags: readonly string[] | null;
-  readonly Created: number;
-  readonly Size: number;
-}
 
 /** Commands for a single node: `shoal ps`, `images`, `info`, `version`. */
 export function machineCommands(): Command[] {
@@ -29,9 +14,9 @@ export function machineCommands(): Command[] {
   ];
 }
 
-function jsonCommand(name: string, description: string): Command {
+function jsonCommand(name: 'info' | 'version', description: string): Command {
   return new Command(name).description(description).action(async (_opts: object, command: Command) => {
-    printJson(await clientFor(command).call('GET', `/${name}`));
+    printJson(await callApi(clientFor(command), `GET /${name}`));
   });
 }
 
@@ -41,7 +26,7 @@ function psCommand(): Command {
     .option('-a, --all', 'include stopped containers', false)
     .action(async (opts: ListOpts & { all: boolean }, command: Command) => {
       const query = { all: String(opts.all) };
-      const containers = await clientFor(command).call<ApiContainer[]>('GET', '/containers/json', { query });
+      const containers = await callApi(clientFor(command), 'GET /containers/json', { query });
       printList(opts, containers, {
         headings: ['CONTAINER ID', 'IMAGE', 'COMMAND', 'CREATED', 'STATUS', 'NAMES'],
         row: ({ Id, Names, Image, Command: program, Created, Status }) => [
@@ -61,7 +46,7 @@ function imagesCommand(): Command {
   return listCommand('images', 'ids')
     .description('List images of this machine')
     .action(async (opts: ListOpts, command: Command) => {
-      const images = await clientFor(command).call<ApiImage[]>('GET', '/images/json');
+      const images = await callApi(clientFor(command), 'GET /images/json');
       const tagged = images.flatMap((image) =>
         (image.RepoTags?.length ? image.RepoTags : ['<none>:<none>']).map((tag) => ({ ...image, tag })),
       );

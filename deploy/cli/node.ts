@@ -1,7 +1,9 @@
 import { Command, Option } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
-import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
+import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
@@ -10,22 +12,6 @@ import { printJson } from './output.ts';
 import { printTasks } from './tasks.ts';
 import { followDrain, volumesOn } from './volume/drain.ts';
 import { tiedServiceLines } from './volume/host-folders.ts';
-
-interface ApiNode {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly Spec: {
-    readonly Labels?: Record<string, string>;
-    readonly Role: string;
-    readonly Availability: string;
-  };
-  readonly Description: {
-    readonly Hostname: string;
-    readonly Engine: { readonly EngineVersion: string; readonly Labels?: Record<string, string> };
-  };
-  readonly Status: { readonly State: string; readonly Addr: string };
-  readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
-}
 
 /** `shoal node …`. */
 export function nodeCommand(): Command {
@@ -90,9 +76,9 @@ function addChanges(node: Command): void {
     .description('Remove nodes from the cluster')
     .option('-f, --force', 'even if it is not down', false)
     .action(async (names: string[], opts: { force: boolean }, command: Command) => {
-      const query = { force: String(opts.force) };
+      const query = { force: opts.force };
       await runForEachName(names, (name) =>
-        clientFor(command).call('DELETE', pathOf('nodes', name), { query }),
+        callApi(clientFor(command), 'DELETE /nodes/{id}', { id: name, query }),
       );
     });
 }
@@ -114,27 +100,30 @@ async function update(client: EngineClient, name: string, opts: UpdateOpts): Pro
     ...(opts.availability === undefined ? {} : { Availability: opts.availability }),
     ...(opts.role === undefined ? {} : { Role: opts.role }),
   };
-  await client.call('POST', `/nodes/${node.ID}/update`, {
-    query: { version: String(node.Version.Index) },
+  await callApi(client, 'POST /nodes/{id}/update', {
+    id: node.ID,
+    query: { version: node.Version.Index },
     body,
   });
   for (const warning of labelWarnings('node', labels)) console.error(warning);
 }
 
-async function find(client: EngineClient, name: string): Promise<ApiNode> {
-  return client.call<ApiNode>('GET', pathOf('nodes', name === 'self' ? await selfOf(client) : name));
+async function find(client: EngineClient, name: string): Promise<NodeJson> {
+  return callApi(client, 'GET /nodes/{id}', { id: name === 'self' ? await selfOf(client) : name });
 }
 
 async function selfOf(client: EngineClient): Promise<string> {
-  const { Swarm } = await client.call<{ Swarm: { NodeID: string } }>('GET', '/info');
+  const { Swarm } = await callApi(client, 'GET /info');
   return Swarm.NodeID;
 }
 
 async function listNodes(opts: ListOpts, command: Command): Promise<void> {
   const client = clientFor(command);
-  const nodes = await client.call<ApiNode[]>('GET', '/nodes');
+  const nodes = await callApi(client, 'GET /nodes');
   const self = await selfOf(client);
-  nodes.sort((a, b) => a.Description.Hostname.localeCompare(b.Description.Hostname, 'en', { numeric: true }));
+  nodes.sort((a, b) =>
+    (a.Description.Hostname ?? '').localeCompare(b.Description.Hostname ?? '', 'en', { numeric: true }),
+  );
   printList(opts, nodes, {
     headings: ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS', 'ENGINE VERSION'],
     row: (node) => rowOf(node, self),
@@ -146,19 +135,19 @@ async function listNodes(opts: ListOpts, command: Command): Promise<void> {
       console.error(`WARNING: ${node.Description.Hostname} has ${conditionText(condition)}`);
 }
 
-function conditionsOf({ Description, Status }: ApiNode): readonly NodeCondition[] {
+function conditionsOf({ Description, Status }: NodeJson): readonly NodeCondition[] {
   return conditionsIn(Description.Engine.Labels, Status.State);
 }
 
-function rowOf({ ID, Description, Status, Spec, ManagerStatus }: ApiNode, self: string): string[] {
+function rowOf({ ID, Description, Status, Spec, ManagerStatus }: NodeJson, self: string): string[] {
   const manager = ManagerStatus?.Leader ? 'Leader' : capitalized(ManagerStatus?.Reachability ?? '');
   return [
     ID === self ? `${ID} *` : ID,
-    Description.Hostname,
+    Description.Hostname ?? '',
     capitalized(Status.State),
     capitalized(Spec.Availability),
     manager,
-    Description.Engine.EngineVersion,
+    Description.Engine.EngineVersion ?? '',
   ];
 }
 

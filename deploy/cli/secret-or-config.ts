@@ -1,18 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { Command } from 'commander';
-import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from './context.ts';
+import { callApi } from '#proto/api/client.ts';
+import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { humanAge, printJson } from './output.ts';
 import { followProgress } from './progress/service.ts';
-
-interface ApiSecretOrConfig {
-  readonly ID: string;
-  readonly CreatedAt: string;
-  readonly UpdatedAt: string;
-  readonly Spec: { readonly Name: string };
-}
 
 type Kind = 'secret' | 'config';
 
@@ -27,13 +21,15 @@ export function secretOrConfigCommand(kind: Kind): Command {
     .command(`inspect <${kind}...>`)
     .description(`Show ${kind}s as JSON`)
     .action(async (names: string[], _opts: object, own: Command) => {
-      printJson(await Promise.all(names.map((name) => clientFor(own).call('GET', pathOf(`${kind}s`, name)))));
+      printJson(
+        await Promise.all(names.map((name) => callApi(clientFor(own), `GET /${kind}s/{id}`, { id: name }))),
+      );
     });
   command
     .command(`rm <${kind}...>`)
     .description(`Remove ${kind}s`)
     .action(async (names: string[], _opts: object, own: Command) => {
-      await runForEachName(names, (name) => clientFor(own).call('DELETE', pathOf(`${kind}s`, name)));
+      await runForEachName(names, (name) => callApi(clientFor(own), `DELETE /${kind}s/{id}`, { id: name }));
     });
   return command;
 }
@@ -45,7 +41,7 @@ function addChanges(command: Command, kind: Kind): void {
     .option('-l, --label <key=value>', `label of the ${kind}`, collectValues, [])
     .action(async (name: string, file: string, opts: { label: string[] }, own: Command) => {
       const body = { Name: name, Labels: parseKeyValues(opts.label), Data: await dataOf(file) };
-      console.log((await clientFor(own).call<{ ID: string }>('POST', `/${kind}s/create`, { body })).ID);
+      console.log((await callApi(clientFor(own), `POST /${kind}s/create`, { body })).ID);
     });
   command
     .command('rotate <name> <file>')
@@ -54,12 +50,11 @@ function addChanges(command: Command, kind: Kind): void {
     .action(async (name: string, file: string, opts: { detach: boolean }, own: Command) => {
       const client = clientFor(own);
       const body = { Data: await dataOf(file) };
-      const path = `${pathOf(`${kind}s`, name)}/rotate`;
       const {
         ID,
         Services,
         Warnings = [],
-      } = await client.call<{ ID: string; Services: string[]; Warnings?: string[] }>('POST', path, { body });
+      } = await callApi(client, `POST /${kind}s/{id}/rotate`, { id: name, body });
       for (const warning of Warnings) console.error(`Warning: ${warning}`);
       console.log(ID);
       if (!opts.detach)
@@ -74,7 +69,7 @@ async function dataOf(file: string): Promise<string> {
 }
 
 async function list(client: EngineClient, kind: Kind, opts: ListOpts): Promise<void> {
-  const objects = await client.call<ApiSecretOrConfig[]>('GET', `/${kind}s`);
+  const objects = [...(await callApi(client, `GET /${kind}s`))];
   objects.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   const ago = (time: string): string => `${humanAge(Date.parse(time), Date.now())} ago`;
   printList(opts, objects, {

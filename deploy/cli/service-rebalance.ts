@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ServiceExplanation } from '#proto/api/services.ts';
 import { clientFor } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { ProgressDisplay } from './progress/display.ts';
@@ -16,7 +17,7 @@ export function addRebalance(service: Command): void {
     .action(async (name: string, opts: { detach: boolean }, command: Command) => {
       const client = clientFor(command);
       const before = await explanationOf(client, name);
-      await client.call('POST', `/shoal/services/${before.ID}/rebalance`);
+      await callApi(client, 'POST /shoal/services/{id}/rebalance', { id: before.ID });
       if (opts.detach) console.log(name);
       else console.log(movesBetween(before, await rebalanced(client, before)).join('\n'));
     });
@@ -34,7 +35,7 @@ async function rebalanced(client: EngineClient, before: ServiceExplanation): Pro
 }
 
 async function explanationOf(client: EngineClient, name: string): Promise<ServiceExplanation> {
-  return await client.call<ServiceExplanation>('GET', `/shoal/services/${encodeURIComponent(name)}/explain`);
+  return await callApi(client, 'GET /shoal/services/{id}/explain', { id: name });
 }
 
 function movesBetween(before: ServiceExplanation, after: ServiceExplanation): string[] {

@@ -1,5 +1,7 @@
 import { Command } from 'commander';
-import { clientFor, pathOf, runForEachName } from './context.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import { clientFor, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { logsCommand } from './logs/logs.ts';
@@ -13,7 +15,6 @@ import { addLoad } from './service/load.ts';
 import { addSchedule } from './service/schedule.ts';
 import { addUpdate } from './service/update.ts';
 import { addRebalance } from './service-rebalance.ts';
-import type { ApiPort, ApiService, ApiServiceSpec } from './service-spec.ts';
 import { addCopy } from './task/copy.ts';
 import { addExec } from './task/exec.ts';
 import { addPortForward } from './task/port-forward.ts';
@@ -49,7 +50,7 @@ function addReads(service: Command): void {
       const client = clientFor(command);
       // Check that the services exist: for an unknown service the task list is just empty.
       const services = await Promise.all(
-        names.map((name) => client.call<ApiService>('GET', pathOf('services', name))),
+        names.map((name) => callApi(client, 'GET /services/{id}', { id: name })),
       );
       await printTasks(client, { service: names }, opts);
       if (opts.quiet) return;
@@ -63,13 +64,15 @@ function addReads(service: Command): void {
     .description('Show services as JSON')
     .action(async (names: string[], _opts: object, command: Command) => {
       printJson(
-        await Promise.all(names.map((name) => clientFor(command).call('GET', pathOf('services', name)))),
+        await Promise.all(
+          names.map((name) => callApi(clientFor(command), 'GET /services/{id}', { id: name })),
+        ),
       );
     });
 }
 
 async function listServices(client: EngineClient, opts: ListOpts): Promise<void> {
-  const services = await client.call<ApiService[]>('GET', '/services', { query: { status: 'true' } });
+  const services = await callApi(client, 'GET /services', { query: { status: true } });
   services.sort((a, b) => a.Spec.Name.localeCompare(b.Spec.Name));
   printList(opts, services, {
     headings: ['ID', 'NAME', 'MODE', 'REPLICAS', 'IMAGE', 'PORTS'],
@@ -78,7 +81,7 @@ async function listServices(client: EngineClient, opts: ListOpts): Promise<void>
   });
 }
 
-function rowOf({ ID, Spec, ServiceStatus, Endpoint, Asleep, Idle }: ApiService): string[] {
+function rowOf({ ID, Spec, ServiceStatus, Endpoint, Asleep, Idle }: ServiceJson): string[] {
   const note = Asleep ? 'asleep' : Idle;
   return [
     ID.slice(0, 12),
@@ -90,13 +93,13 @@ function rowOf({ ID, Spec, ServiceStatus, Endpoint, Asleep, Idle }: ApiService):
   ];
 }
 
-function modeText({ Global, ReplicatedJob, GlobalJob }: ApiServiceSpec['Mode']): string {
+function modeText({ Global, ReplicatedJob, GlobalJob }: ServiceSpecJson['Mode']): string {
   if (GlobalJob) return 'global job';
   if (ReplicatedJob) return 'replicated job';
   return Global ? 'global' : 'replicated';
 }
 
-function portText({ PublishedPort, TargetPort, Protocol }: ApiPort): string {
+function portText({ PublishedPort, TargetPort, Protocol }: PublishedPortJson): string {
   return `*:${PublishedPort}->${TargetPort}/${Protocol}`;
 }
 
@@ -118,14 +121,16 @@ function addChanges(service: Command): void {
         const client = clientFor(command);
         if (revision === undefined)
           return change(client, name, (spec) => spec, opts.detach, { rollback: 'previous' });
-        await rollBack(client, `/shoal${pathOf('services', name)}/rollback`, { revision }, opts.detach);
+        await rollBack(client, name, revision, opts.detach);
       },
     );
   service
     .command('rm <service...>')
     .description('Remove services')
     .action(async (names: string[], _opts: object, command: Command) => {
-      await runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf('services', name)));
+      await runForEachName(names, (name) =>
+        callApi(clientFor(command), 'DELETE /services/{id}', { id: name }),
+      );
     });
 }
 
@@ -155,17 +160,17 @@ function scaleOf(item: string): readonly [string, number] {
 async function change(
   client: EngineClient,
   name: string,
-  build: (spec: ApiServiceSpec) => object,
+  build: (spec: ServiceSpecJson) => object,
   detach: boolean,
-  extra: Readonly<Record<string, string>> = {},
+  extra: { readonly rollback?: 'previous' } = {},
 ): Promise<void> {
-  const service = await client.call<ApiService>('GET', pathOf('services', name));
-  const query = { version: String(service.Version.Index), registryAuthFrom: 'spec', ...extra };
-  const { Warnings } = await client.call<{ Warnings: string[] | null }>(
-    'POST',
-    `/services/${service.ID}/update`,
-    { query, body: build(service.Spec) },
-  );
+  const service = await callApi(client, 'GET /services/{id}', { id: name });
+  const query = { version: service.Version.Index, registryAuthFrom: 'spec', ...extra };
+  const { Warnings } = await callApi(client, 'POST /services/{id}/update', {
+    id: service.ID,
+    query,
+    body: build(service.Spec),
+  });
   for (const warning of Warnings ?? []) console.error(warning);
   console.log(name);
   if (!detach) await followProgress(client, service.ID, { earlierVersion: service.Version.Index });

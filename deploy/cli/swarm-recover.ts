@@ -1,12 +1,8 @@
 import type { Command } from 'commander';
+import { callApi } from '#proto/api/client.ts';
 import { askToConfirm } from './confirm.ts';
 import { clientFor } from './context.ts';
 import { withProgress } from './progress/waiting.ts';
-
-interface RecoveryPlan {
-  readonly Refusals: readonly string[];
-  readonly Steps: readonly string[];
-}
 
 interface RecoverOpts {
   readonly force: boolean;
@@ -36,7 +32,7 @@ async function recover(opts: RecoverOpts, command: Command): Promise<void> {
   const client = clientFor(command);
   const plan = await withProgress(
     'asking the other managers',
-    client.call<RecoveryPlan>('POST', '/shoal/recover', { body: { DryRun: true } }),
+    callApi(client, 'POST /shoal/recover', { body: { DryRun: true } }),
   );
   for (const refusal of plan.Refusals) console.log(`! ${refusal}`);
   for (const step of plan.Steps) console.log(`- ${step}`);
@@ -47,9 +43,7 @@ async function recover(opts: RecoverOpts, command: Command): Promise<void> {
   if (!(await askToConfirm('Recover?', opts.yes))) throw new Error('not recovered');
   const { NodeID } = await withProgress(
     'recovering the cluster',
-    client.call<{ NodeID: string }>('POST', '/shoal/recover', {
-      body: { Force: opts.force },
-    }),
+    callApi(client, 'POST /shoal/recover', { body: { Force: opts.force } }),
   );
   console.log(`\nThe cluster continues: node ${NodeID} is its only manager.`);
   console.log('Add managers: "shoal swarm join-token manager" on this node, or "shoal node promote".');

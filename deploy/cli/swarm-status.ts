@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { LatencyView, MemberView, RaftView } from '#manager/api/convert/raft-view.ts';
-import type { ManagersBackupView } from '#manager/api/volumes/backup-replies.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { LatencyView, ManagersBackupView, MemberView, RaftView } from '#proto/api/managers.ts';
 import { clientFor } from './context.ts';
 import { humanAge, humanSize, printJson, printTable } from './output.ts';
 import { withProgress } from './progress/waiting.ts';
@@ -21,7 +21,7 @@ writes of its log took in the last minute, half of them and all but one in a hun
     .action(async (opts: { json: boolean }, command: Command) => {
       const status = await withProgress(
         'asking the managers',
-        clientFor(command).call<RaftView>('GET', '/shoal/raft'),
+        callApi(clientFor(command), 'GET /shoal/raft'),
       );
       if (opts.json) return printJson(status);
       for (const line of headlines(status, Date.now())) console.log(line);

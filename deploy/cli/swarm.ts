@@ -1,28 +1,17 @@
 import { Argument, Command, Option } from 'commander';
+import { callApi } from '#proto/api/client.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { INHERITED_SETTINGS, SWARM_SETTINGS } from '#proto/types/settings/table.ts';
-import { clientFor, collectValues, parseKeyValues, pathOf } from './context.ts';
+import { clientFor, collectValues, parseKeyValues } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { withProgress } from './progress/waiting.ts';
+import { unlessNotFound } from './stack/retry.ts';
 import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
 import { addStatus } from './swarm-status.ts';
-import { type Client, unlessNotFound } from './volume/requests.ts';
+import type { Client } from './volume/requests.ts';
 
 const DEFAULT_LISTEN = '0.0.0.0:2377';
-
-interface Swarm {
-  readonly Version: { readonly Index: number };
-  readonly Spec: { readonly Labels?: Readonly<Record<string, string>> };
-  readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
-}
-
-interface Info {
-  readonly Swarm: {
-    readonly NodeAddr: string;
-    readonly RemoteManagers: readonly { readonly Addr: string }[] | null;
-  };
-}
 
 /** `shoal swarm …`: creates, joins, leaves and manages a cluster. */
 export function swarmCommand(): Command {
@@ -41,7 +30,7 @@ export function swarmCommand(): Command {
     .action(async (_opts: object, command: Command) => {
       const { NodeID } = await withProgress(
         'encrypting the state with a new key',
-        clientFor(command).call<{ NodeID: string }>('POST', '/shoal/rotate-key'),
+        callApi(clientFor(command), 'POST /shoal/rotate-key'),
       );
       console.log(`Everything that manager ${NodeID} has on disk is encrypted with a new key.`);
     });
@@ -52,7 +41,7 @@ export function swarmCommand(): Command {
     .action(async (opts: { force: boolean }, command: Command) => {
       await withProgress(
         'leaving the cluster',
-        clientFor(command).call('POST', '/swarm/leave', { query: { force: String(opts.force) } }),
+        callApi(clientFor(command), 'POST /swarm/leave', { query: { force: opts.force } }),
       );
       console.log('Node left the swarm.');
     });
@@ -90,7 +79,7 @@ function addInit(swarm: Command): void {
       };
       const nodeId = await withProgress(
         'creating the cluster',
-        client.call<string>('POST', '/swarm/init', { body }),
+        callApi(client, 'POST /swarm/init', { body }),
       );
       console.log(`Swarm initialized: current node (${nodeId}) is now a manager.\n`);
       console.log(await joinHint(command, 'worker'));
@@ -126,7 +115,7 @@ function addJoin(swarm: Command): void {
       };
       await withProgress(
         `joining the cluster at ${remotes.join(', ')}`,
-        clientFor(command).call('POST', '/swarm/join', { body }),
+        callApi(clientFor(command), 'POST /swarm/join', { body }),
       );
       console.log('This node joined the swarm.');
     });
@@ -170,12 +159,12 @@ async function updateSwarm({ workerImages, labelAdd, labelRm }: UpdateOpts, comm
   if (Object.keys(added).length + labelRm.length === 0)
     throw new Error('nothing to change: give --label-add, --label-rm or --worker-images');
   const client = clientFor(command);
-  const { Version, Spec } = await client.call<Swarm>('GET', '/swarm');
+  const { Version, Spec } = await callApi(client, 'GET /swarm');
   const labels: Record<string, string> = { ...Spec.Labels, ...added };
   for (const key of labelRm) delete labels[key];
   const body = { ...Spec, Labels: labels };
   const warnings = [...labelWarnings('swarm', added), ...(await secretWarnings(client, added))];
-  await client.call('POST', '/swarm/update', { query: { version: String(Version.Index) }, body });
+  await callApi(client, 'POST /swarm/update', { query: { version: Version.Index }, body });
   for (const warning of warnings) console.error(warning);
   console.log('Swarm updated.');
 }
@@ -185,7 +174,7 @@ async function secretWarnings(client: Client, labels: Readonly<Record<string, st
   const warnings: string[] = [];
   for (const { label } of [INHERITED_SETTINGS.backupPasswordSecret, INHERITED_SETTINGS.backupKeysSecret]) {
     const name = labels[label];
-    if (name && (await unlessNotFound(client.call('GET', pathOf('secrets', name)))) === undefined)
+    if (name && (await unlessNotFound(callApi(client, 'GET /secrets/{id}', { id: name }))) === undefined)
       warnings.push(`secret ${name} does not exist, so backups fail: run "shoal secret create ${name} FILE"`);
   }
   return warnings;
@@ -203,13 +192,13 @@ function addToken(swarm: Command): void {
 }
 
 async function tokenOf(command: Command, role: string): Promise<string> {
-  const { JoinTokens } = await clientFor(command).call<Swarm>('GET', '/swarm');
+  const { JoinTokens } = await callApi(clientFor(command), 'GET /swarm');
   return role === 'manager' ? JoinTokens.Manager : JoinTokens.Worker;
 }
 
 async function joinHint(command: Command, role: string): Promise<string> {
   const token = await tokenOf(command, role);
-  const { Swarm } = await clientFor(command).call<Info>('GET', '/info');
+  const { Swarm } = await callApi(clientFor(command), 'GET /info');
   const addr = Swarm.RemoteManagers?.[0]?.Addr ?? `${Swarm.NodeAddr}:2377`;
   return `To add a ${role} to this swarm, run the following command:\n\n    shoal swarm join --token ${token} ${addr}\n`;
 }

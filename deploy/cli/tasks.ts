@@ -1,21 +1,8 @@
+import { callApi } from '#proto/api/client.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
 import type { EngineClient } from './engine-client.ts';
 import { type ListOpts, printList } from './list.ts';
 import { humanAge } from './output.ts';
-
-export interface ApiTask {
-  readonly ID: string;
-  readonly ServiceID: string;
-  readonly Slot?: number;
-  readonly NodeID?: string;
-  readonly DesiredState: string;
-  readonly Status: { readonly State: string; readonly Timestamp: string; readonly Err?: string };
-  readonly Spec: { readonly ContainerSpec: { readonly Image: string } };
-}
-
-interface Named {
-  readonly ID: string;
-  readonly Spec: { readonly Name: string };
-}
 
 /** Prints the tasks that match the filters, newest of each slot first, as `docker service ps` does. */
 export async function printTasks(
@@ -24,12 +11,12 @@ export async function printTasks(
   opts: ListOpts,
 ): Promise<void> {
   const [tasks, services, nodes] = await Promise.all([
-    client.call<ApiTask[]>('GET', '/tasks', { query: { filters: JSON.stringify(filters) } }),
-    client.call<Named[]>('GET', '/services'),
-    client.call<{ ID: string; Description: { Hostname: string } }[]>('GET', '/nodes'),
+    callApi(client, 'GET /tasks', { query: { filters } }),
+    callApi(client, 'GET /services'),
+    callApi(client, 'GET /nodes'),
   ]);
   const serviceNames = new Map(services.map(({ ID, Spec }) => [ID, Spec.Name]));
-  const hostnames = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
+  const hostnames = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname ?? '']));
   tasks.sort(bySlotThenNewest);
   printList(opts, tasks, {
     headings: ['ID', 'NAME', 'IMAGE', 'NODE', 'DESIRED STATE', 'CURRENT STATE', 'ERROR'],
@@ -38,14 +25,14 @@ export async function printTasks(
   });
 }
 
-function bySlotThenNewest(a: ApiTask, b: ApiTask): number {
+function bySlotThenNewest(a: TaskJson, b: TaskJson): number {
   if (a.ServiceID !== b.ServiceID) return a.ServiceID < b.ServiceID ? -1 : 1;
   if ((a.Slot ?? 0) !== (b.Slot ?? 0)) return (a.Slot ?? 0) - (b.Slot ?? 0);
   return Date.parse(b.Status.Timestamp) - Date.parse(a.Status.Timestamp);
 }
 
 function rowOf(
-  { ID, ServiceID, Slot, NodeID, DesiredState, Status, Spec }: ApiTask,
+  { ID, ServiceID, Slot, NodeID, DesiredState, Status, Spec }: TaskJson,
   serviceNames: ReadonlyMap<string, string>,
   hostnames: ReadonlyMap<string, string>,
 ): string[] {

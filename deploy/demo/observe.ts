@@ -1,39 +1,12 @@
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson, ServiceJson, TaskJson } from '#proto/api/docker.ts';
 import type { EngineClient } from '../cli/engine-client.ts';
-
-/** The fields of the Engine API that the demonstration uses. */
-export interface ApiTask {
-  readonly ID: string;
-  readonly NodeID?: string;
-  readonly DesiredState: string;
-  readonly Status: { readonly State: string; readonly Err?: string };
-  readonly Spec: { readonly ContainerSpec: { readonly Image: string } };
-}
-
-export interface ApiNode {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly Spec: {
-    readonly Role: string;
-    readonly Availability: string;
-    readonly Labels?: Record<string, string>;
-  };
-  readonly Description: { readonly Hostname: string };
-  readonly Status: { readonly State: string };
-  readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
-}
-
-interface ApiService {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly Spec: { readonly Name: string; readonly TaskTemplate: object; readonly Mode: object };
-  readonly UpdateStatus?: { readonly State: string; readonly Message: string };
-}
 
 /** The state of the cluster as reported by one manager. */
 export interface Observation {
-  readonly nodes: readonly ApiNode[];
-  readonly service: ApiService | undefined;
-  readonly tasks: readonly ApiTask[];
+  readonly nodes: readonly NodeJson[];
+  readonly service: ServiceJson | undefined;
+  readonly tasks: readonly TaskJson[];
 }
 
 /** Reads the cluster's state from any manager that responds. */
@@ -54,10 +27,10 @@ export class Observer {
   /** Throws if no manager responds. */
   async look(serviceName: string): Promise<Observation> {
     this.#last = await this.any(async (client) => {
-      const filters = JSON.stringify({ name: { [serviceName]: true } });
+      const filters = { name: [serviceName] };
       const [nodes, services] = await Promise.all([
-        client.call<ApiNode[]>('GET', '/nodes'),
-        client.call<ApiService[]>('GET', '/services', { query: { filters } }),
+        callApi(client, 'GET /nodes'),
+        callApi(client, 'GET /services', { query: { filters } }),
       ]);
       const service = services.find(({ Spec }) => Spec.Name === serviceName);
       return { nodes, service, tasks: service === undefined ? [] : await tasksOf(client, service) };
@@ -82,13 +55,13 @@ export class Observer {
   }
 }
 
-function tasksOf(client: EngineClient, service: ApiService): Promise<ApiTask[]> {
-  const filters = JSON.stringify({ service: { [service.ID]: true } });
-  return client.call<ApiTask[]>('GET', '/tasks', { query: { filters } });
+function tasksOf(client: EngineClient, service: ServiceJson): Promise<TaskJson[]> {
+  const filters = { service: [service.ID] };
+  return callApi(client, 'GET /tasks', { query: { filters } });
 }
 
 /** Returns the running tasks on nodes that are up, without those that are shutting down. */
-export function runningTasks({ tasks, nodes }: Observation): ApiTask[] {
+export function runningTasks({ tasks, nodes }: Observation): TaskJson[] {
   const up = new Set(nodes.filter(({ Status }) => Status.State === 'ready').map(({ ID }) => ID));
   return tasks.filter(
     ({ Status, DesiredState, NodeID }) =>

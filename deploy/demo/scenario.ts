@@ -1,13 +1,15 @@
 import { writeFile } from 'node:fs/promises';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import type { EngineClient } from '../cli/engine-client.ts';
 import { clientOf, type LocalCluster } from '../local/cluster.ts';
 import { type LocalNode, METRICS_PORT, signalDaemon, startDaemon } from '../local/daemon.ts';
 import { journalSpec, readJournal } from './journal-service.ts';
 import type { LoadCounts } from './load.ts';
 import { LoadMeter } from './load-meter.ts';
-import { type ApiNode, isConverged, type Observation, Observer, runningTasks } from './observe.ts';
+import { isConverged, type Observation, Observer, runningTasks } from './observe.ts';
 import type { Project } from './project.ts';
 import { answers, HOST, type Site } from './site.ts';
 
@@ -158,7 +160,7 @@ export class Scenario implements AsyncDisposable {
   /** Throws until the first route has made the cluster create its authority. */
   async #site(): Promise<Site> {
     const { Certificate: root } = await this.#observer.any((client) =>
-      client.call<{ Certificate: string }>('GET', '/shoal/certificates/root'),
+      callApi(client, 'GET /shoal/certificates/root'),
     );
     return { host: HOST, root };
   }
@@ -244,7 +246,7 @@ export class Scenario implements AsyncDisposable {
   /** The service runs only on workers, so it starts on `source` while `target` is drained. */
   async #moveData(source: LocalNode, target: LocalNode): Promise<void> {
     const body = journalSpec(IMAGES.first);
-    await this.#observer.any((client) => client.call('POST', '/services/create', { body }));
+    await this.#observer.any((client) => callApi(client, 'POST /services/create', { body }));
     await this.#journalHas([source]);
     await this.#setAvailability(target, 'active');
     await this.#drain(source);
@@ -265,9 +267,9 @@ export class Scenario implements AsyncDisposable {
       );
   }
 
-  #setAvailability({ name }: LocalNode, Availability: 'active' | 'drain'): Promise<ApiNode> {
+  #setAvailability({ name }: LocalNode, Availability: 'active' | 'drain'): Promise<NodeJson> {
     return this.#observer.any(async (client) => {
-      const node = await client.call<ApiNode>('GET', `/nodes/${name}`);
+      const node = await callApi(client, 'GET /nodes/{id}', { id: name });
       await updateNode(client, node, { Availability });
       return node;
     });
@@ -288,13 +290,13 @@ export class Scenario implements AsyncDisposable {
   }
 }
 
-async function anyNode(client: EngineClient): Promise<ApiNode> {
-  const [node] = await client.call<ApiNode[]>('GET', '/nodes');
+async function anyNode(client: EngineClient): Promise<NodeJson> {
+  const [node] = await callApi(client, 'GET /nodes');
   if (node === undefined) throw new Error('the cluster has no nodes');
   return node;
 }
 
-async function updateNode(client: EngineClient, node: ApiNode, change: object): Promise<void> {
-  const query = { version: String(node.Version.Index) };
-  await client.call('POST', `/nodes/${node.ID}/update`, { query, body: { ...node.Spec, ...change } });
+async function updateNode(client: EngineClient, node: NodeJson, change: object): Promise<void> {
+  const query = { version: node.Version.Index };
+  await callApi(client, 'POST /nodes/{id}/update', { id: node.ID, query, body: { ...node.Spec, ...change } });
 }

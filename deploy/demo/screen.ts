@@ -1,7 +1,8 @@
 import { performance } from 'node:perf_hooks';
 import { styleText } from 'node:util';
 import { createLogUpdate } from 'log-update';
-import { type ApiTask, runningTasks } from './observe.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import { runningTasks } from './observe.ts';
 import { formatSeconds, versionsText } from './report.ts';
 import type { Phase, Progress } from './scenario.ts';
 
@@ -98,14 +99,14 @@ function duration(phase: Phase): string {
 function nodeLines({ observation, killed }: Progress): string[] {
   const running = new Set(runningTasks(observation).map(({ ID }) => ID));
   return [...observation.nodes]
-    .sort((a, b) => a.Description.Hostname.localeCompare(b.Description.Hostname))
+    .sort((a, b) => `${a.Description.Hostname}`.localeCompare(`${b.Description.Hostname}`))
     .map((node) => {
       const tasks = observation.tasks.filter(({ NodeID }) => NodeID === node.ID);
       const marks = tasks.map((task) => taskMark(task, running.has(task.ID))).join('');
       const role = node.ManagerStatus?.Leader ? 'leader' : node.Spec.Role;
       const state = node.Spec.Availability === 'active' ? node.Status.State : node.Spec.Availability;
       const note = node.Description.Hostname === killed ? ' (was killed)' : '';
-      const name = node.Description.Hostname.padEnd(4);
+      const name = `${node.Description.Hostname}`.padEnd(4);
       return `  ${name} ${styleText('dim', `${role.padEnd(8)}${state}${note}`.padEnd(30))} ${marks}`;
     });
 }
@@ -114,7 +115,7 @@ function nodeLines({ observation, killed }: Progress): string[] {
  * A dot for each replica: the colour shows the version, a hollow dot a starting or stopping task. Ended tasks have
  * none.
  */
-function taskMark({ Status, Spec }: ApiTask, running: boolean): string {
+function taskMark({ Status, Spec }: TaskJson, running: boolean): string {
   const colour = Spec.ContainerSpec.Image.startsWith('shoal-demo:2') ? 'magenta' : 'blue';
   if (running) return styleText(colour, '●');
   const ended = ['complete', 'shutdown', 'failed', 'rejected', 'orphaned', 'remove'].includes(Status.State);

@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { callApi } from '#proto/api/client.ts';
 import { EngineClient } from '../cli/engine-client.ts';
 import { removeIfEmpty } from '../node/config/own-files.ts';
 import { type ExitListener, type LocalNode, startDaemon, stopDaemon } from './daemon.ts';
@@ -114,13 +115,13 @@ function plannedNodes(opts: UpOpts, lan: Lan): LocalNode[] {
 async function form(cluster: LocalCluster, opts: UpOpts): Promise<void> {
   const [first, ...others] = cluster.nodes;
   if (first === undefined) throw new Error('a cluster needs at least one manager');
-  await clientOf(first).call('POST', '/swarm/init', {
+  await callApi(clientOf(first), 'POST /swarm/init', {
     body: { ListenAddr: `0.0.0.0:${CONTROL_PORT}`, AdvertiseAddr: first.address, Spec: {} },
   });
   opts.progress?.('cluster initialised');
-  const { JoinTokens: tokens } = await clientOf(first).call<SwarmInfo>('GET', '/swarm');
+  const { JoinTokens: tokens } = await callApi(clientOf(first), 'GET /swarm');
   const join = (node: LocalNode): Promise<unknown> =>
-    clientOf(node).call('POST', '/swarm/join', {
+    callApi(clientOf(node), 'POST /swarm/join', {
       body: {
         ListenAddr: `0.0.0.0:${CONTROL_PORT}`,
         AdvertiseAddr: node.address,
@@ -139,7 +140,7 @@ async function untilReady({ nodes }: LocalCluster): Promise<void> {
   const [first] = nodes as [LocalNode];
   const untilMs = Date.now() + READY_MS_MAX;
   for (;;) {
-    const known = await clientOf(first).call<NodeView[]>('GET', '/nodes');
+    const known = await callApi(clientOf(first), 'GET /nodes');
     const ready = known.filter(({ Status }) => Status.State === 'ready');
     const names = new Set(ready.map(({ Description }) => Description.Hostname));
     const missing = nodes.map(({ name }) => name).filter((name) => !names.has(name));
@@ -148,15 +149,6 @@ async function untilReady({ nodes }: LocalCluster): Promise<void> {
       throw new Error(`joined, but not up after ${READY_MS_MAX / 1000} s: ${missing.join(', ')}`);
     await sleep(POLL_EVERY_MS);
   }
-}
-
-interface NodeView {
-  readonly Status: { readonly State: string };
-  readonly Description: { readonly Hostname: string };
-}
-
-interface SwarmInfo {
-  readonly JoinTokens: { readonly Manager: string; readonly Worker: string };
 }
 
 async function save(cluster: LocalCluster): Promise<void> {

@@ -1,4 +1,4 @@
-import type { CodeView } from '#manager/access/login/views.ts';
+import { callApi } from '#proto/api/client.ts';
 import { CERTIFICATE_NOTE, consoleLink } from '../cli/access/browser.ts';
 import { settledStatus } from '../cli/access/port.ts';
 import { clientOf } from './cluster.ts';
@@ -7,7 +7,7 @@ import type { LocalNode } from './daemon.ts';
 /** Turns the HTTPS port on, and waits until the managers listen. Only this machine reaches their addresses. */
 export async function enableConsole(manager: LocalNode): Promise<void> {
   const client = clientOf(manager);
-  await client.call('POST', '/shoal/access/port/enable', { body: {} });
+  await callApi(client, 'POST /shoal/access/port/enable', { body: {} });
   const failed = (await settledStatus(client)).Managers.find(({ State }) => State !== 'listening');
   if (failed !== undefined)
     throw new Error(`${failed.Hostname} does not serve the console: ${failed.Message}`);
@@ -15,7 +15,7 @@ export async function enableConsole(manager: LocalNode): Promise<void> {
 
 /** Returns an address that logs one browser in as the administrator. */
 export async function linkTo(manager: LocalNode): Promise<string> {
-  const { Code } = await clientOf(manager).call<CodeView>('POST', '/shoal/access/links');
+  const { Code } = await callApi(clientOf(manager), 'POST /shoal/access/links');
   return consoleLink(manager.address, 'code', Code);
 }
 

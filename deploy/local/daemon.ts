@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, open, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { requestOf } from '#proto/api/client.ts';
 import { EngineClient } from '../cli/engine-client.ts';
 import { namespaceOf } from './lan.ts';
 import { runCommand } from './run.ts';
@@ -94,7 +95,7 @@ async function answers(node: LocalNode): Promise<void> {
   const untilMs = Date.now() + START_WAIT_MS;
   for (;;) {
     try {
-      return void (await client.open('GET', '/_ping')).resume();
+      return void (await client.open(...requestOf('GET /_ping'))).resume();
     } catch (error) {
       if (Date.now() > untilMs) throw error;
     }

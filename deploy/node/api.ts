@@ -23,11 +23,11 @@ import { buildkitRoutes } from '#agent/buildkit/upgrade.ts';
 import type { BuilderModules } from '#agent/core/build/build.ts';
 import { BuildCache } from '#agent/core/build/cache/build-cache.ts';
 import { CacheFolders } from '#agent/core/build/cache/folders.ts';
+import { implement } from '#proto/api/routes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { DISK_ROUTE } from '#proto/http/task-relay.ts';
+import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { type BuilderSetting, buildCacheRules } from './config/build-cache-rules.ts';
@@ -83,15 +83,10 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...metricsRoutes(scrape),
     ...connectionRoutes(engine.modules.net),
     ...networkRoutes({ engine, cluster }),
-    route(
-      DISK_ROUTE,
-      'engine',
-      async ({ version }) => {
-        const { measureDisk } = await import('./data-root/usage.ts');
-        return json(await measureDisk({ engine, images: imageInfo }, version));
-      },
-      'Returns what fills the disk of this node, with the largest items.',
-    ),
+    implement('GET /shoal/disk', async ({ version }) => {
+      const { measureDisk } = await import('./data-root/usage.ts');
+      return json(await measureDisk({ engine, images: imageInfo }, version));
+    }),
   ];
   const guarded = guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() });
   return [

@@ -1,4 +1,4 @@
-import type { ReceiverView } from './replies.ts';
+import type { ReceiverView } from '#proto/api/alerts.ts';
 
 /** Returns what a receiver gets, such as `errors of shop`. */
 export function receiverScopeText({ IntervalSeconds, Level, Projects }: ReceiverView): string {

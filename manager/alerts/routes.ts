@@ -1,9 +1,6 @@
-import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
-import { PROBLEM_KINDS } from '#proto/types/problem.ts';
+import type { AddedReceiverView, AddedSilenceView } from '#proto/api/alerts.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
 import {
   decodeBody,
   type Field,
@@ -12,11 +9,16 @@ import {
   textField,
   textListField,
   word,
-} from '../api/convert/fields.ts';
+} from '#proto/api/specs/fields.ts';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
+import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
+import { PROBLEM_KINDS } from '#proto/types/problem.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
 import { callOf, testMessage } from './delivery/messages.ts';
-import type { AddedReceiverView, AddedSilenceView } from './replies.ts';
 import { findReceiver, type ReceiverRequest, type SilenceRequest } from './settings.ts';
 import { isSubjectName } from './subjects.ts';
 import { alertViews, receiverView, silenceView } from './view.ts';
@@ -25,7 +27,7 @@ function oneOf<Word extends string>(what: string, words: readonly Word[]): Field
   return word(words, () => `unknown ${what}: expected one of ${words.join(', ')}`);
 }
 
-const receiverRequest = objectField<ReceiverRequest>({
+const receiverRequest = objectField<ReceiverRequest, BodyOf<'POST /shoal/alert-receivers'>>({
   name: ['Name', textField],
   url: ['URL', textField],
   format: ['Format', oneOf('format', RECEIVER_FORMATS)],
@@ -34,7 +36,7 @@ const receiverRequest = objectField<ReceiverRequest>({
   intervalSeconds: ['IntervalSeconds', givenCountField],
 });
 
-const silenceRequest = objectField<SilenceRequest>({
+const silenceRequest = objectField<SilenceRequest, BodyOf<'POST /shoal/alert-silences'>>({
   name: ['Name', textField],
   project: ['Project', textField],
   kind: ['Kind', oneOf('kind of alerts', PROBLEM_KINDS)],
@@ -44,11 +46,9 @@ const silenceRequest = objectField<SilenceRequest>({
 
 export function alertRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/alerts',
-      'view',
       handlers.reads((view) => json(alertViews(view, clock.wallMs()))),
-      'Lists the open alerts, then those that have ended within a week.',
     ),
     ...receiverRoutes(handlers, clock),
     ...silenceRoutes(handlers),
@@ -57,57 +57,40 @@ export function alertRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModule
 
 function receiverRoutes({ reads, writes }: Handlers, clock: Clock): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/alert-receivers',
-      'administer',
       reads((view) => json([...view.alertReceivers.all()].map(receiverView))),
-      'Lists the receivers of alerts, without their addresses.',
     ),
-    route(
-      'POST /shoal/alert-receivers',
-      'administer',
-      writes(addReceiver),
-      'Adds the receiver `Name` at `URL`, with optional `Format`, `Projects`, `Level` and `IntervalSeconds`. Only this reply has the `Secret` of its signatures.',
-    ),
-    route(
+    implement('POST /shoal/alert-receivers', writes(addReceiver)),
+    implement(
       'POST /shoal/alert-receivers/{name}/test',
-      'administer',
       writes((manager, request) => testReceiver(manager, request, clock.wallMs())),
-      'Sends a test message from the leader, and fails unless the receiver accepts it.',
     ),
-    route(
+    implement(
       'DELETE /shoal/alert-receivers/{name}',
-      'administer',
       writes(({ control }, { ref }) => control.alerts.removeReceiver(ref).then(() => emptyReply())),
-      'Removes a receiver.',
     ),
   ];
 }
 
 function silenceRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/alert-silences',
-      'administer',
       reads((view) => json([...view.alertSilences.all()].map(silenceView))),
-      'Lists the silences.',
     ),
-    route(
-      'POST /shoal/alert-silences',
-      'administer',
-      writes(addSilence),
-      'Holds back for `Seconds` the alerts that match `Name`, `Project` and `Kind`; without these, all. Takes a `Comment`.',
-    ),
-    route(
+    implement('POST /shoal/alert-silences', writes(addSilence)),
+    implement(
       'DELETE /shoal/alert-silences/{id}',
-      'administer',
       writes(({ control }, { ref }) => control.alerts.removeSilence(ref).then(() => emptyReply())),
-      'Ends a silence.',
     ),
   ];
 }
 
-async function addReceiver({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function addReceiver(
+  { control }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/alert-receivers'>> {
   const receiver = await control.alerts.addReceiver(
     decodeBody(receiverRequest, await request.json<unknown>()),
   );
@@ -121,7 +104,7 @@ async function testReceiver(
   manager: ManagerApiModules,
   { ref, signal }: ApiRequest,
   nowMs: number,
-): Promise<Reply> {
+): Promise<Answer<'POST /shoal/alert-receivers/{name}/test'>> {
   const view = manager.store.view();
   const receiver = findReceiver(view, ref);
   const { id, format, secret } = receiver;
@@ -133,7 +116,10 @@ async function testReceiver(
   return emptyReply();
 }
 
-async function addSilence({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function addSilence(
+  { control, store }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/alert-silences'>> {
   const wanted = decodeBody(silenceRequest, await request.json<unknown>());
   const silence = await control.alerts.addSilence(wanted, request.caller.name);
   request.note({ object: silence.id });

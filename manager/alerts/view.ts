@@ -1,10 +1,10 @@
+import type { AlertView, ListedAlertView, ReceiverView, SilenceView } from '#proto/api/alerts.ts';
 import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { receiverProblemOf } from '../status/problems/receivers.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 import { silenceOf } from './plan/audience.ts';
-import type { AlertView, ListedAlertView, ReceiverView, SilenceView } from './replies.ts';
 
 /** Returns the open alerts, then the ended ones, each with the newest first. */
 export function alertViews(view: StoreView, nowMs: number): ListedAlertView[] {

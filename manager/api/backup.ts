@@ -1,8 +1,10 @@
+import type { BackupHeader } from '#proto/api/managers.ts';
+import { BACKUP_TYPE } from '#proto/api/managers.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest, Reply } from '#proto/http/types.ts';
 import { boolQuery, streamReply } from '#proto/http/types.ts';
-import type { ClusterId, NodeId } from '#proto/types/ids.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { LeaderlessTimer } from '../consensus/client/leaderless-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
@@ -14,28 +16,9 @@ import { freshView } from './handlers.ts';
  * A backup consists of one line of JSON (BackupHeader) and a snapshot of the store, which marks its own end.
  */
 
-export const BACKUP_TYPE = 'application/x-shoal-backup';
 const FORMAT = 1;
 const LINE_BYTES_MAX = 64 * 1024;
 const NEWLINE = 10;
-
-/** The first line of a backup. */
-export interface BackupHeader {
-  readonly Format: number;
-  readonly ClusterID: ClusterId;
-  readonly CreatedAt: string;
-  /** The manager that wrote the backup. */
-  readonly NodeID: NodeId;
-  readonly Version: string;
-  /** Index of the last log entry in the backup, and the Raft term at that time. */
-  readonly Index: number;
-  readonly Term: number;
-  /** Greater than all Raft ids used in the original group. */
-  readonly NextRaftID: number;
-  readonly Counts: Readonly<Record<'Nodes' | 'Services' | 'Networks' | 'Tasks', number>>;
-  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. */
-  readonly Secrets?: 'included' | 'left out';
-}
 
 export interface BackupModules {
   readonly nodeId: NodeId;

@@ -7,7 +7,7 @@ import { ACCESS, caller as callerConverter } from '#proto/convert/access/caller.
 import type { HttpCall, HttpReply } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { readAll, readJson } from '#proto/http/body.ts';
-import { callApi, streamOf } from '#proto/http/call.ts';
+import { answerCall, streamOf } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { ApiHandler, ApiRequest, Reply } from '#proto/http/types.ts';
 import { withVersionAtMost } from '#proto/http/version.ts';
@@ -147,7 +147,7 @@ export function controlService(
       const body = Buffer.from(call.body);
       const facts: AuditFacts = {};
       const note = (more: AuditFacts): void => void Object.assign(facts, more);
-      const reply = await callApi(
+      const reply = await answerCall(
         api,
         { ...call, body, caller, note, forwardedBy: peer?.nodeId ?? '' },
         signal,

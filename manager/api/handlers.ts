@@ -15,44 +15,51 @@ export interface Handlers {
    * For requests that only read. Any manager answers them, with a view that contains all acknowledged writes. With
    * `?stale=1` it answers from its own state without a quorum and marks the reply as stale.
    */
-  reads(
-    handle: (view: StoreView, request: ApiRequest, manager: ManagerApiModules) => Promise<Reply> | Reply,
-  ): ApiHandler;
+  reads<Answer extends Reply>(
+    handle: (view: StoreView, request: ApiRequest, manager: ManagerApiModules) => Promise<Answer> | Answer,
+  ): ApiHandler<Answer>;
   /** For requests that change the cluster. Runs on the leader. */
-  writes(handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Reply>): ApiHandler;
+  writes<Answer extends Reply>(
+    handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Answer>,
+  ): ApiHandler<Answer>;
 }
 
 export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>): Handlers {
   return {
     reads: (handle) => async (request) => {
       const manager = requireManager(modules);
-      const answer = (view: StoreView): Promise<Reply> =>
+      const answer = (view: StoreView) =>
         asCaller(manager, request, (own) =>
           handle(scopedView(view, request.caller, request.action), request, own),
         );
       if (boolQuery(request.query, 'stale')) return markedStale(await answer(manager.store.view()));
       return answer(await freshView(manager, modules.clock, request.signal));
     },
-    writes: (handle) => async (request) => {
-      const manager = requireManager(modules);
-      const { clock } = modules;
-      const onLeader = async (own: ApiRequest): Promise<Reply> => {
-        // A new leader may not have applied all committed entries yet.
-        await freshView(manager, clock, own.signal);
-        return asCaller(manager, own, (scoped) => handle(scoped, own));
-      };
-      return handleOnLeader({ ...manager, clock }, request, onLeader).catch(async (error: unknown) => {
-        throw withDockerText(await withQuorumReason(error, manager));
-      });
-    },
+    writes:
+      <Answer extends Reply>(handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Answer>) =>
+      async (request: ApiRequest) => {
+        const manager = requireManager(modules);
+        const { clock } = modules;
+        const onLeader = async (own: ApiRequest): Promise<Reply> => {
+          // A new leader may not have applied all committed entries yet.
+          await freshView(manager, clock, own.signal);
+          return asCaller(manager, own, (scoped) => handle(scoped, own));
+        };
+        // A forwarded reply has the bytes of the leader's answer.
+        return (handleOnLeader({ ...manager, clock }, request, onLeader) as Promise<Answer>).catch(
+          async (error: unknown) => {
+            throw withDockerText(await withQuorumReason(error, manager));
+          },
+        );
+      },
   };
 }
 
-async function asCaller(
+async function asCaller<Answer>(
   manager: ManagerApiModules,
   request: ApiRequest,
-  handle: (scoped: ManagerApiModules) => Promise<Reply> | Reply,
-): Promise<Reply> {
+  handle: (scoped: ManagerApiModules) => Promise<Answer> | Answer,
+): Promise<Answer> {
   try {
     return await handle(managerFor(manager, request));
   } catch (error) {
@@ -61,7 +68,7 @@ async function asCaller(
 }
 
 /** Adds the header that marks a reply as possibly outdated. */
-function markedStale(reply: Reply): Reply {
+function markedStale<Answer extends Reply>(reply: Answer): Answer {
   return reply.kind === 'json' || reply.kind === 'bytes'
     ? { ...reply, headers: { ...reply.headers, 'shoal-stale': 'true' } }
     : reply;

@@ -1,4 +1,6 @@
-import { type Route, route } from '#proto/http/router.ts';
+import { implement } from '#proto/api/routes.ts';
+import type { ServiceLoadView, TaskLoadView } from '#proto/api/services.ts';
+import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
@@ -7,46 +9,21 @@ import { findService } from '../control/lookup.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
 import { describeSleep } from '../orchestrator/autoscale/idleness.ts';
 import { getsRequests } from '../orchestrator/autoscale/settings.ts';
-import { type ScalingView, scalingView } from '../orchestrator/autoscale/view.ts';
+import { scalingView } from '../orchestrator/autoscale/view.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
-
-/** The resource usage of a service's running tasks; the reply of GET /shoal/services/{id}/load. */
-export interface ServiceLoadView {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Tasks: readonly TaskLoadView[];
-  /** Present if the service is autoscaled. */
-  readonly Scaling?: ScalingView;
-  /** Present if the service scales to zero: whether it sleeps, or why it does not. */
-  readonly Sleep?: string;
-}
-
-/** The load of one task. Values are absent if its node has sent none for 30 seconds, or has measured it only once. */
-export interface TaskLoadView {
-  readonly ID: string;
-  readonly Slot: number;
-  readonly Node: string;
-  readonly NanoCPUs?: number;
-  readonly MemoryBytes?: number;
-  readonly ConnectionsPerSecond?: number;
-  /** Present if the service has routes. */
-  readonly RequestsPerSecond?: number;
-}
 
 /** Returns the routes for measured load. They run on the leader, because only the leader has the measurements. */
 export function loadRoutes({ writes }: Handlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/services/{id}/load',
-      'view',
       writes(async ({ store, loads, requests }, request) => {
         const view = store.view();
         const service = findService(view, request.ref);
         const Sleep = requests && describeSleep(view, service, requests);
         return json({ ...serviceLoad(view, loads, service), ...(Sleep !== undefined && { Sleep }) });
       }),
-      'Returns what the running tasks of a service use, and how it follows its load.',
     ),
   ];
 }

@@ -1,3 +1,4 @@
+import { type Answer, implement } from '#proto/api/routes.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { parseUserPattern } from '#proto/base/user-pattern.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -20,18 +21,8 @@ export function logRoutes({ reads }: Handlers): Route[] {
   return [
     route('GET /services/{id}/logs', 'logs', reads(ofService)),
     route('GET /tasks/{id}/logs', 'logs', reads(ofTask)),
-    route(
-      'GET /shoal/logs',
-      'logs',
-      reads(ofCluster),
-      'The output of tasks, also of removed ones, as lines of JSON in order of time. Each `name` selects a service, stack or task; `text`, `regex`, `ignore-case` and each `field` select lines; `follow`, `since`, `until` and `tail` are those of logs.',
-    ),
-    route(
-      'GET /shoal/access-log',
-      'logs',
-      reads(ofRoutes),
-      'The requests that all ingress nodes have served, as lines of JSON. `name` selects a service or a host; `follow`, `since`, `until` and `tail` are those of logs.',
-    ),
+    implement('GET /shoal/logs', reads(ofCluster)),
+    implement('GET /shoal/access-log', reads(ofRoutes)),
   ];
 }
 
@@ -53,7 +44,7 @@ function ofCluster(
   _view: StoreView,
   { query, caller, signal }: ApiRequest,
   { logs }: ManagerApiModules,
-): Reply {
+): Answer<'GET /shoal/logs'> {
   const range = clusterRangeOf(query);
   if (range.follow && range.untilNs !== undefined)
     throw invalid('follow and until exclude each other: leave out one');
@@ -104,7 +95,11 @@ function clusterRangeOf(query: URLSearchParams): LogRange {
   return range;
 }
 
-function ofRoutes(view: StoreView, { query, signal }: ApiRequest, { logs }: ManagerApiModules): Reply {
+function ofRoutes(
+  view: StoreView,
+  { query, signal }: ApiRequest,
+  { logs }: ManagerApiModules,
+): Answer<'GET /shoal/access-log'> {
   const range = clusterRangeOf(query);
   if (!swarmSettingsOf(view.cluster?.spec).accessLog)
     throw invalid(

@@ -1,3 +1,4 @@
+import { implement } from '#proto/api/routes.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
@@ -100,12 +101,5 @@ export function networkKeyRoutes({ writes }: Handlers): Route[] {
   const rotate = writes(async ({ control }, request) =>
     json({ Id: await control.networks.rotateKeys(request.ref) }),
   );
-  return [
-    route(
-      'POST /networks/{id}/rotate-keys',
-      'administer',
-      rotate,
-      'Starts a rotation of the keys of an encrypted network.',
-    ),
-  ];
+  return [implement('POST /networks/{id}/rotate-keys', rotate)];
 }

@@ -1,9 +1,12 @@
+import { BACKUP_TYPE } from '#proto/api/managers.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
+import { booleanField, decodeBody, objectField } from '#proto/api/specs/fields.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
-import { BACKUP_TYPE, type BackupModules, backup } from './backup.ts';
-import { booleanField, decodeBody, objectField } from './convert/fields.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
+import { type BackupModules, backup } from './backup.ts';
 import { raftView } from './convert/raft-view.ts';
 import { restoreRequest } from './convert/swarm-requests.ts';
 import type { OperatorLifecycle } from './lifecycle.ts';
@@ -26,45 +29,23 @@ export interface OperatorApiModules {
 
 export function operatorRoutes(modules: OperatorApiModules): Route[] {
   return [
-    route(
-      'GET /shoal/raft',
-      'view',
-      (request) => raft(modules, request),
-      'Returns the state of the managers, also without a quorum.',
+    implement('GET /shoal/openapi.json', async () =>
+      json((await import('#proto/gen/openapi.json', { with: { type: 'json' } })).default),
     ),
-    route(
-      'GET /shoal/backup',
-      'administer',
-      (request) => backup(requireManager(modules), request, modules.clock),
-      'Streams an unencrypted backup: a line of JSON, then the state; `?secrets=0` omits secrets.',
-    ),
-    route(
-      'POST /shoal/restore',
-      'administer',
-      (request) => restore(modules, request),
-      'Restores the backup in the body (`application/x-shoal-backup`); `?AdvertiseAddr=…&ListenAddr=…`.',
-    ),
-    route(
-      'POST /shoal/rotate-key',
-      'administer',
-      () => rotateKey(modules),
-      'Gives this manager a new data key, and answers when it is done.',
-    ),
-    route(
-      'POST /shoal/recover',
-      'administer',
-      (request) => recover(modules, request),
-      'Continues with this manager alone; the body is `{"DryRun": false, "Force": false}`.',
-    ),
+    implement('GET /shoal/raft', (request) => raft(modules, request)),
+    implement('GET /shoal/backup', (request) => backup(requireManager(modules), request, modules.clock)),
+    implement('POST /shoal/restore', (request) => restore(modules, request)),
+    implement('POST /shoal/rotate-key', () => rotateKey(modules)),
+    implement('POST /shoal/recover', (request) => recover(modules, request)),
   ];
 }
 
-async function raft(modules: OperatorApiModules, { signal }: ApiRequest): Promise<Reply> {
+async function raft(modules: OperatorApiModules, { signal }: ApiRequest): Promise<Answer<'GET /shoal/raft'>> {
   return json(raftView(await collectRaftReport(requireManager(modules), signal)));
 }
 
 /** Replaces the encryption key of this manager's disk state. Every manager has its own key. */
-async function rotateKey(modules: OperatorApiModules): Promise<Reply> {
+async function rotateKey(modules: OperatorApiModules): Promise<Answer<'POST /shoal/rotate-key'>> {
   const { nodeId } = requireManager(modules);
   await modules.lifecycle.rotateKey();
   return json({ NodeID: nodeId });
@@ -74,7 +55,7 @@ async function rotateKey(modules: OperatorApiModules): Promise<Reply> {
 async function restore(
   { lifecycle }: OperatorApiModules,
   { query, headers, body }: ApiRequest,
-): Promise<Reply> {
+): Promise<Answer<'POST /shoal/restore'>> {
   if (headers['content-type'] !== BACKUP_TYPE) {
     throw invalid(`a backup of type ${BACKUP_TYPE} is expected`);
   }
@@ -88,13 +69,16 @@ interface RecoverRequest {
   readonly dryRun?: boolean;
 }
 
-const recoverRequest = objectField<RecoverRequest>({
+const recoverRequest = objectField<RecoverRequest, BodyOf<'POST /shoal/recover'>>({
   force: ['Force', booleanField],
   dryRun: ['DryRun', booleanField],
 });
 
 /** Returns the steps taken. Throws FAILED_PRECONDITION with the reason if recovery is not advisable. */
-async function recover(modules: OperatorApiModules, request: ApiRequest): Promise<Reply> {
+async function recover(
+  modules: OperatorApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/recover'>> {
   const { force = false, dryRun = false } = decodeBody(recoverRequest, await request.json<unknown>());
   const { refusals, steps } = recoveryPlan(await collectRaftReport(requireManager(modules), request.signal));
   if (dryRun) return json({ Refusals: refusals, Steps: steps });

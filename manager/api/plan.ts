@@ -1,25 +1,6 @@
-import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
-import { Mutex } from '#proto/base/mutex.ts';
-import { seededRandom } from '#proto/base/random.ts';
-import { dispatchCall } from '#proto/http/call.ts';
-import type { Api } from '#proto/http/dispatch.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
-import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { scopedView } from '../access/projects/scoped-view.ts';
-import { findNode } from '../control/lookup.ts';
-import { forecast } from '../leader/forecast.ts';
-import { newObstacles } from '../leader/volume-forecast.ts';
-import {
-  type ObjectPlan,
-  objectDifferences,
-  type ServicePlan,
-  serviceDifference,
-} from '../orchestrator/plan-difference.ts';
-import { type VolumePlan, volumeDifferences } from '../orchestrator/volumes/difference.ts';
-import { drainWarnings } from '../orchestrator/volumes/host-folders.ts';
-import type { Change } from '../store/changes.ts';
-import type { StoreCopy, StoreView } from '../store/view.ts';
+import type { PlanView, ServicePlan } from '#proto/api/plans.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
 import {
   booleanField,
   decodeBody,
@@ -27,7 +8,24 @@ import {
   objectField,
   textField,
   textListField,
-} from './convert/fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import { seededRandom } from '#proto/base/random.ts';
+import { dispatchCall } from '#proto/http/call.ts';
+import type { Api } from '#proto/http/dispatch.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import { scopedView } from '../access/projects/scoped-view.ts';
+import { findNode } from '../control/lookup.ts';
+import { forecast } from '../leader/forecast.ts';
+import { newObstacles } from '../leader/volume-forecast.ts';
+import { objectDifferences, serviceDifference } from '../orchestrator/plan-difference.ts';
+import { volumeDifferences } from '../orchestrator/volumes/difference.ts';
+import { drainWarnings } from '../orchestrator/volumes/host-folders.ts';
+import type { Change } from '../store/changes.ts';
+import type { StoreCopy, StoreView } from '../store/view.ts';
 import type { Handlers } from './handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from './manager.ts';
 import { managerViews } from './nodes.ts';
@@ -52,7 +50,7 @@ interface PlanRequest {
   readonly repliesOnly?: boolean;
 }
 
-const planRequest = objectField<PlanRequest>({
+const planRequest = objectField<PlanRequest, BodyOf<'POST /shoal/plan'>>({
   requests: [
     'Requests',
     listField(
@@ -67,21 +65,6 @@ const planRequest = objectField<PlanRequest>({
   nodesDown: ['NodesDown', textListField],
   repliesOnly: ['RepliesOnly', booleanField],
 });
-
-/** The reply of POST /shoal/plan. */
-export interface PlanView {
-  /** The JSON texts with which the requests would be answered. */
-  readonly Replies: readonly string[];
-  /** Networks, secrets and configs. */
-  readonly Objects: readonly ObjectPlan[];
-  readonly Services: readonly ServicePlan[];
-  /** Absent if no followed volume is affected. */
-  readonly Volumes?: readonly VolumePlan[];
-  /** False if the forecast ended before every service had converged. */
-  readonly Complete: boolean;
-  /** Warnings about the managers, such as the loss of their quorum. */
-  readonly Warnings?: readonly string[];
-}
 
 /** Maximum number of queued plans. Plans are computed one at a time, because each can take seconds of CPU time. */
 export const PLANS_WAITING_MAX = 20;
@@ -109,11 +92,9 @@ export function planRoutes(
     permits: modules.permits,
   });
   return [
-    route(
+    implement(
       'POST /shoal/plan',
-      'deploy',
       reads((_view, request, manager) => mutex.run(() => plan(request, manager, apiOf))),
-      'Forecasts the effects of `Requests` (`Method`, `Path`, `Body`, `UserAgent`) and `NodesDown`; changes nothing.',
     ),
   ];
 }
@@ -122,7 +103,7 @@ async function plan(
   request: ApiRequest,
   manager: ManagerApiModules,
   apiOf: (manager: ManagerApiModules) => Api,
-): Promise<Reply> {
+): Promise<Answer<'POST /shoal/plan'>> {
   const {
     requests = [],
     nodesDown = [],
@@ -162,7 +143,7 @@ async function plan(
       ...toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
       ...drainWarnings(before, after),
     ],
-  } satisfies PlanView);
+  });
 }
 
 export function serviceDifferences(

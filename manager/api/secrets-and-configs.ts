@@ -1,9 +1,10 @@
+import { implement } from '#proto/api/routes.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
 import { matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import { findSecretOrConfig } from '../control/lookup.ts';
-import { decodeBody } from './convert/fields.ts';
 import {
   type SecretOrConfigKind,
   secretOrConfigSpec,
@@ -57,17 +58,10 @@ function routesOf({ reads, writes }: Handlers, kind: SecretOrConfigKind): Route[
     route(`POST /${kind}s/create`, 'deploy', create),
     route(`GET /${kind}s/{id}`, 'view', inspect),
     route(`POST /${kind}s/{id}/update`, 'deploy', update),
-    route(
-      `POST /${kind}s/{id}/rotate`,
-      'deploy',
-      rotate,
-      `Replaces the \`Data\` of a ${kind}, and updates the services that use it.`,
-    ),
-    route(
+    implement(`POST /${kind}s/{id}/rotate`, rotate),
+    implement(
       `GET /shoal/${kind}s`,
-      'view',
       reads((view) => json(useViews(view, kind))),
-      `Lists the ${kind}s with their projects and what uses them, without their data.`,
     ),
     route(`DELETE /${kind}s/{id}`, 'deploy', remove),
   ];

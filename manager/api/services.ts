@@ -1,3 +1,7 @@
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
+import { decodeBody, objectField, textField, textListField } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -8,10 +12,8 @@ import { findService } from '../control/lookup.ts';
 import type { AuthSource } from '../control/registry-auth.ts';
 import type { ServiceRequestOpts } from '../control/services.ts';
 import type { OneOffCommand } from '../orchestrator/one-offs/spec.ts';
-import { decodeBody, objectField, textField, textListField } from './convert/fields.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
-import { serviceSpec } from './convert/service-spec.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 import type { ManagerApiModules } from './manager.ts';
 import { inspectService, listServices } from './service-reads.ts';
@@ -23,18 +25,8 @@ export function serviceRoutes({ reads, writes }: Handlers): Route[] {
     route('GET /services/{id}', 'view', reads(inspectService)),
     route('POST /services/{id}/update', 'deploy', writes(update)),
     route('DELETE /services/{id}', 'deploy', writes(remove)),
-    route(
-      'POST /shoal/services/{id}/rebalance',
-      'deploy',
-      writes(rebalance),
-      'Spreads the running tasks of a service again.',
-    ),
-    route(
-      'POST /shoal/services/{id}/run',
-      'deploy',
-      writes(run),
-      'Creates a job that runs `Args` once like a task of the service; `Entrypoint`, `Env`, `User` and `Dir` are optional.',
-    ),
+    implement('POST /shoal/services/{id}/rebalance', writes(rebalance)),
+    implement('POST /shoal/services/{id}/run', writes(run)),
   ];
 }
 
@@ -72,12 +64,15 @@ async function remove({ control }: ManagerApiModules, request: ApiRequest): Prom
   return emptyReply(200);
 }
 
-async function rebalance({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function rebalance(
+  { control }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/services/{id}/rebalance'>> {
   await control.rollouts.rebalance(request.ref);
   return emptyReply(200);
 }
 
-const oneOffCommand = objectField<OneOffCommand>({
+const oneOffCommand = objectField<OneOffCommand, BodyOf<'POST /shoal/services/{id}/run'>>({
   entrypoint: ['Entrypoint', textListField],
   args: ['Args', textListField],
   env: ['Env', textListField],
@@ -85,7 +80,10 @@ const oneOffCommand = objectField<OneOffCommand>({
   dir: ['Dir', textField],
 });
 
-async function run({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function run(
+  { control }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/services/{id}/run'>> {
   const command = decodeBody(oneOffCommand, await request.json<unknown>());
   const { id, warnings } = await control.services.createOneOff(request.ref, command);
   return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);

@@ -1,10 +1,10 @@
+import { decodeBody, objectField, textField } from '#proto/api/specs/fields.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { formatUnlockKey, parseUnlockKey } from '../ca/unlock-key.ts';
 import type { StoreView } from '../store/view.ts';
-import { decodeBody, objectField, textField } from './convert/fields.ts';
 import { initRequest, joinRequest } from './convert/swarm-requests.ts';
 import { swarmUpdateRequest, swarmView } from './convert/swarm-spec.ts';
 import { type Handlers, versionQuery } from './handlers.ts';

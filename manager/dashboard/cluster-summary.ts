@@ -1,3 +1,4 @@
+import type { ProblemView, ServiceHealth, ServiceStatusView } from '#proto/api/observing.ts';
 import { assert } from '#proto/base/assert.ts';
 import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
@@ -5,8 +6,6 @@ import type { Node, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
 import { findProblems } from '../status/problems/find.ts';
-import type { ProblemView, ServiceStatusView } from '../status/replies.ts';
-import type { ServiceHealth } from '../status/service-health.ts';
 import { statusView } from '../status/view.ts';
 import type { StoreView } from '../store/view.ts';
 

@@ -1,3 +1,5 @@
+import type { NetworkJson, ServiceJson, TaskJson } from '#proto/api/docker.ts';
+
 /** One node's load-balancing state for a task. */
 export interface TaskConnections {
   readonly TaskID: string;
@@ -9,31 +11,12 @@ export interface TaskConnections {
 
 /** Engine API data about a service and its tasks, nodes and networks. */
 export interface PathFacts {
-  readonly service: {
-    readonly ID: string;
-    readonly Spec: { readonly Name: string };
-    readonly Endpoint?: {
-      readonly Ports?: readonly {
-        readonly Protocol: string;
-        readonly TargetPort: number;
-        readonly PublishedPort?: number;
-        readonly PublishMode: string;
-      }[];
-      readonly VirtualIPs?: readonly { readonly NetworkID: string; readonly Addr: string }[];
-    };
-  };
-  readonly tasks: readonly {
-    readonly ID: string;
-    readonly Slot?: number;
-    readonly NodeID?: string;
+  readonly service: Pick<ServiceJson, 'ID' | 'Endpoint'> & { readonly Spec: { readonly Name: string } };
+  readonly tasks: readonly (Pick<TaskJson, 'ID' | 'Slot' | 'NodeID' | 'NetworksAttachments'> & {
     readonly Status: { readonly State: string };
-    readonly NetworksAttachments?: readonly {
-      readonly Network: { readonly ID: string };
-      readonly Addresses?: readonly string[];
-    }[];
-  }[];
-  readonly nodes: readonly { readonly ID: string; readonly Description: { readonly Hostname: string } }[];
-  readonly networks: readonly { readonly Id: string; readonly Name: string }[];
+  })[];
+  readonly nodes: readonly { readonly ID: string; readonly Description: { readonly Hostname?: string } }[];
+  readonly networks: readonly Pick<NetworkJson, 'Id' | 'Name'>[];
   /** Hostname of the node that answers. */
   readonly answeredBy: string;
   /** Undefined if the node's release does not count connections. */
@@ -80,8 +63,8 @@ export function servicePaths(facts: PathFacts): ServicePaths {
   return {
     ServiceID: service.ID,
     Name: service.Spec.Name,
-    Ports: Ports.flatMap(({ PublishedPort, ...port }) =>
-      PublishedPort === undefined ? [] : { ...port, PublishedPort },
+    Ports: Ports.flatMap(({ PublishedPort, PublishMode = 'ingress', ...port }) =>
+      PublishedPort === undefined ? [] : { ...port, PublishMode, PublishedPort },
     ),
     VirtualIPs: VirtualIPs.map(({ NetworkID, Addr }) => ({
       Network: networkNames.get(NetworkID) ?? NetworkID,

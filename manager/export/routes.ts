@@ -1,15 +1,17 @@
+import type { BodyOf } from '#proto/api/routes.ts';
+import { implement } from '#proto/api/routes.ts';
+import { objectField, textField, textListField, textMapField } from '#proto/api/specs/fields.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { bodyOf } from '../access/login/bodies.ts';
-import { objectField, textField, textListField, textMapField } from '../api/convert/fields.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
 import { checkedSettings, type ExportRequest } from './settings.ts';
 import { exportView } from './view.ts';
 
-const exportBody = objectField<ExportRequest>({
+const exportBody = objectField<ExportRequest, BodyOf<'POST /shoal/export'>>({
   url: ['Url', textField],
   headers: ['Headers', textMapField],
   authority: ['Authority', textField],
@@ -22,15 +24,12 @@ export function exportRoutes(
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/export',
-      'administer',
       reads(({ cluster, nodes }) => json(exportView(requireExport(cluster?.export), nodes.all()))),
-      'Returns the settings of the [export by OTLP](prometheus.md#export-by-otlp) without secrets, and the nodes on which it fails.',
     ),
-    route(
+    implement(
       'POST /shoal/export',
-      'administer',
       writes(async ({ control }, request) => {
         const body = await bodyOf(request, exportBody);
         await control.cluster.changeExport((stored) => {
@@ -40,16 +39,13 @@ export function exportRoutes(
         });
         return emptyReply();
       }),
-      'Turns the export on, or replaces its settings: `Url`, and optionally `Headers`, `Authority` and `Signals`.',
     ),
-    route(
+    implement(
       'DELETE /shoal/export',
-      'administer',
       writes(async ({ control }) => {
         await control.cluster.changeExport((stored) => void requireExport(stored));
         return emptyReply();
       }),
-      'Turns the export off.',
     ),
   ];
 }

@@ -1,22 +1,8 @@
+import type { ExportView } from '#proto/api/observing.ts';
 import { ConditionKind, conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { EXPORT, type ExportSettings, type ExportSignal } from '#proto/types/settings/export.ts';
+import { EXPORT, type ExportSettings } from '#proto/types/settings/export.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
-
-/** The reply of GET /shoal/export. */
-export interface ExportView {
-  readonly Url: string;
-  readonly Signals: readonly ExportSignal[];
-  readonly HeaderNames: readonly string[];
-  readonly HasAuthority: boolean;
-  /** The nodes that are known not to export. */
-  readonly Failures: readonly NodeFailureView[];
-}
-
-interface NodeFailureView {
-  readonly Node: string;
-  readonly Reason: string;
-}
 
 export function exportView(settings: ExportSettings, nodes: Iterable<Node>): ExportView {
   const { url, headers, authority, logsSinceMs, sendsMetrics } = settings;

@@ -1,9 +1,10 @@
+import type { ChartView } from '#proto/api/observing.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { parseMoment } from '#proto/http/filters.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { FRAMES_KEPT, type Frames, MINUTE_MS, QUARTER, type Series } from './frames.ts';
-import { type ChartView, loadView } from './replies.ts';
+import { loadView } from './replies.ts';
 import { RollUp, type Values } from './sample.ts';
 
 const POINTS_DEFAULT = 300;

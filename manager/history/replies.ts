@@ -1,66 +1,6 @@
-import type { Idleness } from '../status/service-health.ts';
+import type { LoadView } from '#proto/api/observing.ts';
 
 import type { Sample } from './sample.ts';
-
-/** The load of a service or a node in some time. An absent value is unknown. */
-export interface LoadView {
-  /** The time that was measured. */
-  readonly Seconds?: number;
-  readonly Tasks?: number;
-  /** 100 is one core. */
-  readonly CPUPercent?: number;
-  /** The highest measurement, of 10 seconds. */
-  readonly CPUPercentMax?: number;
-  readonly MemoryBytes?: number;
-  readonly MemoryBytesMax?: number;
-  readonly ReceivedBytesPerSecond?: number;
-  readonly SentBytesPerSecond?: number;
-  readonly Restarts?: number;
-  readonly Requests?: number;
-  readonly RequestsPerSecond?: number;
-  readonly Errors?: number;
-  readonly LatencyMs?: number;
-  readonly LatencyP95Ms?: number;
-  /** These four are those of nodes. */
-  readonly Cores?: number;
-  readonly MemoryTotalBytes?: number;
-  readonly DiskBytes?: number;
-  readonly DiskTotalBytes?: number;
-}
-
-/** The reply of GET /shoal/load. Both lists begin with the highest use of processors. */
-export interface ClusterLoadView {
-  /** Absent until a new leader has heard the nodes. */
-  readonly At?: string;
-  readonly Services: readonly (NamedLoad & {
-    readonly Project: string;
-    readonly DesiredTasks: number;
-    readonly Idle?: Idleness;
-  })[];
-  readonly Nodes: readonly (NamedLoad & { readonly State: string })[];
-}
-
-interface NamedLoad extends LoadView {
-  readonly ID: string;
-  readonly Name: string;
-}
-
-/** The reply of GET /shoal/history/…. */
-export interface ChartView {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Removed: boolean;
-  /** The range that the points cover. */
-  readonly Since: string;
-  readonly Until: string;
-  readonly StepSeconds: number;
-  /** Present if less than the requested range is kept. */
-  readonly Warning?: string;
-  /** The load in the whole range. */
-  readonly Summary: LoadView;
-  /** One for each step. In a gap it has only the time. */
-  readonly Points: readonly (LoadView & { readonly At: string })[];
-}
 
 export function loadView(sample: Sample): LoadView {
   const { seconds, requests } = sample;

@@ -1,7 +1,9 @@
+import type { ChartView, ClusterLoadView, LoadView } from '#proto/api/observing.ts';
+import { implement } from '#proto/api/routes.ts';
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiHandler, type ApiRequest, json } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { timestamp } from '../api/convert/time.ts';
 import type { Handlers } from '../api/handlers.ts';
@@ -14,10 +16,9 @@ import { chartOf, chartRangeOf } from './chart.ts';
 import type { Frames, Series } from './frames.ts';
 import { nodeSubject, serviceSubject } from './measure.ts';
 import type { CurrentLoad } from './recorder.ts';
-import { type ChartView, type ClusterLoadView, type LoadView, loadView } from './replies.ts';
+import { loadView } from './replies.ts';
 import type { Subject } from './sample.ts';
 
-const RANGE = 'from `since` to `until`, in at most `points` points';
 /** A chart has at most this many of the subjects that had one name, the newest. */
 const SERIES_MAX = 200;
 
@@ -26,32 +27,20 @@ export function historyRoutes(
   { reads, writes }: Handlers,
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
-  const chart = (kind: Subject['kind']): ApiHandler =>
+  const chart = (kind: Subject['kind']) =>
     reads(async (view, request, { history }) => {
       if (history === undefined) throw new ShoalError('UNAVAILABLE', 'this manager keeps no history');
       const range = chartRangeOf(request.query, clock.wallMs());
       const { series, ...subject } = findSeries(view, history.frames, kind, request);
-      return json({ ...subject, ...(await chartOf(history.frames, series, range)) } satisfies ChartView);
+      return json({ ...subject, ...(await chartOf(history.frames, series, range)) });
     });
   return [
-    route(
+    implement(
       'GET /shoal/load',
-      'view',
       writes(({ store, history }) => Promise.resolve(json(clusterLoad(store.view(), history?.current())))),
-      'Returns the load of all services and nodes in the last 10 seconds.',
     ),
-    route(
-      'GET /shoal/history/services/{id}',
-      'view',
-      chart('service'),
-      `Returns the load of a service, also of a removed one, ${RANGE}.`,
-    ),
-    route(
-      'GET /shoal/history/nodes/{id}',
-      'view',
-      chart('node'),
-      `Returns the load of a node’s machine ${RANGE}.`,
-    ),
+    implement('GET /shoal/history/services/{id}', chart('service')),
+    implement('GET /shoal/history/nodes/{id}', chart('node')),
   ];
 }
 

@@ -1,40 +1,10 @@
+import type { ObjectPlan, ServicePlan, TaskPlan } from '#proto/api/plans.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { isActive, type SlotKey } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { ServiceState } from './service-state.ts';
-
-/** What changes for one service, in the reply of POST /shoal/plan. */
-export interface ServicePlan {
-  readonly Name: string;
-  /** `none` if only its tasks change. */
-  readonly Action: 'create' | 'update' | 'remove' | 'none';
-  /** Tasks that change, in order of their slots. */
-  readonly Tasks: readonly TaskPlan[];
-  /** The number of tasks that stay as they are. */
-  readonly Kept: number;
-}
-
-/** A network, secret or config that is created, changed or removed. */
-export interface ObjectPlan {
-  readonly Kind: 'network' | 'secret' | 'config';
-  readonly Name: string;
-  readonly Action: 'create' | 'update' | 'remove';
-}
-
-/**
- * A change of one task. `replace`: it gets a new spec. `move`: same spec, other node. `start`: a waiting task gets a node.
- */
-export interface TaskPlan {
-  readonly Name: string;
-  readonly Action: 'create' | 'replace' | 'move' | 'start' | 'remove';
-  /** Names of the task's node before and after the change; absent if it has no node. */
-  readonly From?: string;
-  readonly To?: string;
-  /** Why no node was found, or a lost task is not replaced. */
-  readonly Reason?: string;
-}
 
 /** Returns how a service and its tasks differ between two views; undefined if they do not. */
 export function serviceDifference(

@@ -1,6 +1,6 @@
+import { type ClusterDisks, DISK_PARTS, type DiskItem, type DiskUsage } from '#proto/api/node.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
-import { type ClusterDisks, DISK_PARTS, type DiskItem, type DiskUsage } from '#proto/types/disk-usage.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { findNode } from '../control/lookup.ts';
 import type { StoreView } from '../store/view.ts';

@@ -1,6 +1,7 @@
+import { implement } from '#proto/api/routes.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
@@ -18,7 +19,7 @@ export function statusRoutes(
       statusView(view, await findProblemsInSlices({ view, nowMs: clock.wallMs(), requests }, clock)),
     );
   });
-  const withoutLeader = (request: ApiRequest, error: unknown): Reply | Promise<Reply> => {
+  const withoutLeader = (request: ApiRequest, error: unknown) => {
     if (codeOf(error) !== 'UNAVAILABLE') throw error;
     const lastKnown = reads(async (view) => {
       const problems = await findProblemsInSlices({ view, nowMs: clock.wallMs() }, clock);
@@ -27,18 +28,13 @@ export function statusRoutes(
     return lastKnown({ ...request, query: new URLSearchParams({ stale: '1' }) });
   };
   return [
-    route(
-      'GET /shoal/status',
-      'view',
-      async (request) => {
-        try {
-          return await onLeader(request);
-        } catch (error) {
-          return await withoutLeader(request, error);
-        }
-      },
-      'Returns what is wrong now, and the state of deployments, nodes and services; without a leader, the last known.',
-    ),
+    implement('GET /shoal/status', async (request) => {
+      try {
+        return await onLeader(request);
+      } catch (error) {
+        return await withoutLeader(request, error);
+      }
+    }),
   ];
 }
 

@@ -1,3 +1,4 @@
+import type { Idleness, ServiceHealth } from '#proto/api/observing.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
@@ -8,18 +9,6 @@ import { currentUpdateOf, ServiceState } from '../orchestrator/service-state.ts'
 import { hasSucceeded, newestOf } from '../orchestrator/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import type { TaskCounts } from './task-counts.ts';
-
-/** The state of a service in one word. `failing` and `degraded`: it has a problem of the level error or warning. */
-export type ServiceHealth =
-  | 'failing'
-  | 'degraded'
-  | 'starting'
-  | 'updating'
-  | 'running'
-  | 'completed'
-  | 'scheduled'
-  | 'asleep'
-  | 'stopped';
 
 /** `problems` are those of the service. After a rollback it runs as before, so that does not count. */
 export function healthOf(
@@ -40,9 +29,6 @@ export function healthOf(
   if (slots.length > 0 && slots.every((slot) => hasSucceeded(service, newestOf(slot)))) return 'completed';
   return desired === 0 ? 'stopped' : 'starting';
 }
-
-/** Why it is right that no task of a service runs, although its spec asks for some. */
-export type Idleness = Extract<ServiceHealth, 'completed' | 'scheduled'>;
 
 /** Decodes tasks only of a service that may be idle, so that long lists can ask for each. */
 export function idlenessOf(view: StoreView, service: Service, counts: TaskCounts): Idleness | undefined {

@@ -1,3 +1,10 @@
+import type {
+  DeploymentSummaryView,
+  NodeStatusView,
+  ProblemView,
+  ServiceStatusView,
+  StatusView,
+} from '#proto/api/observing.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
@@ -5,13 +12,6 @@ import type { Problem } from '#proto/types/problem.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { stackOf } from '../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../store/view.ts';
-import type {
-  DeploymentStatusView,
-  NodeStatusView,
-  ProblemView,
-  ServiceStatusView,
-  StatusView,
-} from './replies.ts';
 import { healthOf } from './service-health.ts';
 import { taskCounts } from './task-counts.ts';
 
@@ -47,7 +47,7 @@ function problemView(problem: Problem, effects: readonly Problem[] = []): Proble
   };
 }
 
-function deploymentView({ stack, number, status }: Deployment): DeploymentStatusView {
+function deploymentView({ stack, number, status }: Deployment): DeploymentSummaryView {
   return { Stack: stack, Number: number, Stage: status.stage, Since: timestamp(status.stageSinceMs) };
 }
 

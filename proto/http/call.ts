@@ -14,7 +14,7 @@ export interface Call
 }
 
 /** Handles a call. Returns the whole reply; failures become error replies. */
-export function callApi(api: Api, call: Call, signal: AbortSignal): Promise<EncodedReply> {
+export function answerCall(api: Api, call: Call, signal: AbortSignal): Promise<EncodedReply> {
   return dispatchCall(api, call, signal).catch((error: unknown) => collected(failureReply(error)));
 }
 

@@ -29,7 +29,11 @@ export async function dispatch(api: Api, raw: RawRequest): Promise<Reply> {
   const [pathname = '/'] = target.split('?', 1);
   const { path, version } = splitVersion(pathname);
   const line = `${method} ${path}`;
-  const { route, ref = '' } = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line) ?? {};
+  const {
+    route,
+    ref = '',
+    refs = [],
+  } = findRoute(routes, line) ?? findRoute((await lazyRoutes?.()) ?? [], line) ?? {};
   const query = new URLSearchParams(target.slice(pathname.length));
   const entry = audit?.begin({ caller, route, ref, query });
   try {
@@ -40,6 +44,7 @@ export async function dispatch(api: Api, raw: RawRequest): Promise<Reply> {
     const reply = await handle({
       ...(admit?.(raw, route) ?? raw),
       ref,
+      refs,
       action,
       note: entry?.note ?? raw.note ?? (() => undefined),
       recordCall: entry?.recordCall,

@@ -13,33 +13,26 @@ export interface Route {
   readonly line: RequestLine;
   readonly action: Action;
   readonly handle: ApiHandler;
-  /** One sentence for docs/api.md, if Docker's API does not have the route. */
-  readonly summary: string | undefined;
   readonly pattern: RegExp;
 }
 
-/** Declares a route. Routes under /shoal/ need a summary. */
-export function route<Line extends RequestLine>(
-  line: Line,
-  action: Action,
-  handle: ApiHandler,
-  ...[summary]: Line extends `${Method} /shoal/${string}` ? [summary: string] : [summary?: string]
-): Route {
+/** Returns a route of Docker's API, or one between nodes. Shoal's own are declared in proto/api. */
+export function route(line: RequestLine, action: Action, handle: ApiHandler): Route {
   const source = line
     .replaceAll('.', '\\.')
     .replaceAll(/\{\w+\*\}/g, '(.+)')
     .replaceAll(/\{\w+\}/g, '([^/]+)');
-  return { line, action, handle, summary, pattern: new RegExp(`^${source}$`) };
+  return { line, action, handle, pattern: new RegExp(`^${source}$`) };
 }
 
 /** Returns the first route that matches method and path, which has no version prefix. */
 export function findRoute(
   routes: readonly Route[],
   line: string,
-): { readonly route: Route; readonly ref: string } | undefined {
+): { readonly route: Route; readonly ref: string; readonly refs: readonly string[] } | undefined {
   for (const route of routes) {
     const match = route.pattern.exec(line);
-    if (match) return { route, ref: decoded(match[1] ?? '') };
+    if (match) return { route, ref: decoded(match[1] ?? ''), refs: match.slice(1).map(decoded) };
   }
   return undefined;
 }

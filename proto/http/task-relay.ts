@@ -10,5 +10,3 @@ export type TaskRelay = (route: Route, request: ApiRequest) => Promise<Reply | u
 export function isAboutContainer({ line, action }: Pick<Route, 'line' | 'action'>): boolean {
   return action !== 'engine' && /^\w+ (\/shoal)?\/(containers|exec)\/\{/.test(line);
 }
-
-export const DISK_ROUTE = 'GET /shoal/disk';

@@ -45,6 +45,8 @@ export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, e
 export interface ApiRequest extends RawRequest {
   /** The id or name of the object in the path, decoded; empty if the route names none. */
   readonly ref: string;
+  /** All parameters of the path, in their order. */
+  readonly refs?: readonly string[];
   /** The action of the route. The caller may take it in at least one project. */
   readonly action: Action;
   /** Adds facts to the request's audit record; later ones replace earlier ones. */
@@ -68,12 +70,19 @@ interface ReplyHead {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export type CompleteReply = ReplyHead &
-  (
-    | { readonly kind: 'json'; readonly body: unknown }
-    | { readonly kind: 'empty' }
-    | { readonly kind: 'bytes'; readonly contentType: string; readonly body: Uint8Array }
-  );
+export interface JsonReply<Body = unknown> extends ReplyHead {
+  readonly kind: 'json';
+  readonly body: Body;
+}
+
+export interface EmptyReply extends ReplyHead {
+  readonly kind: 'empty';
+}
+
+export type CompleteReply =
+  | JsonReply
+  | EmptyReply
+  | (ReplyHead & { readonly kind: 'bytes'; readonly contentType: string; readonly body: Uint8Array });
 
 /** A streamed reply. Its headers are sent immediately; if the body fails later, the connection is closed. */
 interface StreamReply extends ReplyHead {
@@ -85,13 +94,13 @@ interface StreamReply extends ReplyHead {
 /** The reply of a handler; `hijacked` if it has taken over the connection. Failures are thrown as ShoalError. */
 export type Reply = CompleteReply | StreamReply | { readonly kind: 'hijacked' };
 
-export type ApiHandler = (request: ApiRequest) => Promise<Reply> | Reply;
+export type ApiHandler<Answer = Reply> = (request: ApiRequest) => Promise<Answer> | Answer;
 
-export function json(body: unknown, status = 200): Reply {
+export function json<Body>(body: Body, status = 200): JsonReply<Body> {
   return { kind: 'json', status, body };
 }
 
-export function emptyReply(status = 204): Reply {
+export function emptyReply(status = 204): EmptyReply {
   return { kind: 'empty', status };
 }
 

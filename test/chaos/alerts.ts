@@ -1,5 +1,5 @@
 import { hostAddress } from '#deploy/local/lan.ts';
-import type { AlertView } from '#manager/alerts/replies.ts';
+import type { AlertView } from '#proto/api/alerts.ts';
 import type { ProblemKind } from '#proto/types/problem.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { WebhookReceiver } from '#test/support/servers/webhook-receiver.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { MANAGERS, NODES } from './plan.ts';
 

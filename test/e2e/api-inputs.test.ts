@@ -1,5 +1,5 @@
 import test, { type ExecutionContext } from 'ava';
-import { ApiError } from '#deploy/cli/engine-client.ts';
+import { ApiError } from '#proto/api/client.ts';
 import { claimsOf, contains, isCallOf } from '../conformance/api/description.ts';
 import { EFFECTS } from '../conformance/api/effects/all.ts';
 import type { Effect } from '../conformance/api/effects/effect.ts';

@@ -1,7 +1,7 @@
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { RaftView } from '#manager/api/convert/raft-view.ts';
+import type { RaftView } from '#proto/api/managers.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { IS_RELEASE, releaseTest } from '#test/support/suite.ts';

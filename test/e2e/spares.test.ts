@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { RaftView } from '#manager/api/convert/raft-view.ts';
+import type { RaftView } from '#proto/api/managers.ts';
 import { withSharedManagers } from '#test/support/e2e/shared-cluster.ts';
 import { eventually } from '#test/support/wait-for.ts';
 

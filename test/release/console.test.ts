@@ -1,8 +1,8 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Browser, Locator, Page } from 'playwright-core';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { matchedName, parseAddress } from '#manager/console/app/model/address.ts';
 import { VIEWS } from '#manager/console/app/shell/views.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import {
   accessibilityViolations,
   type ConsolePage,

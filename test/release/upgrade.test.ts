@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';

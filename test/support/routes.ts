@@ -1,5 +1,5 @@
 import { type AccessCheck, ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
-import { type Call, callApi } from '#proto/http/call.ts';
+import { answerCall, type Call } from '#proto/http/call.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { EncodedReply } from '#proto/http/write-reply.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -14,7 +14,7 @@ export function callRoutes(
   call: Omit<Call, 'caller'>,
   signal = new AbortController().signal,
 ): Promise<EncodedReply> {
-  return callApi({ routes, permits: mayTake }, { ...call, caller: ADMINISTRATOR }, signal);
+  return answerCall({ routes, permits: mayTake }, { ...call, caller: ADMINISTRATOR }, signal);
 }
 
 /** Returns a check that records each question as `CALLER ACTION`, and permits only the first `permitted` ones. */

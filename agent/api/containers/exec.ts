@@ -1,4 +1,5 @@
 import { type Duplex, finished } from 'node:stream';
+import { type Answer, implement } from '#proto/api/routes.ts';
 import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { hasBody } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
@@ -25,24 +26,9 @@ export function execRoutes({ engine }: { engine: Engine }): Route[] {
     route('POST /exec/{id}/start', 'exec', (request) => start(engine, request)),
     route('POST /exec/{id}/resize', 'exec', (request) => resize(engine, request)),
     route('GET /exec/{id}/json', 'exec', ({ ref }) => json(execView(engine.execs.find(ref)))),
-    route(
-      'GET /shoal/exec/{id}/ws',
-      'exec',
-      (request) => startOnWebSocket(engine, request),
-      'Starts an exec on a WebSocket, which carries its input and its combined output. With a terminal, closing it sends SIGHUP.',
-    ),
-    route(
-      'POST /shoal/exec/{id}/kill',
-      'exec',
-      (request) => kill(engine, request),
-      'Sends `signal`, by default SIGTERM, to the command of an exec.',
-    ),
-    route(
-      'POST /shoal/containers/{id}/connect',
-      'exec',
-      (request) => connect(engine, request),
-      'Takes over the connection like an attach, and joins it to the TCP `port` of the container.',
-    ),
+    implement('GET /shoal/exec/{id}/ws', (request) => startOnWebSocket(engine, request)),
+    implement('POST /shoal/exec/{id}/kill', (request) => kill(engine, request)),
+    implement('POST /shoal/containers/{id}/connect', (request) => connect(engine, request)),
   ];
 }
 
@@ -102,7 +88,7 @@ async function start(engine: Engine, request: ApiRequest): Promise<Reply> {
   return { kind: 'hijacked' };
 }
 
-function startOnWebSocket(engine: Engine, request: ApiRequest): Promise<Reply> {
+function startOnWebSocket(engine: Engine, request: ApiRequest): Promise<Answer<'GET /shoal/exec/{id}/ws'>> {
   const exec = findUnstarted(engine, request.ref);
   return serveWebSocket(request.upgrade('websocket'), (open) => {
     const client = open();
@@ -202,7 +188,7 @@ function resize({ execs }: Engine, { ref, query }: ApiRequest): Reply {
   return emptyReply(200);
 }
 
-function kill({ execs }: Engine, { ref, query }: ApiRequest): Reply {
+function kill({ execs }: Engine, { ref, query }: ApiRequest): Answer<'POST /shoal/exec/{id}/kill'> {
   execs.signal(execs.find(ref), requestedSignal(query.get('signal') ?? 'TERM'));
   return emptyReply();
 }

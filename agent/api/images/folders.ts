@@ -1,7 +1,8 @@
+import { type Answer, implement } from '#proto/api/routes.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
@@ -17,17 +18,13 @@ import {
 
 /** Returns the route by which `shoal deploy` sends the folders of a project. */
 export function folderRoutes(store: ImageStore): Route[] {
-  return [
-    route(
-      'POST /shoal/folders',
-      'build',
-      (request) => storeFolder(request, store),
-      'Stores a tar archive as the image `?t=NAME:TAG`, and returns its `Digest`. Other tags of that name are removed.',
-    ),
-  ];
+  return [implement('POST /shoal/folders', (request) => storeFolder(request, store))];
 }
 
-async function storeFolder({ query, caller, body, signal }: ApiRequest, store: ImageStore): Promise<Reply> {
+async function storeFolder(
+  { query, caller, body, signal }: ApiRequest,
+  store: ImageStore,
+): Promise<Answer<'POST /shoal/folders'>> {
   const name = parseReference(query.get('t') ?? '');
   if (name.tag === undefined || name.digest !== undefined)
     throw invalid(`expected NAME:TAG as the parameter t, found ${familiarName(name)}`);

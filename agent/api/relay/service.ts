@@ -1,17 +1,17 @@
+import { DATA_ROUTES } from '#proto/api/node.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { RelayStart } from '#proto/gen/shoal.ts';
-import { DATA_ROUTES } from '#proto/http/data-routes.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import { serveConnection } from '#proto/http/server.ts';
-import { DISK_ROUTE, isAboutContainer } from '#proto/http/task-relay.ts';
+import { isAboutContainer } from '#proto/http/task-relay.ts';
 import { relayService } from '#proto/rpc/relay.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 
-const ABOUT_NODE: readonly string[] = [DISK_ROUTE, ...Object.values(DATA_ROUTES)];
+const ABOUT_NODE: readonly string[] = Object.keys(DATA_ROUTES);
 
 interface Modules {
   /** The API of this node, once the daemon has started. */

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { CodeView } from '#manager/access/login/views.ts';
+import { callApi } from '#proto/api/client.ts';
 import { addressFor, clientFor } from '../context.ts';
 import { endpointOf } from '../endpoint.ts';
 import { CERTIFICATE_NOTE, consoleLink } from './browser.ts';
@@ -10,7 +10,7 @@ export function consoleCommand(): Command {
   return new Command('console')
     .description('Print an address that opens the console logged in as you')
     .action(async (_opts: object, command: Command) => {
-      const { Name, Code, Address } = await clientFor(command).call<CodeView>('POST', '/shoal/access/links');
+      const { Name, Code, Address } = await callApi(clientFor(command), 'POST /shoal/access/links');
       const url = consoleLink(loginAddress(addressFor(command).address) ?? Address, 'code', Code);
       console.log(url);
       console.error(`\nThis address logs one browser in as ${Name}, within 10 minutes.\n${CERTIFICATE_NOTE}`);

@@ -1,12 +1,11 @@
 import { Command } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { CodeView, CredentialView } from '#manager/access/login/views.ts';
+import type { CredentialView } from '#proto/api/access.ts';
+import { callApi } from '#proto/api/client.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
 import { expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles.ts';
-
-const CREDENTIALS = '/shoal/access/credentials';
 
 /** `shoal token …`. */
 export function tokenCommand(): Command {
@@ -16,11 +15,9 @@ export function tokenCommand(): Command {
     .addOption(expiresOption('90d'))
     .action(async (name: string, opts: RoleOpts & { expires?: number }) => {
       const body = { Name: name, ...rightsOf(opts), LifetimeSeconds: opts.expires };
-      const { Code, ExpiresAt, Address } = await clientFor(token).call<CodeView>(
-        'POST',
-        '/shoal/access/tokens',
-        { body },
-      );
+      const { Code, ExpiresAt, Address } = await callApi(clientFor(token), 'POST /shoal/access/tokens', {
+        body,
+      });
       console.log(Code);
       console.error(
         `The token is shown only now, and is valid until ${minuteOf(ExpiresAt)}. A job puts it into SHOAL_TOKEN and runs "shoal login ${Address}".`,
@@ -43,7 +40,7 @@ function addListing(parent: Command, description: string, isShown: (row: Credent
   addList(parent, 'ls', 'ids')
     .description(description)
     .action(async (opts: ListOpts) => {
-      const rows = (await clientFor(parent).call<CredentialView[]>('GET', CREDENTIALS)).filter(isShown);
+      const rows = (await callApi(clientFor(parent), 'GET /shoal/access/credentials')).filter(isShown);
       printList(opts, rows, {
         headings: ['ID', 'KIND', 'NAME', 'ROLES', 'ORIGIN', 'CREATED', 'EXPIRES'],
         row: rowOf,
@@ -58,7 +55,7 @@ function addRemoval(parent: Command, usage: string, description: string): void {
     .description(description)
     .action((refs: string[]) =>
       runForEachName(refs.map(withoutSecret), (ref) =>
-        clientFor(parent).call('DELETE', `${CREDENTIALS}/${encodeURIComponent(ref)}`),
+        callApi(clientFor(parent), 'DELETE /shoal/access/credentials/{id}', { id: ref }),
       ),
     );
 }

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { LoginView } from '#manager/access/login/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import {
   type ContextFile,

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import type { CodeKind } from '#manager/access/login/codes.ts';
 import { rolesText } from '#manager/access/login/roles-text.ts';
+import type { CodeKind } from '#proto/api/access.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { hostAndPort } from '../../node/config/hosts.ts';
 import { BY_JOB, BY_SSO } from '../oidc/methods.ts';

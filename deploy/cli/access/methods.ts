@@ -1,5 +1,6 @@
 import { Option } from 'commander';
-import type { LoginView } from '#manager/access/login/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
+import { callApi } from '#proto/api/client.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
 
@@ -84,7 +85,7 @@ async function inputPassword(): Promise<string> {
 }
 
 function send({ client, publicKey, opts }: Exchange, proof: object): Promise<LoginView> {
-  return client.call('POST', '/shoal/access/login', {
+  return callApi(client, 'POST /shoal/access/login', {
     body: { ...proof, PublicKey: publicKey, Project: opts.project },
   });
 }

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
-import type { CodeView, PortView } from '#manager/access/login/views.ts';
+import type { PortJson, PortView } from '#proto/api/access.ts';
+import { callApi } from '#proto/api/client.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { clientFor, collectValues } from '../context.ts';
@@ -10,7 +11,6 @@ import { withProgress } from '../progress/waiting.ts';
 import { consoleUrl } from './browser.ts';
 import { invitationText } from './users.ts';
 
-const PATH = '/shoal/access/port';
 /** A manager reports a taken port with its next description. */
 const SETTLE_MS_MAX = 10_000;
 const POLL_MS = 100;
@@ -51,7 +51,7 @@ export function portCommand(): Command {
     .command('disable')
     .description('Turn the port off; users and credentials stay')
     .action(async () => {
-      await clientFor(access).call('POST', `${PATH}/disable`);
+      await callApi(clientFor(access), 'POST /shoal/access/port/disable');
       console.log('The port for users is off.');
     });
   access
@@ -59,7 +59,7 @@ export function portCommand(): Command {
     .description('Show the port, the fingerprint, and whether each manager listens')
     .option('--json', 'print JSON', false)
     .action(async ({ json }: { json: boolean }) => {
-      const status = await clientFor(access).call<PortView>('GET', PATH);
+      const status = await callApi(clientFor(access), 'GET /shoal/access/port');
       if (json) printJson(status);
       else printStatus(status);
     });
@@ -69,8 +69,14 @@ export function portCommand(): Command {
 async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
   const { host, port, certificate, certificateSecret, user } = opts;
   const source = certificateSecret === undefined ? certificate : 'secret';
-  const body = { Hosts: host, Port: port, Source: source, Secret: certificateSecret, User: user };
-  const { Invitation } = await client.call<{ Invitation?: CodeView }>('POST', `${PATH}/enable`, { body });
+  const body = {
+    Hosts: host,
+    Port: port,
+    Source: source as PortJson['Source'],
+    Secret: certificateSecret,
+    User: user,
+  };
+  const { Invitation } = await callApi(client, 'POST /shoal/access/port/enable', { body });
   try {
     const status = await withProgress(
       'waiting for the managers to listen',
@@ -98,7 +104,7 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
 export async function settledStatus(client: EngineClient): Promise<PortView> {
   const untilMs = systemClock.monotonicMs() + SETTLE_MS_MAX;
   for (;;) {
-    const status = await client.call<PortView>('GET', PATH);
+    const status = await callApi(client, 'GET /shoal/access/port');
     const isSettled = status.Managers.every(({ State }) => State !== 'unreachable');
     if (isSettled || systemClock.monotonicMs() >= untilMs) return status;
     await systemClock.sleep(POLL_MS);

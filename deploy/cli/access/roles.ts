@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { RightsView } from '#manager/access/login/views.ts';
+import type { RightsView } from '#proto/api/access.ts';
 import { parseDuration } from '#proto/base/duration.ts';
 import { ROLES, type Role } from '#proto/types/access/rights.ts';
 import { collectValues } from '../context.ts';

@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { IdentityView } from '#manager/access/login/views.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import { endpointOf, readContext } from '../endpoint.ts';
-import { ApiError, EngineClient } from '../engine-client.ts';
+import { EngineClient } from '../engine-client.ts';
 import { minuteOf, printJson } from '../output.ts';
 import { removeContext } from './docker-context.ts';
 
@@ -20,17 +20,17 @@ export function storedLogin(context: string): Login | undefined {
   const credential = readContext(context, process.env)?.Metadata?.ShoalCredential;
   if (credential === undefined) return undefined;
   const { host, tls } = endpointOf(context);
-  const path = `/shoal/access/credentials/${encodeURIComponent(credential)}`;
   return {
     credential,
     async revoke() {
       const signal = AbortSignal.timeout(REVOKE_MS_MAX);
-      await new EngineClient(host, undefined, tls)
-        .call('DELETE', path, { signal })
-        .catch((error: unknown) => {
-          const hasEnded = error instanceof ApiError && error.status === 401;
-          if (!hasEnded) throw error;
-        });
+      await callApi(new EngineClient(host, undefined, tls), 'DELETE /shoal/access/credentials/{id}', {
+        id: credential,
+        signal,
+      }).catch((error: unknown) => {
+        const hasEnded = error instanceof ApiError && error.status === 401;
+        if (!hasEnded) throw error;
+      });
     },
   };
 }
@@ -62,7 +62,7 @@ export function whoamiCommand(): Command {
     .description('Show as whom the cluster knows you, and your roles')
     .option('--json', 'print JSON', false)
     .action(async ({ json }: { json: boolean }, command: Command) => {
-      const identity = await clientFor(command).call<IdentityView>('GET', '/shoal/access/whoami');
+      const identity = await callApi(clientFor(command), 'GET /shoal/access/whoami');
       if (json) return printJson(identity);
       const { Name, Project, Credential, ExpiresAt } = identity;
       console.log(`Name:        ${Name}\nRoles:       ${rolesText(identity)}`);

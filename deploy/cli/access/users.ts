@@ -1,14 +1,13 @@
 import { Command } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { CodeView, UserView } from '#manager/access/login/views.ts';
+import type { CodeView, UserView } from '#proto/api/access.ts';
+import { callApi } from '#proto/api/client.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
 import { consoleLink } from './browser.ts';
 import { addRoleCommands, expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
-
-const USERS = '/shoal/access/users';
 
 interface InviteOpts {
   readonly expires?: number;
@@ -21,12 +20,12 @@ export function userCommand(): Command {
   const user = new Command('user').description('Manage users and their roles');
   addInvitations(user);
   addRoleCommands(user, 'user', (name, body) =>
-    clientFor(user).call<UserView>('POST', `${userPath(name)}/roles`, { body }),
+    callApi(clientFor(user), 'POST /shoal/access/users/{name}/roles', { name, body }),
   );
   addList(user, 'ls', 'names')
     .description('List the users with their roles')
     .action(async (opts: ListOpts) => {
-      const users = await clientFor(user).call<UserView[]>('GET', USERS);
+      const users = await callApi(clientFor(user), 'GET /shoal/access/users');
       users.sort((a, b) => a.Name.localeCompare(b.Name));
       printList(opts, users, {
         headings: ['NAME', 'ROLES', 'PASSWORD', 'CREATED'],
@@ -38,17 +37,19 @@ export function userCommand(): Command {
     .command('rm <name...>')
     .description('Remove users, with their logins and tokens')
     .action((names: string[]) =>
-      runForEachName(names, (name) => clientFor(user).call('DELETE', userPath(name))),
+      runForEachName(names, (name) =>
+        callApi(clientFor(user), 'DELETE /shoal/access/users/{name}', { name }),
+      ),
     );
   user
     .command('password')
     .description('Change your own password, and end your other logins')
     .option('--password-stdin', 'read the current and the new password as two lines of the standard input')
     .action(async ({ passwordStdin }: { passwordStdin?: boolean }) => {
-      const [Password, NewPassword] = passwordStdin
+      const [Password = '', NewPassword = ''] = passwordStdin
         ? await inputLines()
         : [await askHidden('Current password', '--password-stdin'), await askNewPassword('New password')];
-      await clientFor(user).call('POST', '/shoal/access/password', { body: { Password, NewPassword } });
+      await callApi(clientFor(user), 'POST /shoal/access/password', { body: { Password, NewPassword } });
       console.log('The password is changed.');
     });
   return user;
@@ -61,32 +62,26 @@ export function invitationText({ Name, Address, Code, ExpiresAt }: CodeView): st
 }
 
 function addInvitations(user: Command): void {
-  const invite = async (path: string, fields: object, { expires, quiet }: InviteOpts): Promise<void> => {
-    const body = { ...fields, LifetimeSeconds: expires };
-    const invitation = await clientFor(user).call<CodeView>('POST', path, { body });
+  const show = (invitation: CodeView, { quiet }: InviteOpts): void =>
     console.log(quiet ? invitation.Code : invitationText(invitation));
-  };
   withRoleOptions(user.command('create <name>'))
     .description('Create a user, and print an invitation')
     .addOption(expiresOption('3d'))
     .option('-q, --quiet', 'print only the invitation')
-    .action((name: string, opts: RoleOpts & InviteOpts) =>
-      invite(USERS, { Name: name, ...rightsOf(opts) }, opts),
-    );
+    .action(async (name: string, opts: RoleOpts & InviteOpts) => {
+      const body = { Name: name, ...rightsOf(opts), LifetimeSeconds: opts.expires };
+      show(await callApi(clientFor(user), 'POST /shoal/access/users', { body }), opts);
+    });
   user
     .command('invite <name>')
     .description('Print a new invitation for a user, as for a forgotten password')
     .option('--reset', "end the user's password, logins and tokens now")
     .addOption(expiresOption('3d'))
     .option('-q, --quiet', 'print only the invitation')
-    .action((name: string, opts: InviteOpts) =>
-      invite(`${userPath(name)}/invite`, { Reset: opts.reset }, opts),
-    );
-}
-
-function userPath(name: string): string {
-  if (name === '') throw new Error('an empty name was given: name a user');
-  return `${USERS}/${encodeURIComponent(name)}`;
+    .action(async (name: string, opts: InviteOpts) => {
+      const body = { Reset: opts.reset, LifetimeSeconds: opts.expires };
+      show(await callApi(clientFor(user), 'POST /shoal/access/users/{name}/invite', { name, body }), opts);
+    });
 }
 
 function rowOf(user: UserView): string[] {

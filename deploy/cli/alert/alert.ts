@@ -1,7 +1,10 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { AddedReceiverView, AddedSilenceView } from '#manager/alerts/replies.ts';
+import type { ReceiverView } from '#proto/api/alerts.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
+import type { ProblemKind, ProblemLevel } from '#proto/types/problem.ts';
 import { PROBLEM_KINDS } from '#proto/types/problem.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
@@ -10,13 +13,10 @@ import { minuteOf, printJson } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { ALERT_LIST, type List, RECEIVER_LIST, SILENCE_LIST } from './lists.ts';
 
-const RECEIVERS = '/shoal/alert-receivers';
-const SILENCES = '/shoal/alert-silences';
-
 interface AddOpts {
-  readonly format?: string;
+  readonly format?: ReceiverView['Format'];
   readonly project?: string[];
-  readonly level?: string;
+  readonly level?: ProblemLevel;
   readonly every?: number;
   readonly json: boolean;
 }
@@ -24,7 +24,7 @@ interface AddOpts {
 interface SilenceOpts {
   readonly for: number;
   readonly project?: string;
-  readonly kind?: string;
+  readonly kind?: ProblemKind;
   readonly all: boolean;
   readonly comment?: string;
 }
@@ -33,7 +33,7 @@ interface SilenceOpts {
 export function alertCommand(): Command {
   const alert = new Command('alert').description('Send problems to chats, phones and monitors');
   alert.addCommand(
-    lists(listCommand('ls', 'ids'), '/shoal/alerts', ALERT_LIST).description(
+    lists(listCommand('ls', 'ids'), (client) => callApi(client, 'GET /shoal/alerts'), ALERT_LIST).description(
       'List the open alerts, and those of the last week',
     ),
   );
@@ -63,18 +63,27 @@ function addReceiverCommands(alert: Command): void {
     .option('--json', 'print JSON', false)
     .action(add);
   alert.addCommand(
-    lists(listCommand('receivers', 'names'), RECEIVERS, RECEIVER_LIST).description('List the receivers'),
+    lists(
+      listCommand('receivers', 'names'),
+      (client) => callApi(client, 'GET /shoal/alert-receivers'),
+      RECEIVER_LIST,
+    ).description('List the receivers'),
   );
   alert
     .command('test <name...>')
     .description('Send a test message to receivers')
     .action((names: string[], _opts: object, command: Command) =>
-      runForEachName(names, (name) => {
-        const path = `${pathOf(RECEIVERS, name)}/test`;
-        return withProgress(`calling ${name}`, clientFor(command).call('POST', path));
-      }),
+      runForEachName(names, (name) =>
+        withProgress(
+          `calling ${name}`,
+          callApi(clientFor(command), 'POST /shoal/alert-receivers/{name}/test', { name }),
+        ),
+      ),
     );
-  removes(alert.command('rm <name...>').description('Remove receivers'), RECEIVERS);
+  removes(
+    alert.command('rm <name...>').description('Remove receivers'),
+    'DELETE /shoal/alert-receivers/{name}',
+  );
 }
 
 function addSilenceCommands(alert: Command): void {
@@ -88,31 +97,40 @@ function addSilenceCommands(alert: Command): void {
     .option('--comment <text>', 'the reason')
     .action(silence);
   alert.addCommand(
-    lists(listCommand('silences', 'ids'), SILENCES, SILENCE_LIST).description('List the silences'),
+    lists(
+      listCommand('silences', 'ids'),
+      (client) => callApi(client, 'GET /shoal/alert-silences'),
+      SILENCE_LIST,
+    ).description('List the silences'),
   );
-  removes(alert.command('unsilence <id...>').description('End silences'), SILENCES);
+  removes(
+    alert.command('unsilence <id...>').description('End silences'),
+    'DELETE /shoal/alert-silences/{id}',
+  );
 }
 
-function lists<Item>(command: Command, path: string, list: List<Item>): Command {
+function lists<Item>(
+  command: Command,
+  read: (client: Transport) => Promise<readonly Item[]>,
+  list: List<Item>,
+): Command {
   return command.action(async (opts: ListOpts) => {
-    const items = await clientFor(command).call<Item[]>('GET', path);
+    const items = await read(clientFor(command));
     printList(opts, items, list);
     if (!opts.json && !opts.quiet && items.length === 0 && list.whenEmpty) console.error(list.whenEmpty);
   });
 }
 
-function removes(command: Command, path: string): void {
+function removes(
+  command: Command,
+  line: `DELETE /shoal/alert-${'receivers/{name}' | 'silences/{id}'}`,
+): void {
   command.action((names: string[]) =>
-    runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf(path, name))),
+    runForEachName(names, (name) => callApi(clientFor(command), line, { name, id: name })),
   );
 }
 
 /** An address in place of a name would get into the audit log. */
-function pathOf(collection: string, name: string): string {
-  if (name === '' || name.includes('/')) throw new Error('expected a name from the list, without "/"');
-  return `${collection}/${encodeURIComponent(name)}`;
-}
-
 function parseSeconds(text: string): number {
   const ms = parseDurationOrDays(text);
   if (ms === undefined || ms < 0)
@@ -122,10 +140,10 @@ function parseSeconds(text: string): number {
 
 async function add(name: string, url: string, opts: AddOpts, command: Command): Promise<void> {
   const body = {
-    ...{ Name: name, URL: url === '-' ? (await inputLines())[0] : url, Format: opts.format },
+    ...{ Name: name, URL: url === '-' ? ((await inputLines())[0] ?? '') : url, Format: opts.format },
     ...{ Projects: opts.project, Level: opts.level, IntervalSeconds: opts.every },
   };
-  const added = await clientFor(command).call<AddedReceiverView>('POST', RECEIVERS, { body });
+  const added = await callApi(clientFor(command), 'POST /shoal/alert-receivers', { body });
   if (opts.json) return printJson(added);
   console.log(`Added ${name} with the format ${added.Format}. Try it with "shoal alert test ${name}".`);
   if (added.Secret)
@@ -142,7 +160,7 @@ async function silence(name: string | undefined, opts: SilenceOpts, command: Com
     Seconds: opts.for,
     Comment: opts.comment,
   };
-  const { ID, Until, Warning } = await clientFor(command).call<AddedSilenceView>('POST', SILENCES, { body });
+  const { ID, Until, Warning } = await callApi(clientFor(command), 'POST /shoal/alert-silences', { body });
   if (Warning !== undefined) console.error(`WARNING: ${Warning}`);
   console.error(`Silenced until ${minuteOf(Until)}.`);
   console.log(ID);

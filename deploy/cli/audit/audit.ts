@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
-import type { AuditView } from '#manager/access/audit/routes.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { AuditView } from '#proto/api/observing.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
@@ -29,7 +30,7 @@ export function auditCommand(): Command {
     .action(async ({ json, quiet, ...query }: { json: boolean; quiet: boolean }, command: Command) => {
       const view = await withProgress(
         'asking the managers',
-        clientFor(command).call<AuditView>('GET', '/shoal/audit', { query }).catch(explain),
+        callApi(clientFor(command), 'GET /shoal/audit', { query }).catch(explain),
       );
       if (json) for (const record of view.Records) console.log(asciiJson(record));
       else {

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import type { RootView } from '#manager/api/certificates/routes.ts';
-import type { CertificateView } from '#manager/api/certificates/view.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { CertificateView } from '#proto/api/ingress.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
@@ -11,7 +11,7 @@ export function certificateCommand(): Command {
   addList(certificate, 'ls', 'hosts')
     .description('List the hosts of routes with their certificates, and why one is missing')
     .action(async (opts: ListOpts, command: Command) => {
-      const views = await clientFor(command).call<CertificateView[]>('GET', '/shoal/certificates');
+      const views = await callApi(clientFor(command), 'GET /shoal/certificates');
       printList(opts, views, {
         headings: ['HOST', 'SOURCE', 'STATE', 'EXPIRES', 'NEXT ATTEMPT', 'MESSAGE'],
         row: rowOf,
@@ -22,7 +22,7 @@ export function certificateCommand(): Command {
     .command('root')
     .description('Print the root certificate of the cluster authority, for clients to trust')
     .action(async (_opts: object, command: Command) => {
-      const root = await clientFor(command).call<RootView>('GET', '/shoal/certificates/root');
+      const root = await callApi(clientFor(command), 'GET /shoal/certificates/root');
       console.log(root.Certificate.trimEnd());
     });
   certificate
@@ -31,7 +31,7 @@ export function certificateCommand(): Command {
     .action(async (hosts: string[], _opts: object, command: Command) => {
       const client = clientFor(command);
       await runForEachName(hosts, (host) =>
-        client.call('POST', `/shoal/certificates/${encodeURIComponent(host)}/renew`),
+        callApi(client, 'POST /shoal/certificates/{name}/renew', { name: host }),
       );
     });
   return certificate;

@@ -1,4 +1,4 @@
-import type { StackJson } from '#manager/api/deployments/json.ts';
+import type { StackJson } from '#proto/api/stacks.ts';
 import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
 import type { ComposeService } from './model.ts';

@@ -1,4 +1,4 @@
-import type { Problem, UnsetVariableJson } from '#manager/api/deployments/json.ts';
+import type { StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { findValues, refuseAt } from './check-keys.ts';
 import { ComposeFiles, type LoadOpts } from './compose-files.ts';
@@ -85,7 +85,7 @@ async function checkVariables(
   return checkUnsetVariables(unset, { written, model, values, assignments, stack, isStrict }, findings);
 }
 
-function unreadable(reason: string, problems: readonly Problem[]): Error {
+function unreadable(reason: string, problems: readonly StackProblem[]): Error {
   const lines = problems.map(({ Service, Key, Message }) =>
     [Service, Key, Message].filter(Boolean).join(': '),
   );

@@ -1,4 +1,4 @@
-import type { NamedJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';

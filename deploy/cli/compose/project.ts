@@ -1,4 +1,4 @@
-import type { Problem } from '#manager/api/deployments/json.ts';
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Compose as Json } from '../import-swarm/compose-values.ts';
@@ -55,19 +55,19 @@ export interface Report {
 
 /** Collects the problems and warnings of a project, each once. */
 export class Findings {
-  readonly #problems = new Map<string, Problem>();
-  readonly #warnings = new Map<string, Problem>();
+  readonly #problems = new Map<string, StackProblem>();
+  readonly #warnings = new Map<string, StackProblem>();
 
-  get problems(): Problem[] {
+  get problems(): StackProblem[] {
     return [...this.#problems.values()];
   }
 
-  get warnings(): Problem[] {
+  get warnings(): StackProblem[] {
     return [...this.#warnings.values()];
   }
 
   reportFor(service?: string): Report {
-    const addTo = (found: Map<string, Problem>) => (Key: string, Message: string) => {
+    const addTo = (found: Map<string, StackProblem>) => (Key: string, Message: string) => {
       const problem = {
         ...(service === undefined ? {} : { Service: service }),
         ...(Key === '' ? {} : { Key }),

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import type { Compose as Json } from '../import-swarm/compose-values.ts';
 import type { ComposeMount } from './model.ts';
 import { type LocalFile, type Project, type ServiceContext, withStackLabel } from './project.ts';

@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Compose as Json } from '../import-swarm/compose-values.ts';
 import { keysNamedByRoutes } from '../route/compose-labels.ts';

@@ -1,5 +1,5 @@
 import { checkLogOptions, LOG_DRIVERS } from '#agent/core/logs/options.ts';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';

@@ -1,4 +1,4 @@
-import type { NamedJson, Problem, StackJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson, StackJson, StackProblem } from '#proto/api/stacks.ts';
 import { adviseRoutes } from '../route/traefik-advice.ts';
 import { buildsOf, type StackBuild } from './builds.ts';
 import { checkKeys } from './check-keys.ts';
@@ -12,8 +12,8 @@ export interface Translation {
   /** With problems, it lacks what was refused: it may then be checked, but not deployed. */
   readonly stack: StackJson;
   readonly builds: readonly StackBuild[];
-  readonly problems: readonly Problem[];
-  readonly warnings: readonly Problem[];
+  readonly problems: readonly StackProblem[];
+  readonly warnings: readonly StackProblem[];
 }
 
 /** Translates a Compose project to the objects of a stack. */

@@ -18,6 +18,8 @@ import { readMachine } from '#agent/core/linux/machine.ts';
 import { readSetting } from '#agent/core/linux/settings.ts';
 import { encryptionModes } from '#agent/net/encryption/modes.ts';
 import { inScratchNamespace, probeTables } from '#agent/net/kernel/probe.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '../../node/find-program.ts';
@@ -129,39 +131,28 @@ function isClockSynchronised(): boolean | undefined {
   return status === 0 ? stdout.trim() === 'yes' : undefined;
 }
 
-interface ApiNode {
-  readonly Spec: { readonly Role: string };
-  readonly Description: {
-    readonly Hostname: string;
-    readonly Engine: { readonly EngineVersion: string };
-  };
-  readonly Status: { readonly State: string; readonly Addr?: string };
-}
-
 /** Asks the daemon for the cluster's nodes and tries to connect to their ports. Undefined if the daemon is no manager. */
 export async function readClusterFacts(client: EngineClient): Promise<ClusterFacts | undefined> {
-  const info = await client
-    .call<{ ServerVersion: string; Swarm: { ControlAvailable: boolean } }>('GET', '/info')
-    .catch(() => undefined);
+  const info = await callApi(client, 'GET /info').catch(() => undefined);
   if (info?.Swarm.ControlAvailable !== true) return undefined;
   const version = info.ServerVersion;
   try {
-    const nodes = await client.call<ApiNode[]>('GET', '/nodes');
+    const nodes = await callApi(client, 'GET /nodes');
     return { version, nodes: await Promise.all(nodes.map(factsOf)) };
   } catch (error) {
     return { version, nodes: [], failure: messageOf(error) };
   }
 }
 
-async function factsOf({ Spec, Description, Status }: ApiNode): Promise<NodeFacts> {
+async function factsOf({ Spec, Description, Status }: NodeJson): Promise<NodeFacts> {
   const ports = Spec.Role === 'manager' ? [...NODE_PORTS, ...MANAGER_PORTS] : NODE_PORTS;
   const answers =
     Status.State === 'ready' ? await Promise.all(ports.map((port) => answersOn(Status.Addr, port))) : [];
   return {
-    name: Description.Hostname,
+    name: Description.Hostname ?? '',
     state: Status.State,
     // Cut off the node's conditions, which are appended to the version.
-    version: Description.Engine.EngineVersion.replace(/(\+shoal\.[\d.]+)-.*/, '$1'),
+    version: (Description.Engine.EngineVersion ?? '').replace(/(\+shoal\.[\d.]+)-.*/, '$1'),
     closedPorts: ports.filter((_port, index) => answers[index] === false),
   };
 }

@@ -2,12 +2,12 @@ import { foreignListener } from '#agent/core/linux/net/port-listener.ts';
 import { isHaproxyProcess } from '#agent/core/linux/processes/haproxy.ts';
 import { allPids } from '#agent/core/linux/processes/process.ts';
 import { programAt, requireUsable } from '#agent/ingress/program.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
 import { findProgram } from '../../node/find-program.ts';
 import { runtimeProgram } from '../../node/program-versions.ts';
-import type { EngineClient } from '../engine-client.ts';
 import type { Finding } from './finding.ts';
 
 const RUN_MS_MAX = 10_000;
@@ -17,7 +17,7 @@ const RUN_MS_MAX = 10_000;
  * Other checks report a missing program, and a user other than root.
  */
 export async function findIngressProblems(
-  client: Pick<EngineClient, 'call'>,
+  client: Transport,
   haproxy = runtimeProgram('haproxy'),
 ): Promise<Finding[]> {
   if (process.getuid?.() !== 0 || haproxy === undefined || findProgram('setpriv') === undefined) return [];
@@ -29,10 +29,8 @@ export async function findIngressProblems(
 }
 
 /** Only a manager knows the swarm's settings; other machines check the default ports. */
-async function ingressPorts(client: Pick<EngineClient, 'call'>): Promise<number[]> {
-  const swarm = await client
-    .call<{ Spec: { Labels?: LabelMap | null } }>('GET', '/swarm')
-    .catch(() => undefined);
+async function ingressPorts(client: Transport): Promise<number[]> {
+  const swarm = await callApi(client, 'GET /swarm').catch(() => undefined);
   const { httpPort, httpsPort } = swarmSettingsOf({ labels: swarm?.Spec.Labels ?? {} });
   return [httpPort, httpsPort];
 }

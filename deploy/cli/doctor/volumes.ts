@@ -1,18 +1,19 @@
-import type { CopyView, VolumeView } from '#manager/api/volumes/replies.ts';
-import type { EngineClient } from '../engine-client.ts';
-import type { ApiService } from '../service-spec.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { CopyView, VolumeView } from '#proto/api/volumes.ts';
 import { checkAdoption } from '../volume/adoption.ts';
 import { readKnownVolumes } from '../volume/requests.ts';
 import type { Finding } from './finding.ts';
 
 /** Returns the data that is unprotected or left over; nothing on a worker. Failed requests are left to other checks to report. */
-export async function findVolumeProblems(client: Pick<EngineClient, 'call'>): Promise<Finding[]> {
-  const replies = Promise.all([readKnownVolumes(client), client.call<ApiService[]>('GET', '/services')]);
+export async function findVolumeProblems(client: Transport): Promise<Finding[]> {
+  const replies = Promise.all([readKnownVolumes(client), callApi(client, 'GET /services')]);
   const [volumes, services] = await replies.catch(() => [[], []]);
   return checkVolumes(volumes, services);
 }
 
-export function checkVolumes(volumes: readonly VolumeView[], services: readonly ApiService[]): Finding[] {
+export function checkVolumes(volumes: readonly VolumeView[], services: readonly ServiceJson[]): Finding[] {
   return [
     ...volumes.flatMap((volume) => [
       ...checkUsers(volume),

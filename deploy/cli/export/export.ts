@@ -1,13 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { Command, Option } from 'commander';
-import type { ExportView } from '#manager/export/view.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ExportView } from '#proto/api/observing.ts';
 import { EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor } from '../context.ts';
 import { authorityOption } from '../oidc/authority-option.ts';
 import { printJson, printTable } from '../output.ts';
-
-const PATH = '/shoal/export';
 
 interface SetOpts {
   readonly headerFile?: string;
@@ -18,7 +17,7 @@ interface SetOpts {
 /** `shoal export …`. */
 export function exportCommand(): Command {
   const command = new Command('export').description('Send logs and metrics to a collector by OTLP');
-  const read = (): Promise<ExportView> => clientFor(command).call<ExportView>('GET', PATH);
+  const read = (): Promise<ExportView> => callApi(clientFor(command), 'GET /shoal/export');
   command
     .command('set <url>')
     .description('Turn the export on for all nodes, or replace all its settings')
@@ -27,8 +26,8 @@ export function exportCommand(): Command {
     .addOption(new Option('--only <signal>', 'send only logs, or only metrics').choices(EXPORT_SIGNALS))
     .action(async (Url: string, { headerFile, ca, only }: SetOpts) => {
       const Headers = headerFile === undefined ? undefined : await readHeaders(headerFile);
-      const body = { Url, Headers, Authority: ca, Signals: only && [only] };
-      await clientFor(command).call('POST', PATH, { body });
+      const body = { Url, Headers, Authority: ca, Signals: only ? [only] : undefined };
+      await callApi(clientFor(command), 'POST /shoal/export', { body });
       printSettings(await read());
       console.log('\nNodes that cannot send appear in "shoal export show" within a minute.');
     });
@@ -41,7 +40,7 @@ export function exportCommand(): Command {
     .command('rm')
     .description('Turn the export off')
     .action(async () => {
-      await clientFor(command).call('DELETE', PATH);
+      await callApi(clientFor(command), 'DELETE /shoal/export');
       console.log('The export is off.');
     });
   return command;

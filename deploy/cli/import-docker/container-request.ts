@@ -1,5 +1,6 @@
 import type { EndpointConfig, HostConfig } from '#agent/core/containers/container-types.ts';
-import type { ApiContainer, ApiImage } from './docker-objects.ts';
+import type { ImageJson } from '#proto/api/docker.ts';
+import type { ApiContainer } from './docker-objects.ts';
 
 const SHORT_ID_CHARS = 12;
 
@@ -12,7 +13,7 @@ export function nameOf({ Name }: ApiContainer): string {
 export function containerRequest(
   container: ApiContainer,
   others: readonly ApiContainer[],
-  images: readonly ApiImage[],
+  images: readonly ImageJson[],
 ): object {
   const { Id, Config, NetworkSettings } = container;
   const shortId = Id.slice(0, SHORT_ID_CHARS);

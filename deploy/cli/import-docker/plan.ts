@@ -1,14 +1,14 @@
 import { checkSupported } from '#agent/core/containers/unsupported.ts';
 import { LOG_DRIVERS } from '#agent/core/logs/options.ts';
+import type { ImageJson, NetworkJson, VolumeJson } from '#proto/api/docker.ts';
 import { messageOf } from '#proto/base/errors.ts';
-import type { ApiNetwork } from '../docker-source.ts';
 import { containerRequest, inOrder, nameOf } from './container-request.ts';
-import type { ApiContainer, ApiImage, ApiVolume, DockerObjects } from './docker-objects.ts';
+import type { ApiContainer, DockerObjects } from './docker-objects.ts';
 
 /** What to create in Shoal, in this order. */
 export interface ImportPlan {
   readonly images: readonly { readonly name: string; readonly bytes: number }[];
-  readonly volumes: readonly ApiVolume[];
+  readonly volumes: readonly VolumeJson[];
   readonly networks: readonly { readonly name: string; readonly request: object }[];
   readonly containers: readonly { readonly name: string; readonly request: object }[];
   /** Names of the containers to start: those that Docker runs or would restart, even if imported earlier. */
@@ -67,9 +67,9 @@ function withLogs(container: ApiContainer, lost: string[]): ApiContainer {
 
 /** Returns the tags that Shoal lacks, and images without a tag that containers use. */
 function imagesOf(
-  images: readonly ApiImage[],
+  images: readonly ImageJson[],
   containers: readonly ApiContainer[],
-  existing: readonly ApiImage[],
+  existing: readonly ImageJson[],
   lost: string[],
 ): ImportPlan['images'] {
   const had = new Set(existing.flatMap(({ Id, RepoTags }) => [Id, ...(RepoTags ?? [])]));
@@ -85,7 +85,7 @@ function imagesOf(
   });
 }
 
-function isLocal({ Name, Driver }: ApiVolume, lost: string[]): boolean {
+function isLocal({ Name, Driver }: VolumeJson, lost: string[]): boolean {
   if (Driver !== 'local')
     lost.push(
       `volume ${Name}: its driver ${Driver} is a plugin, so it is not copied; create it with that driver first`,
@@ -109,7 +109,7 @@ function networksOf(docker: DockerObjects, shoal: DockerObjects, lost: string[])
  * Returns the request that creates the network. An IPv4-only bridge network gets a new subnet unless a container has a fixed
  * address in it, because Docker's bridge still occupies the old subnet on this machine.
  */
-function networkRequest(network: ApiNetwork, containers: readonly ApiContainer[]): object {
+function networkRequest(network: NetworkJson, containers: readonly ApiContainer[]): object {
   const { Name, Driver, EnableIPv4, EnableIPv6, Internal, Attachable, Options, Labels, IPAM } = network;
   const hasFixed = containers.some(
     ({ NetworkSettings }) => NetworkSettings.Networks?.[Name]?.IPAMConfig?.IPv4Address,

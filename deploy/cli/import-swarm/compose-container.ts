@@ -1,5 +1,5 @@
-import { isEmptyJson } from '#manager/api/convert/fields.ts';
 import { durationOf } from '#manager/api/plans/file-units.ts';
+import { isEmptyJson } from '#proto/api/specs/fields.ts';
 import type { ContainerSpec, Healthcheck, SecretOrConfigReference } from '#proto/types/specs.ts';
 import { composeMount } from './compose-mount.ts';
 import { type Compose, filled, given, type Report } from './compose-values.ts';

@@ -2,7 +2,7 @@ import { shellLine } from '#proto/base/text.ts';
 import { type Compose, given, type Report } from './compose-values.ts';
 import { entryOptions } from './shell-words.ts';
 import { fileNameOf, isScoped, ownLabels, stackOf } from './stack-names.ts';
-import type { ApiFile } from './swarm-objects.ts';
+import type { SwarmFile } from './swarm-objects.ts';
 
 /** A secret or config: its entry in the stack file, a command to run before deployment, and a config's data file. */
 export interface ComposedFile {
@@ -12,14 +12,14 @@ export interface ComposedFile {
 }
 
 /** Converts a secret. The API does not return its data, so it has to be created before the stack. */
-export function composeSecret({ Spec }: ApiFile, report: Report): ComposedFile {
+export function composeSecret({ Spec }: SwarmFile, report: Report): ComposedFile {
   if (Spec.Driver)
     report(`secret ${Spec.Name}: its driver ${Spec.Driver.Name} is a plugin; Shoal stores the data itself`);
   return { entry: { external: true, name: Spec.Name }, before: creation('secret', Spec, 'FILE') };
 }
 
 /** Converts a config that the stack uses under this key. Its data becomes a file beside the stack file. */
-export function composeConfig({ Spec }: ApiFile, stack: string, key: string): ComposedFile {
+export function composeConfig({ Spec }: SwarmFile, stack: string, key: string): ComposedFile {
   const { Name: name, Data = '', Labels, Templating } = Spec;
   const file = { path: `configs/${fileNameOf(name)}`, data: Buffer.from(Data, 'base64') };
   if (stackOf(Labels) !== stack)
@@ -35,7 +35,7 @@ export function composeConfig({ Spec }: ApiFile, stack: string, key: string): Co
 
 function creation(
   kind: 'secret' | 'config',
-  { Name, Labels, Templating }: ApiFile['Spec'],
+  { Name, Labels, Templating }: SwarmFile['Spec'],
   path: string,
 ): string {
   return shellLine([

@@ -1,4 +1,4 @@
-import { isEmptyJson } from '#manager/api/convert/fields.ts';
+import { isEmptyJson } from '#proto/api/specs/fields.ts';
 import type { Mount } from '#proto/types/specs.ts';
 import { type Compose, given, type Report } from './compose-values.ts';
 import type { Keys } from './stack-names.ts';

@@ -1,7 +1,7 @@
+import type { NetworkJson } from '#proto/api/docker.ts';
 import { containsSubnet, parseSubnets } from '#proto/base/ip.ts';
 import { shellLine } from '#proto/base/text.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import type { ApiNetwork } from '../docker-source.ts';
 import { type Compose, filled, given, type Report } from './compose-values.ts';
 import { entryOptions } from './shell-words.ts';
 import { isScoped, ownLabels, stackOf } from './stack-names.ts';
@@ -26,7 +26,7 @@ export interface ComposedNetwork {
 
 /** Converts a network to the entry `networks.<key>` of the stack file. It is external unless the stack owns it. */
 export function composeNetwork(
-  network: ApiNetwork,
+  network: NetworkJson,
   { stack, key, addressPools }: { stack: string; key: string; addressPools: readonly string[] },
   report: Report,
 ): ComposedNetwork {
@@ -58,7 +58,7 @@ function isPredefined(name: string): boolean {
   return ['host', 'bridge', 'none'].includes(name);
 }
 
-function settingsOf(network: ApiNetwork, addressPools: readonly string[], report: Report): Settings {
+function settingsOf(network: NetworkJson, addressPools: readonly string[], report: Report): Settings {
   const { Name: name, Driver, EnableIPv6, Options, IPAM } = network;
   if (Driver !== 'overlay')
     report(`network ${name}: its driver ${Driver} is replaced by overlay, the only one for services`);
@@ -78,7 +78,7 @@ function settingsOf(network: ApiNetwork, addressPools: readonly string[], report
 }
 
 /** Returns the IPv4 subnets that a user chose: those outside the ranges from which the swarm chooses. */
-function chosenSubnets({ IPAM }: ApiNetwork, addressPools: readonly string[]): string[] {
+function chosenSubnets({ IPAM }: NetworkJson, addressPools: readonly string[]): string[] {
   const pools = parseSubnets(addressPools);
   return (IPAM?.Config ?? [])
     .map(({ Subnet = '' }) => Subnet)

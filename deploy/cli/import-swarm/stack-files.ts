@@ -1,9 +1,9 @@
-import { decodeBody } from '#manager/api/convert/fields.ts';
-import { serviceSpec } from '#manager/api/convert/service-spec.ts';
 import { checkServiceSpec } from '#manager/control/service-checks.ts';
+import type { NetworkJson, ServiceJson } from '#proto/api/docker.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import type { ApiNetwork } from '../docker-source.ts';
 import { type ComposedFile, composeConfig, composeSecret } from './compose-files.ts';
 import { composeNetwork } from './compose-networks.ts';
 import { composeService } from './compose-service.ts';
@@ -11,7 +11,7 @@ import type { Compose, Report } from './compose-values.ts';
 import { composeVolumes } from './compose-volumes.ts';
 import { fileNameOf, type Keys, keysOf, type StackKeys, shortName, stackOf } from './stack-names.ts';
 import { headOf, stackText } from './stack-text.ts';
-import type { ApiFile, ApiService, SwarmObjects } from './swarm-objects.ts';
+import type { SwarmFile, SwarmObjects } from './swarm-objects.ts';
 import { type TranslatedService, translateTraefik } from './traefik/translate.ts';
 
 export interface StackFileOpts {
@@ -89,7 +89,7 @@ function stackFileOf(
 }
 
 /** Decodes a service's spec as Shoal's API would. Returns the line for the report if the API would refuse it. */
-function decodedSpec({ Spec }: ApiService): ServiceSpec | string {
+function decodedSpec({ Spec }: ServiceJson): ServiceSpec | string {
   try {
     const spec = decodeBody(serviceSpec, Spec);
     checkServiceSpec(spec);
@@ -147,9 +147,9 @@ function contentOf(specs: readonly ServiceSpec[], { stack, swarm, opts, report }
 }
 
 function usedFiles(
-  files: readonly ApiFile[],
+  files: readonly SwarmFile[],
   keys: Keys,
-  compose: (file: ApiFile, key: string) => ComposedFile,
+  compose: (file: SwarmFile, key: string) => ComposedFile,
 ): (ComposedFile & { readonly key: string })[] {
   return files.flatMap((file) => {
     const key = keys.get(file.Spec.Name);
@@ -158,7 +158,11 @@ function usedFiles(
 }
 
 /** Chooses the stack file's keys for the networks, volumes, secrets and configs that the services use. */
-function stackKeys(stack: string, networks: readonly ApiNetwork[], specs: readonly ServiceSpec[]): StackKeys {
+function stackKeys(
+  stack: string,
+  networks: readonly NetworkJson[],
+  specs: readonly ServiceSpec[],
+): StackKeys {
   const containers = specs.map(({ task }) => task.container);
   const targets = new Set(specs.flatMap(({ task }) => task.networks ?? []).map(({ target }) => target));
   const used = networks.filter(({ Id }) => targets.has(Id));

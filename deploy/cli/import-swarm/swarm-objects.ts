@@ -1,36 +1,15 @@
-import type { LabelMap } from '#proto/types/specs.ts';
-import type { ApiNetwork } from '../docker-source.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { NetworkJson, SecretOrConfigJson, ServiceJson } from '#proto/api/docker.ts';
 import type { EngineClient } from '../engine-client.ts';
 
 /** The objects of a swarm as its Engine API returns them. */
 export interface SwarmObjects {
-  readonly services: readonly ApiService[];
-  readonly networks: readonly ApiNetwork[];
-  readonly secrets: readonly ApiFile[];
-  readonly configs: readonly ApiFile[];
+  readonly services: readonly ServiceJson[];
+  readonly networks: readonly NetworkJson[];
+  readonly secrets: readonly SwarmFile[];
+  readonly configs: readonly SwarmFile[];
   /** Address ranges from which the swarm chooses the subnets of networks. */
   readonly addressPools: readonly string[];
-}
-
-export interface ApiService {
-  readonly ID: string;
-  /** A service spec; fields other than these are decoded later. */
-  readonly Spec: {
-    readonly Name: string;
-    readonly Labels?: LabelMap | null;
-    readonly TaskTemplate?: { readonly Networks?: readonly { readonly Target: string }[] | null };
-  };
-}
-
-/** A secret or config. Only configs have data. */
-export interface ApiFile {
-  readonly Spec: {
-    readonly Name: string;
-    readonly Labels?: LabelMap | null;
-    readonly Data?: string;
-    readonly Templating?: { readonly Name: string } | null;
-    readonly Driver?: { readonly Name: string } | null;
-  };
 }
 
 /** Docker's default address pool. GET /swarm does not return it. */
@@ -39,11 +18,11 @@ const ADDRESS_POOLS_DEFAULT = ['10.0.0.0/8'];
 /** Reads everything that stack files describe. Changes nothing. */
 export async function readSwarm(client: EngineClient): Promise<SwarmObjects> {
   const [swarm, services, networks, secrets, configs] = await Promise.all([
-    client.call<{ DefaultAddrPool?: readonly string[] | null }>('GET', '/swarm'),
-    client.call<readonly ApiService[]>('GET', '/services'),
-    client.call<readonly ApiNetwork[]>('GET', '/networks'),
-    client.call<readonly ApiFile[]>('GET', '/secrets'),
-    client.call<readonly ApiFile[]>('GET', '/configs'),
+    callApi(client, 'GET /swarm'),
+    callApi(client, 'GET /services'),
+    callApi(client, 'GET /networks'),
+    callApi(client, 'GET /secrets'),
+    callApi(client, 'GET /configs'),
   ]);
   const unlisted = await unlistedNetworks(client, services, networks);
   const addressPools = swarm.DefaultAddrPool?.length ? swarm.DefaultAddrPool : ADDRESS_POOLS_DEFAULT;
@@ -53,14 +32,14 @@ export async function readSwarm(client: EngineClient): Promise<SwarmObjects> {
 /** Reads the networks that services use but GET /networks omits: the swarm-scoped objects for `host` and `bridge`. */
 function unlistedNetworks(
   client: EngineClient,
-  services: readonly ApiService[],
-  listed: readonly ApiNetwork[],
-): Promise<ApiNetwork[]> {
+  services: readonly ServiceJson[],
+  listed: readonly NetworkJson[],
+): Promise<NetworkJson[]> {
   const targets = services
     .flatMap(({ Spec }) => Spec.TaskTemplate?.Networks ?? [])
     .map(({ Target }) => Target);
   const missing = [...new Set(targets)].filter((target) => !listed.some(({ Id }) => Id === target));
-  return Promise.all(
-    missing.map((id) => client.call<ApiNetwork>('GET', `/networks/${encodeURIComponent(id)}`)),
-  );
+  return Promise.all(missing.map((id) => callApi(client, 'GET /networks/{id}', { id })));
 }
+
+export type SwarmFile = Pick<SecretOrConfigJson, 'Spec'>;

@@ -1,15 +1,8 @@
-import type { ChartView, LoadView } from '#manager/history/replies.ts';
+import type { EventJson } from '#proto/api/docker.ts';
+import type { ChartView, LoadView } from '#proto/api/observing.ts';
 import { humanSize, minuteOf, tableLines } from '../output.ts';
 import { printable } from '../printable.ts';
 import { bytesPerSecond, cell, decimal, milliseconds, partOf, percent } from './cells.ts';
-
-/** An event as GET /events has it. */
-export interface ApiEvent {
-  readonly Type: string;
-  readonly Action: string;
-  readonly Actor: { readonly Attributes: Readonly<Record<string, string>> };
-  readonly time: number;
-}
 
 interface Row {
   readonly name: string;
@@ -71,7 +64,7 @@ export function pointsForm(chart: ChartView): {
   };
 }
 
-export function eventLine({ Type, Action, Actor, time }: ApiEvent): string {
+export function eventLine({ Type, Action, Actor, time }: EventJson): string {
   const { name = '', error, 'node.name': node, ...others } = Actor.Attributes;
   const changes = Object.entries(others).filter(([key]) => /\.new$|^reason$/.test(key));
   const details = [

@@ -1,10 +1,13 @@
 import type { Command } from 'commander';
-import type { ChartView } from '#manager/history/replies.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { EventJson } from '#proto/api/docker.ts';
+import type { ChartView } from '#proto/api/observing.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { apiLines } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { unixSecondsOf } from '../logs/log-stream.ts';
-import { type ApiEvent, chartLines, eventLine, pointsForm } from './chart-text.ts';
+import { chartLines, eventLine, pointsForm } from './chart-text.ts';
 
 export interface ChartOpts extends ListOpts {
   readonly since?: string;
@@ -55,9 +58,7 @@ export async function printChart(
   const room =
     showsBars && process.stdout.isTTY ? Math.max(20, process.stdout.columns - TEXT_COLUMNS) : POINTS;
   const query = { since, until, points: opts.points ?? String(Math.min(room, 1_000)) };
-  const chart = await client.call<ChartView>('GET', `/shoal/history/${kind}s/${encodeURIComponent(name)}`, {
-    query,
-  });
+  const chart = await callApi(client, `GET /shoal/history/${kind}s/{id}`, { id: name, query });
   if (chart.Warning !== undefined) console.error(`WARNING: ${chart.Warning}`);
   if (!showsBars)
     return printList(opts, chart.Points, { ...pointsForm(chart), key: ({ At }) => At, json: chart });
@@ -71,13 +72,13 @@ async function eventLines(
   chart: ChartView,
   until: string,
 ): Promise<string[]> {
-  const filters = JSON.stringify({ [kind]: [chart.ID, chart.Name] });
+  const filters = { [kind]: [chart.ID, chart.Name] };
   // A time in the daemon's future would keep the stream open.
   const isPast = until !== '' && Date.parse(chart.Until) >= Number(until) * 1_000;
   const query = { since: chart.Since, until: isPast ? until : '0s', filters };
-  const last: ApiEvent[] = [];
+  const last: EventJson[] = [];
   let count = 0;
-  for await (const event of client.lines<ApiEvent>('GET', '/events', { query })) {
+  for await (const event of apiLines(client, 'GET /events', { query })) {
     count++;
     if (last.push(event) > EVENTS_SHOWN) last.shift();
   }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
-import type { ClusterLoadView, LoadView } from '#manager/history/replies.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ClusterLoadView, LoadView } from '#proto/api/observing.ts';
 import { clientFor, errorText } from '../context.ts';
 import { type ListOpts, listCommand } from '../list.ts';
 import { humanSize, printJson, tableLines } from '../output.ts';
@@ -38,7 +39,7 @@ export function topCommand(): Command {
     .action(async (opts: TopOpts, command: Command) => {
       const client = clientFor(command);
       const read = async (): Promise<ClusterLoadView> =>
-        sorted(await client.call<ClusterLoadView>('GET', '/shoal/load'), opts.sort);
+        sorted(await callApi(client, 'GET /shoal/load'), opts.sort);
       const load = await read();
       if (opts.json) printJson(load);
       else if (opts.quiet) for (const { Name } of load.Services) console.log(Name);

@@ -1,7 +1,9 @@
 import { Command } from 'commander';
+import type { Args } from '#proto/api/client.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
 import { clientFor, collectValues } from '../context.ts';
+import { apiLines } from '../engine-client.ts';
 import { printable } from '../printable.ts';
 import { addRangeOptions, printLog, type RangeOpts } from './log-stream.ts';
 
@@ -31,9 +33,7 @@ export function logsCommand(): Command {
     .option('--json', 'print a JSON object for each line')
     .option('-q, --quiet', 'print the lines without time, task and node')
     .action(async (names: string[], opts: LogsOpts) => {
-      const lines = clientFor(command).lines<FoundLine>('GET', '/shoal/logs', {
-        query: queryOf(names, opts),
-      });
+      const lines = apiLines(clientFor(command), 'GET /shoal/logs', { query: queryOf(names, opts) });
       await printLog(
         lines,
         opts.json ? asciiJson : (line) => printable(opts.quiet ? line.text : withOrigin(line)),
@@ -41,24 +41,9 @@ export function logsCommand(): Command {
     });
 }
 
-function queryOf(names: readonly string[], opts: LogsOpts): URLSearchParams {
+function queryOf(names: readonly string[], opts: LogsOpts): NonNullable<Args<'GET /shoal/logs'>['query']> {
   const { follow, since, until, tail, grep, regex, ignoreCase, field } = opts;
-  const values = {
-    name: names,
-    follow,
-    since,
-    until,
-    tail,
-    text: grep,
-    regex,
-    'ignore-case': ignoreCase,
-    field,
-  };
-  return new URLSearchParams(
-    Object.entries(values).flatMap(([key, given = []]) =>
-      [given].flat().map((value): [string, string] => [key, String(value)]),
-    ),
-  );
+  return { name: names, follow, since, until, tail, text: grep, regex, 'ignore-case': ignoreCase, field };
 }
 
 /** Ids are shortened as by `docker service logs`, and times to milliseconds. */

@@ -1,15 +1,9 @@
 import { Command } from 'commander';
-import { clientFor, collectValues, parseKeyValues, pathOf, runForEachName } from '../context.ts';
+import { callApi } from '#proto/api/client.ts';
+import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
 import { printPaths } from './paths.ts';
-
-interface ApiNetwork {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver: string;
-  readonly Scope: string;
-}
 
 /** `shoal network …`. */
 export function networkCommand(): Command {
@@ -31,7 +25,7 @@ export function networkCommand(): Command {
         Labels: parseKeyValues(opts.label),
         IPAM: { Config: opts.subnet.map((Subnet) => ({ Subnet })) },
       };
-      console.log((await clientFor(command).call<{ Id: string }>('POST', '/networks/create', { body })).Id);
+      console.log((await callApi(clientFor(command), 'POST /networks/create', { body })).Id);
     });
   addList(network, 'ls', 'ids').description('List networks').action(list);
   network
@@ -44,7 +38,7 @@ export function networkCommand(): Command {
       if (opts.paths !== undefined && names.length === 0) return printPaths(client, opts.paths, opts.json);
       if (opts.paths !== undefined || names.length === 0)
         throw new Error('name either networks, or one service with --paths SERVICE');
-      printJson(await Promise.all(names.map((name) => client.call('GET', pathOf('networks', name)))));
+      printJson(await Promise.all(names.map((name) => callApi(client, 'GET /networks/{id}', { id: name }))));
     });
   network
     .command('rotate-keys <network>')
@@ -52,20 +46,21 @@ export function networkCommand(): Command {
       'Replace the keys of an encrypted overlay network within a minute, without interrupting traffic',
     )
     .action(async (name: string, _opts: object, command: Command) => {
-      const path = `${pathOf('networks', name)}/rotate-keys`;
-      console.log((await clientFor(command).call<{ Id: string }>('POST', path)).Id);
+      console.log((await callApi(clientFor(command), 'POST /networks/{id}/rotate-keys', { id: name })).Id);
     });
   network
     .command('rm <network...>')
     .description('Remove networks')
     .action(async (names: string[], _opts: object, command: Command) => {
-      await runForEachName(names, (name) => clientFor(command).call('DELETE', pathOf('networks', name)));
+      await runForEachName(names, (name) =>
+        callApi(clientFor(command), 'DELETE /networks/{id}', { id: name }),
+      );
     });
   return network;
 }
 
 async function list(opts: ListOpts, command: Command): Promise<void> {
-  const networks = await clientFor(command).call<ApiNetwork[]>('GET', '/networks');
+  const networks = await callApi(clientFor(command), 'GET /networks');
   networks.sort((a, b) => a.Name.localeCompare(b.Name));
   printList(opts, networks, {
     headings: ['NETWORK ID', 'NAME', 'DRIVER', 'SCOPE'],

@@ -1,17 +1,15 @@
-import type { ConnectionsView } from '#agent/api/connections.ts';
-import type { RouteView } from '#manager/api/ingress/json.ts';
 import { type EndpointPath, type PathFacts, servicePaths } from '#manager/dashboard/service-paths.ts';
-import { pathOf } from '../context.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';
 
 /** Prints how requests reach a service. Throws the daemon's error if the service does not exist. */
 export async function printPaths(client: EngineClient, name: string, asJson: boolean): Promise<void> {
   const paths = servicePaths(await factsOf(client, name));
-  const Routes = await client
-    .call<RouteView[]>('GET', '/shoal/routes', { query: { service: name } })
-    .catch(undefinedIfUnknown);
+  const Routes = await callApi(client, 'GET /shoal/routes', { query: { service: name } }).catch(
+    undefinedIfUnknown,
+  );
   if (asJson) return printJson({ ...paths, Routes });
   if (Routes?.length) {
     printTable(HEADINGS, rowsOf(Routes, Date.now()));
@@ -42,16 +40,14 @@ function rowOf({ Name, Node, State, Addresses, Active, Connections }: EndpointPa
 }
 
 async function factsOf(client: EngineClient, name: string): Promise<PathFacts> {
-  const service = await client.call<PathFacts['service']>('GET', pathOf('services', name));
-  const filters = JSON.stringify({ service: [service.ID] });
+  const service = await callApi(client, 'GET /services/{id}', { id: name });
+  const filters = { service: [service.ID] };
   const [tasks, nodes, networks, info, connections] = await Promise.all([
-    client.call<PathFacts['tasks']>('GET', '/tasks', { query: { filters } }),
-    client.call<PathFacts['nodes']>('GET', '/nodes'),
-    client.call<PathFacts['networks']>('GET', '/networks'),
-    client.call<{ readonly Name: string }>('GET', '/info'),
-    client
-      .call<readonly ConnectionsView[]>('GET', `/shoal/services/${service.ID}/connections`)
-      .catch(undefinedIfUnknown),
+    callApi(client, 'GET /tasks', { query: { filters } }),
+    callApi(client, 'GET /nodes'),
+    callApi(client, 'GET /networks'),
+    callApi(client, 'GET /info'),
+    callApi(client, 'GET /shoal/services/{id}/connections', { id: service.ID }).catch(undefinedIfUnknown),
   ]);
   return { service, tasks, nodes, networks, answeredBy: info.Name, connections };
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
-import type { LoginView } from '#manager/access/login/views.ts';
-import type { CodeFlowView } from '#manager/access/oidc/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
+import type { CodeFlowView } from '#proto/api/single-sign-on.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { isLoopbackUri } from '#proto/types/access/oidc.ts';
 import { maybeOpenBrowser } from '../access/browser.ts';
@@ -12,7 +12,7 @@ const WAIT_MINUTES_MAX = 5;
 
 /** Logs in by the code flow: the provider sends the browser back to a port of this machine (RFC 8252). */
 export async function browserLogin(call: LoginCall): Promise<LoginView> {
-  const flow = await call<CodeFlowView>('sso/start', {});
+  const flow = (await call('sso/start', {})) as CodeFlowView;
   if (!isLoopbackUri(flow.RedirectUri) || !flow.Url.startsWith('https://'))
     throw new Error('the cluster has sent an invalid address for the login');
   const server = await listenAt(new URL(flow.RedirectUri));
@@ -22,7 +22,7 @@ export async function browserLogin(call: LoginCall): Promise<LoginView> {
       `Log in at this address:\n\n    ${href}\n\nWithout a browser on this machine, use --device.`,
     );
     maybeOpenBrowser(href);
-    return await call<LoginView>('sso/code', {
+    return await call('sso/code', {
       Query: await withProgress('waiting for the browser', redirectedQuery(server, flow)),
       Checks: flow.Checks,
     });

@@ -1,5 +1,5 @@
-import type { LoginView } from '#manager/access/login/views.ts';
-import type { DeviceFlowView, WaitingView } from '#manager/access/oidc/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
+import type { DeviceFlowView } from '#proto/api/single-sign-on.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import type { LoginCall } from './login-call.ts';
@@ -13,7 +13,7 @@ export async function deviceLogin(
   call: LoginCall,
   clock: Pick<Clock, 'sleep' | 'monotonicMs'>,
 ): Promise<LoginView> {
-  const flow = await call<DeviceFlowView>('sso/start', { Device: true });
+  const flow = (await call('sso/start', { Device: true })) as DeviceFlowView;
   console.error(
     `Open this address on any device, and confirm the code ${flow.UserCode}:\n\n    ${flow.Url}\n`,
   );
@@ -23,7 +23,7 @@ export async function deviceLogin(
   let intervalSeconds = Math.max(1, flow.IntervalSeconds);
   while (clock.monotonicMs() + intervalSeconds * 1_000 < untilMs) {
     await clock.sleep(intervalSeconds * 1_000);
-    const answer = await call<LoginView | WaitingView>('sso/device', { DeviceCode: flow.DeviceCode });
+    const answer = await call('sso/device', { DeviceCode: flow.DeviceCode });
     if (!('Waiting' in answer)) return answer;
     if (answer.Waiting === 'slow_down') intervalSeconds += SLOW_DOWN_SECONDS;
   }

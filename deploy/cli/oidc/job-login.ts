@@ -1,9 +1,9 @@
 import { decodeJwt } from 'jose';
-import type { LoginView } from '#manager/access/login/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
+import { ApiError } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { Environment } from '../endpoint.ts';
-import { ApiError } from '../engine-client.ts';
 import type { LoginCall } from './login-call.ts';
 
 const REQUEST_MS_MAX = 10_000;
@@ -25,7 +25,7 @@ export async function jobLogin(
   const token = env['SHOAL_ID_TOKEN']?.trim() || (await githubToken(audience, env));
   const claims = claimsText(token);
   try {
-    return await call<LoginView>('ci', { Token: token, Rule: rule });
+    return await call('ci', { Token: token, Rule: rule });
   } catch (cause) {
     if (!(cause instanceof ApiError && cause.status === 401)) throw cause;
     throw new Error(

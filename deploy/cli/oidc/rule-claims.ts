@@ -1,4 +1,4 @@
-import type { ClaimView } from '#manager/access/oidc/views.ts';
+import type { ClaimView } from '#proto/api/single-sign-on.ts';
 
 /* Translates the options of `shoal trust add` into the claims of a rule. */
 

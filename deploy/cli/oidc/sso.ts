@@ -1,15 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { RightsView } from '#manager/access/login/views.ts';
-import type { ProviderView } from '#manager/access/oidc/views.ts';
+import type { Loose } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ProviderJson, ProviderView } from '#proto/api/single-sign-on.ts';
 import { addRoleCommands, parseLifetime } from '../access/roles.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues } from '../context.ts';
 import { printJson, printTable } from '../output.ts';
 import { authorityOption } from './authority-option.ts';
-
-const PATH = '/shoal/access/sso';
 
 interface SetOpts {
   readonly issuer: string;
@@ -32,18 +31,18 @@ export function ssoCommand(): Command {
     .description('Show the provider, and the roles of its groups')
     .option('--json', 'print JSON', false)
     .action(async ({ json }: { json: boolean }) => {
-      const provider = await clientFor(sso).call<ProviderView>('GET', PATH);
+      const provider = await callApi(clientFor(sso), 'GET /shoal/access/sso');
       if (json) printJson(provider);
       else printProvider(provider);
     });
   addRoleCommands(sso, 'group', (Group, change) =>
-    clientFor(sso).call<RightsView>('POST', `${PATH}/groups`, { body: { Group, ...change } }),
+    callApi(clientFor(sso), 'POST /shoal/access/sso/groups', { body: { Group, ...change } }),
   );
   sso
     .command('rm')
     .description('Remove the provider with the roles of its groups, and end its logins')
     .action(async () => {
-      await clientFor(sso).call('DELETE', PATH);
+      await callApi(clientFor(sso), 'DELETE /shoal/access/sso');
       console.log('Single sign-on is off, and its logins have ended.');
     });
   return sso;
@@ -68,12 +67,12 @@ function addSet(sso: Command): void {
     .option('--lifetime <duration>', 'how long a login lasts (default: 12h)', parseLifetime)
     .action(async (opts: SetOpts) => {
       const client = clientFor(sso);
-      await client.call('POST', PATH, { body: await providerBody(opts) });
-      printProvider(await client.call<ProviderView>('GET', PATH));
+      await callApi(client, 'POST /shoal/access/sso', { body: await providerBody(opts) });
+      printProvider(await callApi(client, 'GET /shoal/access/sso'));
     });
 }
 
-async function providerBody(opts: SetOpts): Promise<object> {
+async function providerBody(opts: SetOpts): Promise<Loose<ProviderJson>> {
   return {
     Issuer: opts.issuer,
     Authority: opts.ca,

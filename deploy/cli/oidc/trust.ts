@@ -1,13 +1,12 @@
 import { Command } from 'commander';
 import { rolesText } from '#manager/access/login/roles-text.ts';
-import type { ClaimView, RuleView } from '#manager/access/oidc/views.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { ClaimView, RuleView } from '#proto/api/single-sign-on.ts';
 import { type RoleOpts, rightsOf, withRoleOptions } from '../access/roles.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { authorityOption } from './authority-option.ts';
 import { type ClaimOpts, ruleClaims } from './rule-claims.ts';
-
-const PATH = '/shoal/access/trust';
 
 interface AddOpts extends ClaimOpts, RoleOpts {
   readonly audience?: string;
@@ -21,7 +20,7 @@ export function trustCommand(): Command {
   addList(trust, 'ls', 'names')
     .description('List the rules')
     .action(async (opts: ListOpts) => {
-      const rules = await clientFor(trust).call<RuleView[]>('GET', PATH);
+      const rules = await callApi(clientFor(trust), 'GET /shoal/access/trust');
       printList(opts, rules, {
         headings: ['NAME', 'ISSUER', 'AUDIENCE', 'CLAIMS', 'ROLES'],
         row: rowOf,
@@ -32,7 +31,9 @@ export function trustCommand(): Command {
     .command('rm <name...>')
     .description('Remove rules, and end the logins of their jobs')
     .action((names: string[]) =>
-      runForEachName(names, (name) => clientFor(trust).call('DELETE', `${PATH}/${encodeURIComponent(name)}`)),
+      runForEachName(names, (name) =>
+        callApi(clientFor(trust), 'DELETE /shoal/access/trust/{name}', { name }),
+      ),
     );
   return trust;
 }
@@ -61,7 +62,7 @@ function addCreation(trust: Command): void {
         Audience: opts.audience,
         Authority: opts.ca,
       };
-      const { Audience } = await clientFor(trust).call<Pick<RuleView, 'Audience'>>('POST', PATH, { body });
+      const { Audience } = await callApi(clientFor(trust), 'POST /shoal/access/trust', { body });
       console.log(Name);
       console.error(`A job runs "shoal login HOST --ci". Its token must have the audience ${Audience}.`);
     });

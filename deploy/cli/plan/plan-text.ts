@@ -1,5 +1,5 @@
-import type { PlanView } from '#manager/api/plan.ts';
 import { planLines } from '#manager/api/plans/plan-lines.ts';
+import type { PlanView } from '#proto/api/plans.ts';
 import { printJson } from '../output.ts';
 
 export function printPlan(plan: PlanView, json: boolean): void {

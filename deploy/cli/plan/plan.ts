@@ -1,7 +1,8 @@
 import { basename, dirname, resolve } from 'node:path';
 import { Command } from 'commander';
-import type { PlanView } from '#manager/api/plan.ts';
-import { clientFor, pathOf } from '../context.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { PlanView } from '#proto/api/plans.ts';
+import { clientFor } from '../context.ts';
 import { printPlan } from './plan-text.ts';
 import { planOfCommand } from './recorder.ts';
 
@@ -18,7 +19,7 @@ export function addServicePlan(service: Command): void {
     .allowUnknownOption()
     .action(async (name: string, options: string[], opts: Opts, command: Command) => {
       const client = clientFor(command);
-      await client.call('GET', pathOf('services', name));
+      await callApi(client, 'GET /services/{id}', { id: name });
       printPlan(await planOfCommand(client, ['service', 'update', '--detach', ...options, name]), opts.json);
     });
 }
@@ -48,7 +49,7 @@ export function whatIfCommand(): Command {
     .option('--json', 'print the reply of the API', false)
     .action(async (nodes: string[], opts: Opts, command: Command) => {
       const body = { NodesDown: nodes };
-      printPlan(await clientFor(command).call<PlanView>('POST', '/shoal/plan', { body }), opts.json);
+      printPlan((await callApi(clientFor(command), 'POST /shoal/plan', { body })) as PlanView, opts.json);
     });
   return whatIf;
 }

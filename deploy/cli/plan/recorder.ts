@@ -6,17 +6,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import type { PlanView } from '#manager/api/plan.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
+import type { PlannedRequestJson, PlanView } from '#proto/api/plans.ts';
 import { errorText } from '../context.ts';
 import { dockerClient } from '../docker-programs.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
-
-interface Recorded {
-  readonly Method: string;
-  readonly Path: string;
-  readonly Body: string;
-  readonly UserAgent: string;
-}
+import type { EngineClient } from '../engine-client.ts';
 
 /** Reads of these paths are answered from the plan, so that they include the effects of the recorded requests. */
 const READ_FROM_PLAN = /^\/(services|secrets|configs)(\/|\?|$)/;
@@ -34,7 +28,7 @@ export async function planOfCommand(client: EngineClient, args: readonly string[
     server.listen(socket);
     await once(server, 'listening');
     await runDocker(`unix://${socket}`, args);
-    return await client.call<PlanView>('POST', '/shoal/plan', { body: { Requests: recorder.requests } });
+    return (await callApi(client, 'POST /shoal/plan', { body: { Requests: recorder.requests } })) as PlanView;
   } finally {
     server.close();
     server.closeAllConnections();
@@ -58,7 +52,7 @@ async function runDocker(host: string, args: readonly string[]): Promise<void> {
 }
 
 class Recorder {
-  readonly requests: Recorded[] = [];
+  readonly requests: PlannedRequestJson[] = [];
   readonly #client: EngineClient;
 
   constructor(client: EngineClient) {
@@ -86,7 +80,7 @@ class Recorder {
     const UserAgent = request.headers['user-agent'] ?? '';
     const asked = { Method: method, Path: path, Body: (await buffer(request)).toString(), UserAgent };
     const body = { Requests: [...this.requests, asked], RepliesOnly: true };
-    const { Replies } = await this.#client.call<Pick<PlanView, 'Replies'>>('POST', '/shoal/plan', { body });
+    const { Replies } = await callApi(this.#client, 'POST /shoal/plan', { body });
     if (!isRead) this.requests.push(asked);
     response.writeHead(path.endsWith('/create') ? 201 : 200, { 'content-type': 'application/json' });
     response.end(Replies.at(-1));

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RolloutView } from '#manager/api/revisions/rollout.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RolloutView } from '#proto/api/services.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { isUnknownRoute } from '../engine-client.ts';
+import { patient } from '../stack/retry.ts';
 import { harmless } from '../stack/terminal.ts';
-import { withRetries } from '../volume/requests.ts';
 import { volumeStatusOf } from '../volume/service-status.ts';
 import { ProgressDisplay } from './display.ts';
 
@@ -12,7 +14,7 @@ const POLL_MS = 100;
 const VOLUME_POLLS = 10;
 const ACTIVITIES = { starting: 'waiting for its tasks', updating: 'updating', 'going-back': 'going back' };
 
-type Client = Pick<EngineClient, 'call'>;
+type Client = Transport;
 
 interface ProgressOpts {
   /** Names the previous spec in the error message. */
@@ -85,7 +87,7 @@ async function awaitVerdict(
 
 async function readRollout(client: Client, id: string, query: Record<string, string>): Promise<RolloutView> {
   try {
-    return await withRetries(client).call('GET', `/shoal/services/${id}/rollout`, { query });
+    return await callApi(patient(client), 'GET /shoal/services/{id}/rollout', { id, query });
   } catch (error) {
     if (!isUnknownRoute(error)) throw error;
     const text =

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
-import type { AmountsView, ChangedProjectView, ProjectView } from '#manager/access/projects/view.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { AmountsView, ProjectView } from '#proto/api/projects.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { parseBytes, parseCpus, parseWhole } from '../option-values.ts';
@@ -19,11 +20,11 @@ export function projectCommand(): Command {
   const project = new Command('project').description('Manage projects, in which users have roles');
   withOptions(project.command('create <name>'), changeOptions())
     .description('Create a project. With --stack, its deployers may deploy no other stacks')
-    .action((name: string, _opts: object, command: Command) => change(command, name, '/shoal/projects'));
+    .action((name: string, _opts: object, command: Command) => change(command, name, 'POST /shoal/projects'));
   addList(project, 'ls', 'names')
     .description('List your projects, with what they use of their quotas')
     .action(async (opts: ListOpts, command: Command) => {
-      const views = await clientFor(command).call<ProjectView[]>('GET', '/shoal/projects');
+      const views = await callApi(clientFor(command), 'GET /shoal/projects');
       printList(opts, views, {
         headings: ['NAME', 'STACKS', 'SERVICES', 'REPLICAS', 'CPUS', 'MEMORY (MiB)'],
         row: rowOf,
@@ -35,26 +36,23 @@ export function projectCommand(): Command {
     .description('Show the objects, host names, ports, exceptions and quotas of projects')
     .action(async (names: string[], _opts: object, command: Command) => {
       const client = clientFor(command);
-      printJson(await Promise.all(names.map((name) => client.call('GET', pathOf(name)))));
+      printJson(
+        await Promise.all(names.map((name) => callApi(client, 'GET /shoal/projects/{name}', { name }))),
+      );
     });
   withOptions(project.command('update <name>'), [...changeOptions(), ...removalOptions()])
     .description('Give a project objects, host names, ports, exceptions or quotas')
     .action((name: string, _opts: object, command: Command) =>
-      change(command, name, `${pathOf(name)}/update`),
+      change(command, name, 'POST /shoal/projects/{name}/update'),
     );
   project
     .command('rm <name...>')
     .description('Remove projects that have no objects and no members')
     .action(async (names: string[], _opts: object, command: Command) => {
       const client = clientFor(command);
-      await runForEachName(names, (name) => client.call('DELETE', pathOf(name)));
+      await runForEachName(names, (name) => callApi(client, 'DELETE /shoal/projects/{name}', { name }));
     });
   return project;
-}
-
-function pathOf(name: string): string {
-  if (name === '') throw new Error('an empty name was given: name one of the projects');
-  return `/shoal/projects/${encodeURIComponent(name)}`;
 }
 
 function withOptions(command: Command, options: readonly Option[]): Command {
@@ -91,7 +89,11 @@ function removalOptions(): Option[] {
   ];
 }
 
-async function change(command: Command, name: string, path: string): Promise<void> {
+async function change(
+  command: Command,
+  name: string,
+  line: `POST /shoal/projects${'' | '/{name}/update'}`,
+): Promise<void> {
   const opts = command.opts<ChangeOpts>();
   const body = {
     Name: name,
@@ -110,7 +112,7 @@ async function change(command: Command, name: string, path: string): Promise<voi
     MemoryBytes: opts.memory,
     Replicas: opts.replicas,
   };
-  const { Warnings } = await clientFor(command).call<ChangedProjectView>('POST', path, { body });
+  const { Warnings } = await callApi(clientFor(command), line, { name, body });
   for (const warning of Warnings) console.error(`Warning: ${warning}`);
   console.log(name);
 }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import { credentialHider } from '#manager/api/revisions/credentials.ts';
-import type { RestoredView, RevisionView } from '#manager/api/revisions/revisions.ts';
 import { specDifference } from '#manager/api/revisions/spec-difference.ts';
-import { clientFor, pathOf } from '../context.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { parseWhole } from '../option-values.ts';
@@ -44,15 +45,15 @@ export function addRevisions(service: Command): void {
     .option('-d, --detach', 'do not wait until it has converged', false)
     .action(async (name: string, opts: { detach: boolean }, command: Command) => {
       const client = clientFor(command);
-      const { ID } = await client.call<{ ID: string }>('GET', pathOf('services', name));
-      await client.call('POST', `/shoal/services/${ID}/promote`);
+      const { ID } = await callApi(client, 'GET /services/{id}', { id: name });
+      await callApi(client, 'POST /shoal/services/{id}/promote', { id: ID });
       console.log(name);
       if (!opts.detach) await followProgress(client, ID);
     });
 }
 
 function revisionsOf(client: EngineClient, name: string): Promise<readonly RevisionView[]> {
-  return client.call('GET', `/shoal/services/${encodeURIComponent(name)}/revisions`);
+  return callApi(client, 'GET /shoal/services/{id}/revisions', { id: name });
 }
 
 /** Returns a row for each revision, the newest first. */
@@ -85,10 +86,13 @@ function revisionIn(revisions: readonly RevisionView[], name: string, text: stri
 /** Sends a rollback request and follows the updates that it starts. */
 export async function rollBack(
   client: EngineClient,
-  path: string,
-  query: Readonly<Record<string, string>>,
+  name: string,
+  revision: string,
   detach: boolean,
 ): Promise<void> {
-  const { Services } = await client.call<RestoredView>('POST', path, { query });
+  const { Services } = await callApi(client, 'POST /shoal/services/{id}/rollback', {
+    id: name,
+    query: { revision },
+  });
   if (!detach) for (const id of Services) await followProgress(client, id);
 }

@@ -1,4 +1,4 @@
-import type { RouteView } from '#manager/api/ingress/json.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
 
 export function nameOf({ Service, Name }: RouteView): string {
   return Name === '' ? Service : `${Service}/${Name}`;

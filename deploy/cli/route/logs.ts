@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { asciiJson } from '#proto/base/text.ts';
 import { clientFor } from '../context.ts';
+import { apiLines } from '../engine-client.ts';
 import { addRangeOptions, printLog, type RangeOpts } from '../logs/log-stream.ts';
 
 /** `shoal route logs`. */
@@ -11,7 +12,7 @@ export function addLogs(route: Command): void {
   addRangeOptions(logs, 'requests').action(
     async (name: string | undefined, { follow, ...range }: RangeOpts) => {
       const query = { ...range, follow: String(follow), name: name ?? '' };
-      await printLog(clientFor(logs).lines<object>('GET', '/shoal/access-log', { query }), asciiJson);
+      await printLog(apiLines(clientFor(logs), 'GET /shoal/access-log', { query }), asciiJson);
     },
   );
 }

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
-import type { RouteView } from '#manager/api/ingress/json.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
@@ -61,7 +62,7 @@ async function inspect(
 
 async function fetchRoutes(client: EngineClient, query: Record<string, string>): Promise<RouteView[]> {
   try {
-    return await client.call<RouteView[]>('GET', '/shoal/routes', { query });
+    return await callApi(client, 'GET /shoal/routes', { query });
   } catch (cause) {
     if (isUnknownRoute(cause))
       throw new Error('routes need Shoal 0.4.0 or later: upgrade the daemon', { cause });

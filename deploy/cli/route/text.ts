@@ -1,5 +1,4 @@
-import type { CertificateView } from '#manager/api/certificates/view.ts';
-import type { RouteHostView, RouteTaskView, RouteView } from '#manager/api/ingress/json.ts';
+import type { CertificateView, RouteHostView, RouteTaskView, RouteView } from '#proto/api/ingress.ts';
 import { humanAge } from '../output.ts';
 import { nameOf } from './choose.ts';
 

@@ -1,7 +1,7 @@
-import { decodeBody } from '#manager/api/convert/fields.ts';
-import { serviceSpec } from '#manager/api/convert/service-spec.ts';
-import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
 import { credentialHider } from '#manager/api/revisions/credentials.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type ServiceContext, serviceNameOf } from '../compose/project.ts';

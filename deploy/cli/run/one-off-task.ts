@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorText, pathOf } from '../context.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
+import { callApi, requestOf } from '#proto/api/client.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import { errorText } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { ProgressDisplay } from '../progress/display.ts';
-import { unlessNotFound } from '../volume/requests.ts';
+import { patient, unlessNotFound, withRetries } from '../stack/retry.ts';
 import { copyFrames } from './copy-output.ts';
 
 /** The exit status of `docker run` if the engine failed, and not the command. */
@@ -12,20 +14,9 @@ const START_FAILURES = [126, 127];
 const ENDED = ['complete', 'failed', 'rejected', 'shutdown', 'orphaned'];
 const POLL = { firstMs: 25, maxMs: 500 };
 /** Managers answer with this status while they elect a leader. */
-const UNAVAILABLE = 503;
 const UNAVAILABLE_MS_MAX = 60_000;
 /** Scripts may read the command's standard error, so they get progress only when the wait is unusual. */
 const SILENT_MS = { terminal: 2_000, log: 10_000 };
-
-interface ApiTask {
-  readonly ID: string;
-  readonly DesiredState: string;
-  readonly Status: {
-    readonly State: string;
-    readonly Err?: string;
-    readonly ContainerStatus?: { readonly ExitCode: number };
-  };
-}
 
 /** The task of a job that POST /shoal/services/{id}/run has created. */
 export class OneOffTask {
@@ -53,20 +44,20 @@ export class OneOffTask {
 
   /** Removes the job, and waits until a command that still runs has stopped. */
   async remove(): Promise<void> {
-    await unlessNotFound(this.#client.call('DELETE', pathOf('services', this.#jobId)));
+    await unlessNotFound(callApi(this.#client, 'DELETE /services/{id}', { id: this.#jobId }));
     this.#pauseMs = POLL.firstMs;
     if (this.#taskId === undefined) return;
     using display = openDisplay();
     display.show(['shoal: waiting for the command to stop']);
     for (;;) {
-      const task = await unlessNotFound(this.#client.call<ApiTask>('GET', `/tasks/${this.#taskId}`));
+      const task = await unlessNotFound(callApi(this.#client, 'GET /tasks/{id}', { id: this.#taskId }));
       // A task with a note, such as one on a node that is down, may not stop for a long time.
       if (task === undefined || hasEnded(task) || task.Status.Err) return;
       await this.#pause();
     }
   }
 
-  #end(display: ProgressDisplay): Promise<ApiTask> {
+  #end(display: ProgressDisplay): Promise<TaskJson> {
     return this.#until((task) => {
       const { State } = task.Status;
       display.show(State === 'running' || hasEnded(task) ? [] : [`shoal: the task is ${State}`]);
@@ -78,7 +69,7 @@ export class OneOffTask {
     });
   }
 
-  async #until(holds: (task: ApiTask) => boolean): Promise<ApiTask> {
+  async #until(holds: (task: TaskJson) => boolean): Promise<TaskJson> {
     for (;;) {
       const task = await this.#read();
       if (task !== undefined && holds(task)) return task;
@@ -87,11 +78,9 @@ export class OneOffTask {
   }
 
   /** Returns undefined until the job has a task. Throws if the job was removed. */
-  async #read(): Promise<ApiTask | undefined> {
-    const query = { filters: JSON.stringify({ service: [this.#jobId] }) };
-    const tasks = await unlessNotFound(
-      whenLed(() => this.#client.call<ApiTask[]>('GET', '/tasks', { query })),
-    );
+  async #read(): Promise<TaskJson | undefined> {
+    const query = { filters: { service: [this.#jobId] } };
+    const tasks = await unlessNotFound(callApi(patient(this.#client), 'GET /tasks', { query }));
     if (tasks === undefined || (tasks.length === 0 && this.#taskId !== undefined))
       throw new Error(
         `the task was removed before the command had ended${this.#reason ? `: ${this.#reason}` : ''}`,
@@ -107,7 +96,10 @@ export class OneOffTask {
   async #copyOutput(taskId: string): Promise<void> {
     const query = { stdout: '1', stderr: '1', follow: '1', 'as-written': '1' };
     try {
-      const response = await whenLed(() => this.#client.open('GET', `/tasks/${taskId}/logs`, { query }));
+      const response = await withRetries(
+        () => this.#client.open(...requestOf('GET /tasks/{id}/logs', { id: taskId, query })),
+        { patienceMs: UNAVAILABLE_MS_MAX },
+      );
       await copyFrames(response);
     } catch (error) {
       throw new Error(`cannot read all output of the command: ${errorText(error)}`, { cause: error });
@@ -124,12 +116,12 @@ function openDisplay(): ProgressDisplay {
   });
 }
 
-function hasEnded({ Status }: ApiTask): boolean {
+function hasEnded({ Status }: TaskJson): boolean {
   return ENDED.includes(Status.State);
 }
 
 /** Returns the exit status as `docker run` would. Prints the task's error if it says more than that status. */
-function exitStatusOf({ State, Err = '', ContainerStatus }: ApiTask['Status']): number {
+function exitStatusOf({ State, Err = '', ContainerStatus }: TaskJson['Status']): number {
   const code = ContainerStatus?.ExitCode ?? 0;
   if (State === 'complete') return 0;
   if (Err !== `task: non-zero exit (${code})`)
@@ -138,18 +130,4 @@ function exitStatusOf({ State, Err = '', ContainerStatus }: ApiTask['Status']): 
     );
   const isOwnCode = Err.startsWith('task: non-zero exit') || START_FAILURES.includes(code);
   return State === 'failed' && isOwnCode ? code : NOT_RUN;
-}
-
-/** Repeats a request while the cluster has no leader. */
-async function whenLed<T>(request: () => Promise<T>): Promise<T> {
-  const untilMs = performance.now() + UNAVAILABLE_MS_MAX;
-  for (;;) {
-    try {
-      return await request();
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== UNAVAILABLE || performance.now() > untilMs)
-        throw error;
-      await sleep(POLL.maxMs);
-    }
-  }
 }

@@ -1,10 +1,10 @@
 import { constants } from 'node:os';
 import { Command, type CommanderError, Option } from 'commander';
+import { ApiError, callApi } from '#proto/api/client.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { clientFor, collectValues, errorText, pathOf } from '../context.ts';
-import { ApiError, type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { clientFor, collectValues, errorText } from '../context.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
-import type { ApiService } from '../service-spec.ts';
 import { NOT_RUN, OneOffTask } from './one-off-task.ts';
 
 interface RunOpts {
@@ -98,11 +98,8 @@ function untilInterrupted(): Promise<number> {
 
 /** Returns the id of the new job. */
 async function start(client: EngineClient, service: string, body: object): Promise<string> {
-  const path = `/shoal${pathOf('services', service)}/run`;
   try {
-    const { ID, Warnings } = await client.call<{ ID: string; Warnings: string[] | null }>('POST', path, {
-      body,
-    });
+    const { ID, Warnings } = await callApi(client, 'POST /shoal/services/{id}/run', { id: service, body });
     for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
     return ID;
   } catch (error) {
@@ -120,7 +117,7 @@ async function start(client: EngineClient, service: string, body: object): Promi
 
 /** Returns the services that have this name in the file of their stack. */
 async function fullNames(client: EngineClient, name: string): Promise<string[]> {
-  const services = await client.call<ApiService[]>('GET', '/services');
+  const services = await callApi(client, 'GET /services');
   return services.flatMap(({ Spec: { Name, Labels } }) =>
     Name === `${Labels?.[STACK_LABEL]}_${name}` ? [Name] : [],
   );

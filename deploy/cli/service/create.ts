@@ -30,7 +30,7 @@ export function addCreate(service: Command): void {
     const context = { client: clientFor(create), given, command: 'create' } as const;
     const spec = await editedSpec(firstSpec(image, args, opts), context);
     const query = given.last(NO_RESOLVE) ? { resolveImage: '0' } : {};
-    const { ID } = await sendSpec<{ ID: string }>('/services/create', spec, query, context);
+    const { ID } = await sendSpec('POST /services/create', { query }, spec, context);
     console.log(ID);
     await waitUnlessDetached(ID, context);
   });

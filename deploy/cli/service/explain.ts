@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { RefusalView, ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
-import type { VolumeExplanation } from '#manager/orchestrator/explain/volumes.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RefusalView, ServiceExplanation, VolumeExplanation } from '#proto/api/services.ts';
 import { clientFor } from '../context.ts';
 import { humanSize, printJson } from '../output.ts';
 import { scalingLines } from './load.ts';
@@ -12,8 +12,7 @@ export function addExplain(service: Command): void {
     .description('Say why the tasks of a service are where they are, or why they wait')
     .option('--json', 'print the reply of the API', false)
     .action(async (name: string, opts: { json: boolean }, command: Command) => {
-      const path = `/shoal/services/${encodeURIComponent(name)}/explain`;
-      const explanation = await clientFor(command).call<ServiceExplanation>('GET', path);
+      const explanation = await callApi(clientFor(command), 'GET /shoal/services/{id}/explain', { id: name });
       if (opts.json) printJson(explanation);
       else console.log(explanationLines(explanation).join('\n'));
     });

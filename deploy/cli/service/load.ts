@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { ServiceLoadView, TaskLoadView } from '#manager/api/load.ts';
-import type { ScalingView } from '#manager/orchestrator/autoscale/view.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
+import type { ScalingView, ServiceLoadView, TaskLoadView } from '#proto/api/services.ts';
 import { clientFor } from '../context.ts';
-import { ApiError, type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { addList, printList } from '../list.ts';
 import { addChartOptions, asksForChart, type ChartOpts, printChart } from '../load/chart.ts';
 import { humanSize } from '../output.ts';
@@ -37,7 +37,7 @@ export function addLoad(service: Command): void {
 
 async function readLoad(client: EngineClient, name: string): Promise<ServiceLoadView> {
   try {
-    return await client.call('GET', `/shoal/services/${encodeURIComponent(name)}/load`);
+    return await callApi(client, 'GET /shoal/services/{id}/load', { id: name });
   } catch (error) {
     if (!(error instanceof ApiError) || error.status !== 404 || isUnknownRoute(error)) throw error;
     throw new ApiError(error.status, `${error.message}. ${pastHint(name)}`);

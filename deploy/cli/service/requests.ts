@@ -1,5 +1,7 @@
+import type { ArgList, Args, ReplyOf } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { CreatedJson, ServiceJson } from '#proto/api/docker.ts';
 import { followProgress } from '../progress/service.ts';
-import type { ApiService } from '../service-spec.ts';
 import { CONTAINER, type EditContext, type Json, valueAt } from './options/edits.ts';
 import { switchFlag } from './options/flags.ts';
 
@@ -19,21 +21,21 @@ const WITH_AUTH = switchFlag(
 export const REQUEST_FLAGS = [DETACH, QUIET, NO_RESOLVE, WITH_AUTH];
 
 /** Posts the spec, prints the warnings of the reply, and returns the reply. */
-export async function sendSpec<Reply extends object>(
-  path: string,
+export async function sendSpec<Of extends `POST /services/${'create' | '{id}/update'}`>(
+  line: Of,
+  args: Args<Of>,
   spec: Json,
-  query: Readonly<Record<string, string>>,
   { client, given }: EditContext,
-): Promise<Reply> {
+): Promise<ReplyOf<Of>> {
   const headers = given.last(WITH_AUTH)
     ? await authHeaders(valueAt(spec, `${CONTAINER}.Image`) as string)
     : {};
-  const reply = await client.call<Reply & { Warnings: string[] | null }>('POST', path, {
-    query,
-    headers,
-    body: spec,
-  });
-  for (const warning of reply.Warnings ?? []) console.error(warning);
+  const reply = await callApi(
+    client,
+    line,
+    ...([{ ...args, headers, body: spec }] as unknown as ArgList<Of>),
+  );
+  for (const warning of (reply as Pick<CreatedJson, 'Warnings'>).Warnings ?? []) console.error(warning);
   return reply;
 }
 
@@ -49,7 +51,7 @@ async function authHeaders(image: string): Promise<Record<string, string>> {
 export async function waitUnlessDetached(
   id: string,
   { client, given }: EditContext,
-  earlier?: ApiService,
+  earlier?: ServiceJson,
 ): Promise<void> {
   if (!given.last(DETACH))
     await followProgress(client, id, { earlierVersion: earlier?.Version.Index, isQuiet: given.last(QUIET) });

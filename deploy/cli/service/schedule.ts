@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import type { RunView, ScheduleView } from '#manager/orchestrator/schedules/view.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RunView, ScheduleView } from '#proto/api/services.ts';
 import { clientFor } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 
@@ -8,8 +9,7 @@ export function addSchedule(service: Command): void {
   addList(service, 'schedule <service>', 'times for which the runs were scheduled')
     .description('Show when a scheduled job runs next, and its last 20 runs')
     .action(async (name: string, opts: ListOpts, command: Command) => {
-      const path = `/shoal/services/${encodeURIComponent(name)}/schedule`;
-      const schedule = await clientFor(command).call<ScheduleView>('GET', path);
+      const schedule = await callApi(clientFor(command), 'GET /shoal/services/{id}/schedule', { id: name });
       if (!opts.json && !opts.quiet) console.log(`${headline(schedule)}\n`);
       printList(opts, schedule.Runs, {
         headings: ['SCHEDULED', 'STARTED', 'DURATION', 'RESULT', 'ERROR'],

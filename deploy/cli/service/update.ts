@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { clientFor, pathOf } from '../context.ts';
-import type { ApiService } from '../service-spec.ts';
+import { callApi } from '#proto/api/client.ts';
+import { clientFor } from '../context.ts';
 import { IMAGE } from './options/container.ts';
 import type { EditContext } from './options/edits.ts';
 import { type Flag, GivenFlags, switchFlag } from './options/flags.ts';
@@ -22,18 +22,18 @@ async function update(name: string, context: EditContext): Promise<void> {
   const isRollback = given.last(ROLLBACK) ?? false;
   if (isRollback && given.flags.some((flag) => !WITH_ROLLBACK.includes(flag)))
     throw new Error('other flags may not be combined with --rollback');
-  const service = await client.call<ApiService>('GET', pathOf('services', name));
+  const service = await callApi(client, 'GET /services/{id}', { id: name });
   const query = {
-    version: String(service.Version.Index),
+    version: service.Version.Index,
     // As docker's client sends it. It also tells the manager that the update is no part of a `docker stack deploy`.
     registryAuthFrom: 'spec',
     ...(isRollback && { rollback: 'previous' }),
     ...(given.last(IMAGE) !== undefined && { resolveImage: given.last(NO_RESOLVE) ? '0' : '1' }),
   };
   await sendSpec(
-    `/services/${service.ID}/update`,
+    'POST /services/{id}/update',
+    { id: service.ID, query },
     await editedSpec({ ...service.Spec }, context),
-    query,
     context,
   );
   console.log(name);

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import type { AbortedView, DeploymentStatusView, StackView } from '#manager/api/deployments/json.ts';
-import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { DeploymentStatusView, DeploymentView, StackView } from '#proto/api/stacks.ts';
 import { clientFor, errorText } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { type ListOpts, printList } from '../list.ts';
@@ -21,11 +21,9 @@ interface Opts {
 }
 
 export async function listStacks(opts: ListOpts, command: Command): Promise<void> {
-  const stacks = await clientFor(command)
-    .call<readonly StackView[]>('GET', '/shoal/stacks')
-    .catch((error: unknown) => {
-      throw isUnknownRoute(error) ? tooOld() : error;
-    });
+  const stacks = await callApi(clientFor(command), 'GET /shoal/stacks').catch((error: unknown) => {
+    throw isUnknownRoute(error) ? tooOld() : error;
+  });
   printList(opts, stacks, {
     headings: ['NAME', 'SERVICES', 'TASKS', 'DEPLOYMENT', 'RESULT', 'UPDATED'],
     row: stackRow,
@@ -51,7 +49,7 @@ function ago(time: string): string {
 
 export async function showHistory(name: string, opts: ListOpts, command: Command): Promise<void> {
   const stack = new StackClient(name, clientFor(command));
-  const deployments = await stack.call<readonly DeploymentView[]>('GET', 'deployments');
+  const deployments = await stack.send('GET /shoal/stacks/{name}/deployments', {});
   printList(opts, deployments.toReversed(), {
     headings: ['DEPLOYMENT', 'ENDED', 'AUTHOR', 'RESULT', 'NOTE', 'CHANGED'],
     row: historyRow,
@@ -84,7 +82,7 @@ export async function showStatus(
 ): Promise<void> {
   const modules = watchModules(new StackClient(name, clientFor(command)), opts);
   const status = await withLog(
-    await modules.stack.call<DeploymentStatusView>('GET', `deployments/${number ?? 'last'}`),
+    await modules.stack.send('GET /shoal/stacks/{name}/deployments/{number}', { number: number ?? 'last' }),
     modules,
   );
   if (number === undefined) await maybeNoteLaterChanges(status, modules);
@@ -135,7 +133,7 @@ async function maybeNoteLaterChanges(
   { stack, errors }: WatchModules,
 ): Promise<void> {
   if (Result === undefined) return;
-  const newest = (await stack.ask<readonly DeploymentView[]>('GET', 'deployments')).at(-1);
+  const newest = (await stack.ask('GET /shoal/stacks/{name}/deployments', {})).at(-1);
   if (newest !== undefined && newest.Deployment > Deployment)
     errors.print(
       [
@@ -154,8 +152,8 @@ export function abortDeployments(
 ): Promise<void> {
   return exitWith(async () => {
     const modules = watchModules(new StackClient(name, clientFor(command)), opts);
-    const query = number === undefined ? {} : { deployment: String(number) };
-    const { Deployments } = await modules.stack.call<AbortedView>('POST', 'abort', { query });
+    const query = { deployment: number };
+    const { Deployments } = await modules.stack.send('POST /shoal/stacks/{name}/abort', { query });
     modules.out.print([`Aborting deployment ${Deployments.join(', ')} of ${name}`], 'bold');
     if (opts.detach) return 0;
     using interrupt = catchInterrupt();

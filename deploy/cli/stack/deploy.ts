@@ -1,12 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type {
-  DeploymentRequest,
-  Problem,
-  StackPlanView,
-  SubmittedView,
-} from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import type { LoadOpts } from '../compose/compose-files.ts';
@@ -74,7 +69,7 @@ interface Run extends WatchModules {
 
 interface RunOutcome extends Outcome {
   readonly plan?: StackPlanView;
-  readonly problems?: readonly Problem[];
+  readonly problems?: readonly StackProblem[];
   /** The services that a dry run has not built. */
   readonly unbuilt?: readonly string[];
 }
@@ -213,7 +208,7 @@ function warn({ warnings, errors }: Run, texts: readonly string[]): void {
   }
 }
 
-function refuse({ errors, stack }: Run, problems: readonly Problem[]): RunOutcome {
+function refuse({ errors, stack }: Run, problems: readonly StackProblem[]): RunOutcome {
   const lines = [...new Set(problems.map(formatProblem))];
   errors.print(
     [`${stack.name} cannot be deployed: ${counted(lines.length, 'problem')}. Nothing was changed.`],
@@ -306,7 +301,7 @@ async function submit(run: Run, request: DeploymentRequest): Promise<RunOutcome>
     RequestID: randomUUID(),
   };
   const sent = await submitChange(
-    (wait) => run.stack.submit<SubmittedView>('deployments', { body }, wait),
+    (wait) => run.stack.submit('POST /shoal/stacks/{name}/deployments', { body }, wait),
     run,
     interrupt.signal,
   );

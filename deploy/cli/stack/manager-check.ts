@@ -1,18 +1,9 @@
-import type { EngineClient } from '../engine-client.ts';
-
-interface Info {
-  readonly Name: string;
-  readonly Swarm?: {
-    readonly LocalNodeState: string;
-    readonly ControlAvailable: boolean;
-    readonly NodeID?: string;
-    readonly RemoteManagers?: readonly { readonly NodeID: string }[] | null;
-  };
-}
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 
 /** Throws if the daemon cannot be reached, or if waiting will not make it a manager. */
-export async function requireManager(client: Pick<EngineClient, 'call'>): Promise<void> {
-  const { Name, Swarm } = await client.call<Info>('GET', '/info');
+export async function requireManager(client: Transport): Promise<void> {
+  const { Name, Swarm } = await callApi(client, 'GET /info');
   if (Swarm === undefined || Swarm.LocalNodeState === 'inactive')
     throw new Error(
       `${Name} is not in a swarm. Start one with "shoal swarm init" (one machine is enough), or name a manager with --host.`,

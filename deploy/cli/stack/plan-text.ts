@@ -1,6 +1,6 @@
-import type { StackPlanView } from '#manager/api/deployments/json.ts';
 import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import type { StackPlanView } from '#proto/api/stacks.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Prints what a deployment changes, and below it the dangers, where the question follows. */

@@ -1,7 +1,10 @@
+import type { Transport } from '#proto/api/client.ts';
+import { ApiError } from '#proto/api/client.ts';
 import { backoffMs } from '#proto/base/backoff.ts';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, systemClock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { ApiError } from '../engine-client.ts';
+import { errorText } from '../context.ts';
 
 interface RetryOpts {
   /** How long the daemon or the leader may be away. */
@@ -25,7 +28,7 @@ export function isRefusal(error: unknown): boolean {
 export async function withRetries<T>(
   request: () => Promise<T>,
   opts: RetryOpts,
-  clock: RetryClock,
+  clock: RetryClock = systemClock,
 ): Promise<T> {
   let untilMs: number | undefined;
   let serverErrors = 0;
@@ -40,5 +43,29 @@ export async function withRetries<T>(
       opts.onRetry?.(error);
       await clock.sleep(backoffMs(BACKOFF, attempt, systemRandom), opts.signal);
     }
+  }
+}
+
+/** Longer than an election or the restart of a daemon takes. */
+const OUTAGE_MS_MAX = 60_000;
+
+/** Returns a client that repeats a request while the cluster has no leader or the daemon restarts. Only for reads. */
+export function patient(client: Transport, patienceMs = OUTAGE_MS_MAX): Transport {
+  return {
+    call: (...request) =>
+      withRetries(() => client.call(...request), { patienceMs }).catch((error: unknown) => {
+        if (isRefusal(error)) throw error;
+        const text = `no answer for ${patienceMs / 1_000} seconds, so the result is unknown: ask another manager`;
+        throw new ShoalError('UNAVAILABLE', `${text}\n${errorText(error)}`, { cause: error });
+      }),
+  };
+}
+
+export async function unlessNotFound<T>(reply: Promise<T>): Promise<T | undefined> {
+  try {
+    return await reply;
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 404) return undefined;
+    throw error;
   }
 }

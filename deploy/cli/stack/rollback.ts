@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import type { RollbackPlanView, StackRollbackView } from '#manager/api/revisions/stack-history.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
@@ -19,6 +20,8 @@ import {
   type WatchModules,
   watchModules,
 } from './watch.ts';
+
+const ROLLBACK = 'POST /shoal/stacks/{name}/rollback';
 
 interface RollbackOpts {
   readonly detach?: boolean;
@@ -39,10 +42,9 @@ export function rollBackStack(
     if (opts.dryRun && !hasDeployments) throw tooOld();
     if (!hasDeployments) {
       // Sent only once: without an id, a repeated request could go back twice.
-      const query = deploymentQuery(number);
-      const { Services } = await modules.stack.call<Pick<StackRollbackView, 'Services'>>('POST', 'rollback', {
-        query,
-      });
+      const { Services } = (await modules.stack.send(ROLLBACK, {
+        query: { deployment: number },
+      })) as StackRollbackView;
       return followServices(client, Services, opts);
     }
     const plan = await showPlan(number, modules);
@@ -60,9 +62,9 @@ async function restore(
 ): Promise<Outcome | StackRollbackView> {
   const body = { RegistryAuth: await loginsFor(Pulls, modules) };
   using interrupt = catchInterrupt();
-  const query = { ...deploymentQuery(target), 'request-id': randomUUID(), logins: '1' };
+  const query = { deployment: target, 'request-id': randomUUID(), logins: true };
   const sent = await submitChange(
-    (wait) => modules.stack.submit<StackRollbackView>('rollback', { query, body }, wait),
+    (wait) => modules.stack.submit(ROLLBACK, { query, body }, wait) as Promise<StackRollbackView>,
     modules,
     interrupt.signal,
   );
@@ -83,13 +85,17 @@ async function restore(
 async function loginsFor(
   images: Readonly<Record<string, string>>,
   { errors }: WatchModules,
-): Promise<Record<string, RegistryAuth | undefined>> {
+): Promise<Record<string, RegistryAuth>> {
   const { byImage, warnings } = await credentialsFor(Object.values(images));
   errors.print(
     warnings.map((text) => `Warning: ${text}`),
     'yellow',
   );
-  return Object.fromEntries(Object.entries(images).map(([service, image]) => [service, byImage.get(image)]));
+  return Object.fromEntries(
+    Object.entries(images).flatMap(([service, image]) =>
+      byImage.has(image) ? [[service, byImage.get(image) as RegistryAuth]] : [],
+    ),
+  );
 }
 
 /** While a manager runs release 0.3.0, a rollback is an ordinary update of each service. */
@@ -106,7 +112,7 @@ async function followServices(
 /** Release 0.3.0 would take a dry run for a rollback. It is known by its lack of the list of stacks. */
 async function knowsDeployments(client: EngineClient): Promise<boolean> {
   try {
-    await client.call('GET', '/shoal/stacks', { query: { stale: '1' } });
+    await callApi(client, 'GET /shoal/stacks', { stale: true });
     return true;
   } catch (error) {
     if (isUnknownRoute(error)) return false;
@@ -116,15 +122,11 @@ async function knowsDeployments(client: EngineClient): Promise<boolean> {
 
 /** Prints what a rollback changes, and returns its plan. Throws its problems. */
 async function showPlan(number: number | undefined, { stack, out }: WatchModules): Promise<RollbackPlanView> {
-  const query = { ...deploymentQuery(number), 'dry-run': '1' };
-  const plan = await stack.ask<RollbackPlanView>('POST', 'rollback', { query });
+  const query = { deployment: number, 'dry-run': true };
+  const plan = (await stack.ask(ROLLBACK, { query })) as RollbackPlanView;
   if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores}`;
   if (plan.Unchanged) out.print([`${title}: nothing changes.`]);
   else printStackPlan(out, title, plan);
   return plan;
-}
-
-function deploymentQuery(number: number | undefined): Record<string, string> {
-  return number === undefined ? {} : { deployment: String(number) };
 }

@@ -1,11 +1,16 @@
-import type {
-  DeploymentRequest,
-  DeploymentStatusView,
-  StackImagesView,
-  StackPlanView,
-} from '#manager/api/deployments/json.ts';
+import type { Transport } from '#proto/api/client.ts';
+import {
+  ApiError,
+  type ArgList,
+  type Args,
+  callApi,
+  type Line,
+  type ReplyOf,
+  type SendOpts,
+} from '#proto/api/client.ts';
+import type { DeploymentRequest, DeploymentStatusView, StackPlanView } from '#proto/api/stacks.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { ApiError, type CallOpts, type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { isUnknownRoute } from '../engine-client.ts';
 import { isRefusal, type RetryClock, withRetries } from './retry.ts';
 
 /** A change was sent, and no answer tells whether the managers have stored it. */
@@ -15,6 +20,9 @@ export interface WaitOpts {
   readonly signal?: AbortSignal;
   readonly onRetry?: (error: unknown) => void;
 }
+
+type StackLine = Extract<Line, `${string} /shoal/stacks/{name}/${string}`>;
+type StackArgs<Of extends Line> = Omit<Args<Of>, 'name' | 'signal'> & Pick<SendOpts, 'signal'>;
 
 /** How long a request is repeated before anything was submitted: longer than an election. */
 export const PLAN_PATIENCE_MS = 20_000;
@@ -28,10 +36,10 @@ const WRITE_MS_MAX = 120_000;
 /** The routes of one stack. Requests are repeated while the daemon restarts or the managers elect a leader. */
 export class StackClient {
   readonly name: string;
-  readonly #client: Pick<EngineClient, 'call'>;
+  readonly #client: Transport;
   readonly #clock: RetryClock;
 
-  constructor(name: string, client: Pick<EngineClient, 'call'>, clock: RetryClock = systemClock) {
+  constructor(name: string, client: Transport, clock: RetryClock = systemClock) {
     if (name === '') throw new Error('an empty name was given: name a stack');
     this.name = name;
     this.#client = client;
@@ -39,28 +47,31 @@ export class StackClient {
   }
 
   plan(body: DeploymentRequest): Promise<StackPlanView> {
-    return this.ask('POST', 'plan', { body });
+    return this.ask('POST /shoal/stacks/{name}/plan', { body });
   }
 
   /** Returns the start of the names that the user may give to built images; empty if any name is allowed. */
   async imagePrefix(): Promise<string> {
-    return (await this.ask<StackImagesView>('GET', 'images')).Prefix;
+    return (await this.ask('GET /shoal/stacks/{name}/images', {})).Prefix;
   }
 
   /** Sends a request that changes nothing, and repeats it if necessary. */
-  ask<T>(method: string, path: string, opts: CallOpts = {}): Promise<T> {
-    const request = (): Promise<T> => this.call(method, path, opts);
-    return withRetries(request, { patienceMs: PLAN_PATIENCE_MS }, this.#clock);
+  ask<Of extends StackLine>(line: Of, args: StackArgs<Of>): Promise<ReplyOf<Of>> {
+    return withRetries(() => this.send(line, args), { patienceMs: PLAN_PATIENCE_MS }, this.#clock);
   }
 
   /**
    * Sends a change that has an id, so that it takes effect once however often it arrives. Throws UnknownOutcomeError if it
    * may have been stored; after any other error it was not.
    */
-  async submit<T>(path: string, opts: CallOpts, wait: WaitOpts = {}): Promise<T> {
+  async submit<Of extends StackLine>(
+    line: Of,
+    args: StackArgs<Of>,
+    wait: WaitOpts = {},
+  ): Promise<ReplyOf<Of>> {
     const failures: unknown[] = [];
-    const request = (): Promise<T> =>
-      this.call<T>('POST', path, { ...opts, ...wait }).catch((error: unknown) => {
+    const request = (): Promise<ReplyOf<Of>> =>
+      this.send(line, { ...args, ...wait }).catch((error: unknown) => {
         failures.push(error);
         throw error;
       });
@@ -81,24 +92,33 @@ export class StackClient {
     const queries = after === undefined ? [] : [{ after }];
     // A repeated request asks for an answer at once, which shows that the daemon is back.
     const request = (): Promise<DeploymentStatusView> =>
-      this.call('GET', `deployments/${number}`, { ...wait, query: queries.pop() ?? {} }, READ_MS_MAX);
+      this.send(
+        'GET /shoal/stacks/{name}/deployments/{number}',
+        { ...wait, number, query: queries.pop() ?? {} },
+        READ_MS_MAX,
+      );
     return withRetries(request, { patienceMs: OUTCOME_PATIENCE_MS, ...wait }, this.#clock);
   }
 
   /** Returns the last lines of the task that failed a deployment. */
   async log(number: number): Promise<readonly string[]> {
-    return (await this.ask<{ readonly Lines: readonly string[] }>('GET', `deployments/${number}/log`)).Lines;
+    return (await this.ask('GET /shoal/stacks/{name}/deployments/{number}/log', { number })).Lines;
   }
 
-  /** Sends a request once. `path` starts below the stack's. */
-  async call<T>(method: string, path: string, opts: CallOpts = {}, msMax = WRITE_MS_MAX): Promise<T> {
+  /** Sends a request once. */
+  async send<Of extends StackLine>(
+    line: Of,
+    args: StackArgs<Of>,
+    msMax = WRITE_MS_MAX,
+  ): Promise<ReplyOf<Of>> {
     const late = AbortSignal.timeout(msMax);
-    const signal = opts.signal ? AbortSignal.any([opts.signal, late]) : late;
+    const signal = AbortSignal.any([late, args.signal ?? []].flat());
     try {
-      return await this.#client.call<T>(method, `/shoal/stacks/${encodeURIComponent(this.name)}/${path}`, {
-        ...opts,
-        signal,
-      });
+      return await callApi(
+        this.#client,
+        line,
+        ...([{ ...args, name: this.name, signal }] as unknown as ArgList<Of>),
+      );
     } catch (error) {
       if (late.aborted)
         throw new Error(`The Shoal daemon gave no answer in ${msMax / 1_000} s.`, { cause: error });

@@ -1,8 +1,4 @@
-import type {
-  DeploymentStatusView,
-  FailureView,
-  ServiceProgressView,
-} from '#manager/api/deployments/json.ts';
+import type { DeploymentStatusView, FailureView, ServiceProgressView } from '#proto/api/stacks.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
 import type { Row } from './board.ts';
 import { elapsed, harmless } from './terminal.ts';

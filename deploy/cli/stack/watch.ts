@@ -1,4 +1,4 @@
-import type { DeploymentStatusView } from '#manager/api/deployments/json.ts';
+import type { DeploymentStatusView } from '#proto/api/stacks.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';
 import { errorText } from '../context.ts';
 import { openBoard, type Row } from './board.ts';

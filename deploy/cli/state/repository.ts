@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
-import type { ManagersBackupView, RestoredView } from '#manager/api/volumes/backup-replies.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
+import type { ManagersBackupView, RestoredManagersView } from '#proto/api/managers.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
 
 /* The managers' backups in a repository. */
 
-const PATH = '/shoal/managers-backup';
 const POLL_MS = 300;
 
 /** Has the leader write the managers' state to the swarm's repository, and waits for the result. */
@@ -27,7 +27,7 @@ export async function backupToRepository(client: EngineClient): Promise<void> {
 /** Returns false if a backup is running. */
 async function start(client: EngineClient): Promise<boolean> {
   try {
-    await client.call('POST', PATH);
+    await callApi(client, 'POST /shoal/managers-backup');
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.status === 409) return false;
@@ -38,7 +38,7 @@ async function start(client: EngineClient): Promise<boolean> {
 async function untilEnded(client: EngineClient): Promise<ManagersBackupView> {
   for (;;) {
     await systemClock.sleep(POLL_MS);
-    const state = await client.call<ManagersBackupView | null>('GET', PATH);
+    const state = await callApi(client, 'GET /shoal/managers-backup');
     if (state === null) throw new Error("the swarm's label shoal.backup.repository was removed meanwhile");
     if (!state.Running) return state;
   }
@@ -57,7 +57,7 @@ export function restoreFromRepository(
   client: EngineClient,
   { repository, passwordFile, keysFile, backup, dryRun }: RepositoryOpts,
   query: Readonly<Record<string, string>>,
-): Promise<RestoredView> {
+): Promise<RestoredManagersView> {
   if (passwordFile === undefined)
     throw new Error("--repository needs --password-file, a file with the repository's password");
   const body = {
@@ -69,6 +69,6 @@ export function restoreFromRepository(
   };
   return withProgress(
     dryRun ? 'reading the backup' : 'restoring the cluster',
-    client.call<RestoredView>('POST', `${PATH}/restore`, { query, body }),
+    callApi(client, 'POST /shoal/managers-backup/restore', { query, body }),
   );
 }

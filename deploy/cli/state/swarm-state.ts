@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { BACKUP_TYPE, type BackupHeader, readBackup } from '#manager/api/backup.ts';
-import type { RaftView } from '#manager/api/convert/raft-view.ts';
+import { readBackup } from '#manager/api/backup.ts';
+import { callApi, requestOf } from '#proto/api/client.ts';
+import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -34,7 +35,7 @@ async function backupToFile(file: string, opts: BackupOpts, command: Command): P
   const passphrase = passphraseIn(opts.passphraseFile);
   checkNewFile(path);
   const query = { stale: String(opts.stale), secrets: String(passphrase !== undefined) };
-  const response = await clientFor(command).open('GET', '/shoal/backup', { query });
+  const response = await clientFor(command).open(...requestOf('GET /shoal/backup', { query }));
   const bytes = await withProgress(
     `writing ${path}`,
     writeBackupFile(path, response, { passphrase, random: systemRandom }),
@@ -77,7 +78,7 @@ export async function restoreSwarm(
   console.log(
     'Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".',
   );
-  const { AutoLock } = await client.call<RaftView>('GET', '/shoal/raft');
+  const { AutoLock } = await callApi(client, 'GET /shoal/raft');
   if (AutoLock)
     console.log('Autolock is on: save the output of "docker swarm unlock-key" before this node restarts.');
 }
@@ -104,7 +105,7 @@ async function restoreFile(
   if (opts.dryRun) return undefined;
   const { NodeID } = await withProgress(
     'restoring the cluster',
-    client.call<{ NodeID: string }>('POST', '/shoal/restore', {
+    callApi(client, 'POST /shoal/restore', {
       query: restoreQueryOf(opts),
       content: { type: BACKUP_TYPE, data: readBackupFile(path, passphrase) },
     }),

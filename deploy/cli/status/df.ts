@@ -1,5 +1,6 @@
 import { Command } from 'commander';
-import { type ClusterDisks, DISK_PART_NAMES, DISK_PARTS, type DiskUsage } from '#proto/types/disk-usage.ts';
+import { callApi } from '#proto/api/client.ts';
+import { type ClusterDisks, DISK_PART_NAMES, DISK_PARTS } from '#proto/api/node.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { humanSize, printJson, printTable } from '../output.ts';
@@ -45,13 +46,10 @@ async function readDisks(
   node: string | undefined,
   opts: DfOpts,
 ): Promise<ClusterDisks> {
-  if (node !== undefined) return client.call('GET', '/shoal/disks', { query: { node } });
-  const { Name, Swarm } = await client.call<{ Name: string; Swarm: { ControlAvailable: boolean } }>(
-    'GET',
-    '/info',
-  );
-  if (Swarm.ControlAvailable && !opts.local) return client.call('GET', '/shoal/disks');
-  return { Nodes: [{ Node: Name, ...(await client.call<DiskUsage>('GET', '/shoal/disk')) }], Missing: [] };
+  if (node !== undefined) return callApi(client, 'GET /shoal/disks', { query: { node } });
+  const { Name, Swarm } = await callApi(client, 'GET /info');
+  if (Swarm.ControlAvailable && !opts.local) return callApi(client, 'GET /shoal/disks');
+  return { Nodes: [{ Node: Name, ...(await callApi(client, 'GET /shoal/disk')) }], Missing: [] };
 }
 
 function printDisks({ Nodes: disks, Missing }: ClusterDisks): void {

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { StatusView } from '#manager/status/replies.ts';
+import { callApi } from '#proto/api/client.ts';
 import { clientFor, errorText } from '../context.ts';
 import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
@@ -21,7 +21,7 @@ export function statusCommand(): Command {
     )
     .action(async (opts: { all: boolean; json: boolean; quiet: boolean }, command: Command) => {
       try {
-        const status = await clientFor(command).call<StatusView>('GET', '/shoal/status');
+        const status = await callApi(clientFor(command), 'GET /shoal/status');
         process.exitCode = EXIT_STATUS[status.Level];
         if (opts.json) printJson(status);
         else if (!opts.quiet)

@@ -1,4 +1,4 @@
-import type { NodeStatusView, ProblemView, ServiceStatusView, StatusView } from '#manager/status/replies.ts';
+import type { NodeStatusView, ProblemView, ServiceStatusView, StatusView } from '#proto/api/observing.ts';
 import { humanAge } from '../output.ts';
 
 const MARKS = { error: 'ERROR  ', warning: 'WARNING' } as const;

@@ -1,15 +1,10 @@
 import { Option } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
 import type { EngineClient } from '../engine-client.ts';
 
 export interface ChoiceOpts {
   readonly node?: string;
-}
-
-interface ApiTask {
-  readonly ID: string;
-  readonly Slot?: number;
-  readonly DesiredState: string;
-  readonly Status: { readonly State: string };
 }
 
 export function nodeOption(): Option {
@@ -24,9 +19,9 @@ export async function chooseTask(client: EngineClient, name: string, { node }: C
   const [, service, slot] = /^([^.]+)(?:\.([1-9]\d*))?$/.exec(name) ?? [];
   if (service === undefined)
     throw new Error(`invalid task ${JSON.stringify(name)}: expected SERVICE or SERVICE.SLOT, such as web.2`);
-  const filters = JSON.stringify({ service: [service], ...(node !== undefined && { node: [node] }) });
-  const tasks = await client.call<ApiTask[]>('GET', '/tasks', { query: { filters } });
-  const rank = ({ DesiredState, Status }: ApiTask): number =>
+  const filters = { service: [service], ...(node !== undefined && { node: [node] }) };
+  const tasks = await callApi(client, 'GET /tasks', { query: { filters } });
+  const rank = ({ DesiredState, Status }: TaskJson): number =>
     /^(shutdown|remove)$/.test(DesiredState) ? STATES.length : STATES.indexOf(Status.State);
   const [task] = tasks
     .filter(

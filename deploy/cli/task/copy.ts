@@ -6,8 +6,9 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
+import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { clientFor } from '../context.ts';
-import { ApiError, type EngineClient } from '../engine-client.ts';
+import type { EngineClient } from '../engine-client.ts';
 import { printable } from '../printable.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
@@ -21,7 +22,7 @@ A target that is a folder receives the source under its own name; a source that 
 /** The files of one task. */
 interface Archive {
   readonly client: EngineClient;
-  readonly route: string;
+  readonly id: string;
 }
 
 /** `shoal service cp`. */
@@ -37,7 +38,7 @@ export function addCopy(service: Command): void {
       if (remote === undefined || (from && to))
         throw new Error('one of source and target must be SERVICE[.SLOT]:PATH, and the other a local path');
       const client = clientFor(command);
-      const archive = { client, route: `/containers/${await chooseTask(client, remote.name, opts)}/archive` };
+      const archive = { client, id: await chooseTask(client, remote.name, opts) };
       await withProgress(
         'copying',
         from ? download(archive, remote.path, target) : upload(archive, source, remote.path),
@@ -59,7 +60,7 @@ function placeOf(source: string, target: string, isFolder: boolean): string {
 }
 
 /** Unpacks into a new folder first: a broken copy changes nothing, and the task chooses no path outside the target. */
-async function download({ client, route }: Archive, source: string, target: string): Promise<void> {
+async function download({ client, id }: Archive, source: string, target: string): Promise<void> {
   const path = resolve('/', source);
   if (path === '/')
     throw new Error('cannot copy the root folder: use "docker export" with the id of the task');
@@ -67,7 +68,7 @@ async function download({ client, route }: Archive, source: string, target: stri
   const place = placeOf(source, target, isFolder);
   const staging = await mkdtemp(join(isFolder ? target : dirname(target), '.shoal-cp-'));
   try {
-    const response = await client.open('GET', route, { query: { path } });
+    const response = await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } }));
     const tar = spawn('tar', [
       '--extract',
       '--no-same-owner',
@@ -78,7 +79,7 @@ async function download({ client, route }: Archive, source: string, target: stri
     const [copied, unpacked] = await Promise.allSettled([pipeline(response, tar.stdin), success(tar)]);
     if (copied.status === 'rejected' && (copied.reason as NodeJS.ErrnoException).code === 'ECONNRESET')
       // A second request tells which node is lost.
-      throw await client.open('GET', route, { query: { path } }).then(
+      throw await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } })).then(
         () => new Error(`the connection was lost while ${path} was copied: try again`),
         (error: unknown) => error,
       );
@@ -101,24 +102,27 @@ async function upload(archive: Archive, source: string, target: string): Promise
     throw new Error(`${source} does not exist on this machine`);
   const folder = await folderAt(archive, resolve('/', target));
   const place = resolve('/', placeOf(source, folder ?? target, folder !== undefined));
-  await archive.client.call('PUT', archive.route, {
-    query: { path: dirname(place), noOverwriteDirNonDir: '1' },
+  await callApi(archive.client, 'PUT /containers/{id}/archive', {
+    id: archive.id,
+    query: { path: dirname(place), noOverwriteDirNonDir: true },
     content: { type: 'application/x-tar', data: packed(from, basename(place) || '.') },
   });
 }
 
 /** Returns the folder that a path names, also through a link; undefined if there is none. */
 async function folderAt(
-  { client, route }: Archive,
+  { client, id }: Archive,
   path: string,
   isTarget = false,
 ): Promise<string | undefined> {
   try {
-    const { headers } = (await client.open('HEAD', route, { query: { path } })).resume();
+    const { headers } = (
+      await client.open(...requestOf('HEAD /containers/{id}/archive', { id, query: { path } }))
+    ).resume();
     const found = Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString();
     const { mode, linkTarget } = JSON.parse(found) as { mode: number; linkTarget: string };
     if (mode >= FOLDER_MODE) return path;
-    return linkTarget === '' || isTarget ? undefined : await folderAt({ client, route }, linkTarget, true);
+    return linkTarget === '' || isTarget ? undefined : await folderAt({ client, id }, linkTarget, true);
   } catch (error) {
     // The reply to HEAD has no message. That to the upload will.
     if (error instanceof ApiError) return undefined;

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import type { Duplex } from 'node:stream';
 import type { Command } from 'commander';
+import { callApi, requestOf } from '#proto/api/client.ts';
 import { clientFor, collectValues, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
@@ -59,18 +60,19 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   if (Tty && interactive && !stdin.isTTY)
     throw new Error('the input is no terminal: leave out -t, or add --no-interactive');
   const terminal = { Tty, ...(Tty && stdout.isTTY && { ConsoleSize: [stdout.rows, stdout.columns] }) };
-  const { Id } = await client.call<{ Id: string }>('POST', `/containers/${taskId}/exec`, {
+  const { Id } = await callApi(client, 'POST /containers/{id}/exec', {
+    id: taskId,
     body: {
       ...{ Cmd, Env: opts.env?.map(parseVariable), User: opts.user, WorkingDir: opts.workdir },
       ...{ AttachStdin: interactive, AttachStdout: true, AttachStderr: true, ...terminal },
     },
   });
-  const connection = await client.hijack(`/exec/${Id}/start`, { body: terminal });
+  const connection = await client.hijack(...requestOf('POST /exec/{id}/start', { id: Id, body: terminal }));
   passSignals(client, Id);
   if (Tty) passSize(client, Id);
   const failure = await converse(connection, { Tty, interactive }).catch((error: unknown) => error);
   // If the connection has broken, the manager knows why.
-  const { ExitCode } = await client.call<{ ExitCode: number | null }>('GET', `/exec/${Id}/json`);
+  const { ExitCode } = await callApi(client, 'GET /exec/{id}/json', { id: Id });
   if (ExitCode === null) throw new Error('the connection has ended, and the command still runs');
   if (failure !== undefined) throw new Error(`cannot read all output of the command: ${errorText(failure)}`);
   return ExitCode;
@@ -97,7 +99,7 @@ async function converse(
 /** A signal that cannot be passed on ends this process, as does a closed output. */
 function passSignals(client: EngineClient, id: string): void {
   const send = (signal: NodeJS.Signals): Promise<unknown> =>
-    client.call('POST', `/shoal/exec/${id}/kill`, { query: { signal } });
+    callApi(client, 'POST /shoal/exec/{id}/kill', { id, query: { signal } });
   const exit = (signal: NodeJS.Signals): never => process.exit(128 + constants.signals[signal]);
   for (const signal of PASSED_SIGNALS)
     process.on(signal, () => {
@@ -121,7 +123,7 @@ function passSize(client: EngineClient, id: string): void {
   const { stdout } = process;
   let sent: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> =>
-    client.call('POST', `/exec/${id}/resize`, { query: { h: `${stdout.rows}`, w: `${stdout.columns}` } });
+    callApi(client, 'POST /exec/{id}/resize', { id, query: { h: `${stdout.rows}`, w: `${stdout.columns}` } });
   stdout.on('resize', () => {
     sent = sent.then(send).catch(() => undefined);
   });

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Command } from 'commander';
+import { callApi, requestOf } from '#proto/api/client.ts';
 import { splice } from '#proto/http/splice.ts';
 import { clientFor, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -52,10 +53,15 @@ async function serve(
   const forward = async (socket: Socket): Promise<void> => {
     const query = { port: String(remote) };
     const taskId = await choose();
-    const connection = await client.hijack(`/shoal/containers/${taskId}/connect`, { query });
+    const connection = await client.hijack(
+      ...requestOf('POST /shoal/containers/{id}/connect', { id: taskId, query }),
+    );
     splice(socket, connection);
     // The loss of the node looks like the end of the connection. Another request tells them apart.
-    connection.once('close', () => void client.call('GET', `/containers/${taskId}/json`).catch(report));
+    connection.once(
+      'close',
+      () => void callApi(client, 'GET /containers/{id}/json', { id: taskId }).catch(report),
+    );
   };
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy());

@@ -1,9 +1,10 @@
 import { Command } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import { releaseOf, SHOAL_VERSION } from '#proto/types/version.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
-import type { ApiService } from '../service-spec.ts';
 import { readKnownVolumes } from '../volume/requests.ts';
 import { planUpgrade, type UpgradeFacts, type UpgradeNode, type UpgradePlan } from './plan.ts';
 
@@ -22,17 +23,10 @@ export function upgradeCommand(): Command {
   return upgrade;
 }
 
-interface ApiNode {
-  readonly Spec: { readonly Role: string };
-  readonly Description: { readonly Hostname: string; readonly Engine: { readonly EngineVersion: string } };
-  readonly Status: { readonly State: string };
-  readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
-}
-
 async function readFacts(client: EngineClient): Promise<UpgradeFacts> {
   const [nodes, services, volumes] = await Promise.all([
-    client.call<ApiNode[]>('GET', '/nodes'),
-    client.call<ApiService[]>('GET', '/services'),
+    callApi(client, 'GET /nodes'),
+    callApi(client, 'GET /services'),
     readKnownVolumes(client),
   ]);
   const { checkAdoption } = await import('../volume/adoption.ts');
@@ -48,11 +42,11 @@ async function readFacts(client: EngineClient): Promise<UpgradeFacts> {
   };
 }
 
-function nodeOf({ Spec, Description, Status, ManagerStatus }: ApiNode): UpgradeNode {
-  const { EngineVersion } = Description.Engine;
+function nodeOf({ Spec, Description, Status, ManagerStatus }: NodeJson): UpgradeNode {
+  const { EngineVersion = '' } = Description.Engine;
   const isManager = Spec.Role === 'manager';
   return {
-    name: Description.Hostname,
+    name: Description.Hostname ?? '',
     release: releaseOf(EngineVersion) ?? EngineVersion,
     state: Status.State,
     role: ManagerStatus?.Leader ? 'leader' : isManager ? 'manager' : 'worker',

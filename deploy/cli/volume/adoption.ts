@@ -1,7 +1,7 @@
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
 import type { Finding } from '../doctor/finding.ts';
-import type { ApiService } from '../service-spec.ts';
 import { followedVolumesOf } from './service-volumes.ts';
 
 const { label } = INHERITED_SETTINGS.onNodeLoss;
@@ -10,7 +10,7 @@ const { label } = INHERITED_SETTINGS.onNodeLoss;
  * Returns a warning that lists the volumes which start empty if their node is lost, only because their services are older
  * than 0.4.0. Before the upgrade, managers know no volumes, so these are found in the specs of the services.
  */
-export function checkAdoption(volumes: readonly VolumeView[], services: readonly ApiService[]): Finding[] {
+export function checkAdoption(volumes: readonly VolumeView[], services: readonly ServiceJson[]): Finding[] {
   const adopted = volumes
     .filter(
       ({ OnNodeLoss, Settings, Users }) =>

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { isLost } from '#manager/api/volumes/text.ts';
+import { callApi } from '#proto/api/client.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { ProgressDisplay } from '../progress/display.ts';
-import type { ApiTask } from '../tasks.ts';
+import { patient } from '../stack/retry.ts';
 import { POLL_MS } from './follow.ts';
-import { type Client, readKnownVolumes, withRetries } from './requests.ts';
+import { type Client, readKnownVolumes } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { statusText } from './text.ts';
 
@@ -25,14 +26,14 @@ export async function volumesOn(client: Client, nodeId: string): Promise<VolumeV
  */
 export async function followDrain(client: Client, before: readonly VolumeView[]): Promise<void> {
   const drain = new DrainWatch(before);
-  const volumes = await waitForMoves(withRetries(client), drain);
+  const volumes = await waitForMoves(patient(client), drain);
   const moved = volumes.filter((volume) => drain.hasLeft(volume));
   for (const { Name, Node } of moved) console.log(`Volume ${Name} is now on ${Node}.`);
   await followTasks(client, moved);
   const obstacles: string[] = [];
   for (const volume of volumes.filter((each) => !drain.hasLeft(each))) {
     const { Name, Node } = volume;
-    const obstacle = drain.obstacleOf(volume) ?? (await whyInUse(withRetries(client), volume));
+    const obstacle = drain.obstacleOf(volume) ?? (await whyInUse(patient(client), volume));
     if (obstacle !== undefined) obstacles.push(`volume ${Name} is still on ${Node}: ${obstacle}`);
     else
       console.log(
@@ -48,8 +49,8 @@ export async function followDrain(client: Client, before: readonly VolumeView[])
 /** Returns a reason if a service that is bound to a volume still has a task on its node. */
 async function whyInUse(client: Client, { Users, NodeID = '' }: VolumeView): Promise<string | undefined> {
   for (const { Service, ServiceID } of Users.filter(({ Bound }) => Bound)) {
-    const filters = JSON.stringify({ service: [ServiceID], node: [NodeID] });
-    const tasks = await client.call<ApiTask[]>('GET', '/tasks', { query: { filters } });
+    const filters = { service: [ServiceID], node: [NodeID] };
+    const tasks = await callApi(client, 'GET /tasks', { query: { filters } });
     if (tasks.some(({ Status }) => Status.State === 'running'))
       return `no move has begun, and a task of ${Service} runs there: see "shoal service explain ${Service}"`;
   }

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { ProgressDisplay } from '../progress/display.ts';
-import { type Client, readVolume, unlessNotFound, withRetries } from './requests.ts';
+import { patient, unlessNotFound } from '../stack/retry.ts';
+import { type Client, readVolume } from './requests.ts';
 import { statusText } from './text.ts';
 
 export const POLL_MS = 200;
@@ -32,7 +33,7 @@ export async function followRemoval(client: Client, started: StartedView): Promi
  */
 export async function waitForEnd(client: Client, started: StartedView): Promise<VolumeView | undefined> {
   const read = (name: string): Promise<VolumeView | undefined> =>
-    unlessNotFound(readVolume(withRetries(client), name));
+    unlessNotFound(readVolume(patient(client), name));
   using display = new ProgressDisplay();
   for (;;) {
     const volumes = await Promise.all([started.Volume, ...started.Together].map(read));

@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MergedView } from '#manager/api/volumes/replies.ts';
-import { pathOf } from '../context.ts';
+import { callApi } from '#proto/api/client.ts';
 import { printable } from '../printable.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { patient } from '../stack/retry.ts';
 import { POLL_MS } from './follow.ts';
-import { type Client, readVolume, withRetries } from './requests.ts';
+import { type Client, readVolume } from './requests.ts';
 
 const REPORT_POLLS_MAX = 30_000 / POLL_MS;
 
 export async function merge(client: Client, name: string): Promise<void> {
   const { Node, Merged } = await withProgress(
     `volume ${name}: merging its folders`,
-    client.call<MergedView>('POST', `/shoal${pathOf('volumes', name)}/merge`),
+    callApi(client, 'POST /shoal/volumes/{name}/merge', { name }),
   );
-  await untilReported(withRetries(client), name, Node);
+  await untilReported(patient(client), name, Node);
   for (const { Node: source, Conflicts, Examples } of Merged) {
     console.log(
       `The files of ${source} are now on ${Node}. To delete its former folder: shoal volume rm --node ${source} ${name}`,

@@ -1,9 +1,10 @@
-import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { askToConfirm } from '../confirm.ts';
 import { humanSize } from '../output.ts';
+import { patient } from '../stack/retry.ts';
 import { followOperation, followRemoval, waitForEnd } from './follow.ts';
-import { type Client, readVolume, requestOperation, withRetries } from './requests.ts';
+import { type Client, readVolume, requestOperation } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { dataText } from './text.ts';
 
@@ -81,6 +82,6 @@ export async function followToEnd(
   if (detach) return console.log(started.Volume);
   const volume = await followOperation(client, kind, started);
   console.log(resultOf(volume));
-  const others = await Promise.all(started.Together.map((name) => readVolume(withRetries(client), name)));
+  const others = await Promise.all(started.Together.map((name) => readVolume(patient(client), name)));
   await followTasks(client, [volume, ...others]);
 }

@@ -1,18 +1,11 @@
-import type { BackupView } from '#manager/api/volumes/backup-replies.ts';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { isLost } from '#manager/api/volumes/text.ts';
+import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
+import { unlessNotFound } from '../stack/retry.ts';
 import { followOperation } from './follow.ts';
 import { followToEnd } from './operations.ts';
-import {
-  type Client,
-  readBackups,
-  readVolume,
-  readVolumes,
-  requestOperation,
-  unlessNotFound,
-} from './requests.ts';
+import { type Client, readBackups, readVolume, readVolumes, requestOperation } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { ageOf, dataText } from './text.ts';
 

@@ -1,6 +1,7 @@
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { followVolumeStart } from '../progress/service.ts';
-import { type Client, unlessNotFound } from './requests.ts';
+import { unlessNotFound } from '../stack/retry.ts';
+import type { Client } from './requests.ts';
 
 /** Waits until the tasks that are bound to these volumes run on their nodes. Throws the cause if one fails or does not start. */
 export async function followTasks(client: Client, volumes: readonly VolumeView[]): Promise<void> {

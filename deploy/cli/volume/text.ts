@@ -1,5 +1,5 @@
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { isLost, operationText } from '#manager/api/volumes/text.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { humanAge, humanSize } from '../output.ts';
 
 export const VOLUME_HEADINGS = [

@@ -5,8 +5,8 @@ import type { Container } from '#agent/core/containers/container.ts';
 import { folderBytes } from '#agent/core/linux/files/folder.ts';
 import { logBytes } from '#agent/core/logs/reader.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
+import type { DiskItem, DiskPart, DiskUsage } from '#proto/api/node.ts';
 import type { ApiVersion } from '#proto/http/types.ts';
-import type { DiskItem, DiskPart, DiskUsage } from '#proto/types/disk-usage.ts';
 
 const LARGEST_MAX = 10;
 

@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { rootCertificates } from 'node:tls';
+import { requestOf } from '#proto/api/client.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
+import { apiLines } from '../../cli/engine-client.ts';
 import { clientOf, removeLocalCluster, startLocalCluster } from '../../local/cluster.ts';
 import type { LocalNode } from '../../local/daemon.ts';
 import { type Architecture, architectureOf } from '../architecture.ts';
@@ -29,8 +31,8 @@ export async function packImages(repo: string, folder: string, architecture: Arc
     const names = await buildImages(repo, client);
     mkdirSync(folder, { recursive: true });
     const file = join(folder, `shoal-${SHOAL_VERSION}-images-linux-${architecture.debian}.tar`);
-    const query = names.map((name) => `names=${encodeURIComponent(name)}`).join('&');
-    await pipeline(await client.open('GET', `/images/get?${query}`), createWriteStream(file));
+    const query = { names };
+    await pipeline(await client.open(...requestOf('GET /images/get', { query })), createWriteStream(file));
     return file;
   } finally {
     await removeLocalCluster(BUILDER);
@@ -64,7 +66,7 @@ async function build(client: EngineClient, context: string, target: string, name
   const packing = spawn('tar', ['--create', '--owner=0', '--group=0', '--directory', context, '.'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
-  const lines = client.lines<{ readonly error?: string }>('POST', '/build', {
+  const lines = apiLines(client, 'POST /build', {
     query: { t: name, target, rm: '1' },
     content: { type: 'application/x-tar', data: packing.stdout },
   });

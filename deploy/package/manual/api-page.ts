@@ -20,7 +20,7 @@ import { code, table } from './configuration.ts';
  */
 const OPERATIONS = join(import.meta.dirname, 'engine-api.txt');
 
-/** Returns docs/api.md: every operation of the Engine API, whether this engine has it, and Shoal's own routes. */
+/** Returns docs/api.md: every operation of the Engine API, and whether this engine has it. */
 export function apiPage(): string {
   const groups = readFileSync(OPERATIONS, 'utf8').split(/^# /m).slice(1);
   const routes = routesOfNode();
@@ -28,10 +28,10 @@ export function apiPage(): string {
     '<!-- Generated from the routes of the daemon by `npm run gen`. Do not edit. -->',
     '# Engine API\n',
     `Every node answers API versions 1.${API_MINOR_MIN} to 1.${API_MINOR_MAX}. Any manager answers requests for cluster objects. Every parameter and field is applied,`,
-    'except those that are [refused](#refused-inputs) or [without effect](#inputs-without-effect).\n',
+    'except those that are [refused](#refused-inputs) or [without effect](#inputs-without-effect). Shoal has [further routes](shoal-api.md).\n',
     'Fields that newer API versions removed from responses, such as `NetworkSettings.IPAddress` in 1.52, stay in them. Clients choose the',
     'newest version by themselves, so scripts that read these fields would otherwise break when Shoal is upgraded.\n',
-    ...ownSections(routes),
+    ...actionLines(),
     ...groups.flatMap((group) => {
       const [title = '', ...lines] = group.trim().split('\n');
       return [
@@ -54,10 +54,7 @@ export function apiPage(): string {
     .concat('\n');
 }
 
-function ownSections(routes: readonly Route[]): string[] {
-  const rows = routes.flatMap(({ line, summary, action }) =>
-    summary === undefined ? [] : [[code(line), summary, action]],
-  );
+function actionLines(): string[] {
   return [
     '## Actions\n',
     'Every request needs the right to one action. Whoever reaches the API is the administrator, who has all of them.\n',
@@ -65,10 +62,6 @@ function ownSections(routes: readonly Route[]): string[] {
       ['action', 'lowest role', 'permits to'],
       Object.entries(ACTIONS).map(([action, { role, text }]) => [action, role, text]),
     ),
-    '## Shoal’s own requests\n',
-    'With `?stale=1`, a manager answers a `GET` of cluster objects from its last known state, without a quorum. The reply has the header',
-    '`Shoal-Stale: true`.\n',
-    ...table(['request', 'effect', 'action'], rows),
   ];
 }
 

@@ -1,4 +1,4 @@
-/** Writes the generated pages of docs/. With `--check`, only reports whether they are current. */
+/** Writes the generated pages of docs/, and the OpenAPI document. With `--check`, only reports whether they are current. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { apiPage } from './api-page.ts';
@@ -7,13 +7,18 @@ import { composePage } from './compose-page.ts';
 import { configurationPage } from './configuration.ts';
 import { labelsPage } from './labels-page.ts';
 import { metricsPage } from './metrics-page.ts';
+import { openApi } from './open-api.ts';
+import { ownApiPage } from './own-api-page.ts';
 import { policyPage } from './policy-page.ts';
 
 const DOCS = join(import.meta.dirname, '../../../docs');
+const api = openApi();
 
 for (const [name, text] of Object.entries({
   'configuration.md': configurationPage(),
   'api.md': apiPage(),
+  'shoal-api.md': ownApiPage(api),
+  '../proto/gen/openapi.json': `${JSON.stringify(api, undefined, 1).replaceAll(/\n {4,}|\n {3}(?=})/g, '')}\n`,
   'labels.md': labelsPage(),
   'cli.md': cliPage(),
   'compose.md': composePage(),

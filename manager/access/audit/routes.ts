@@ -1,34 +1,18 @@
+import type { AuditView } from '#proto/api/observing.ts';
+import { implement } from '#proto/api/routes.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import { parseMoment } from '#proto/http/filters.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
-import {
-  AUDIT_RESULTS,
-  type AuditQuery,
-  type AuditRecord,
-  type AuditScope,
-  newestRecords,
-} from '#proto/types/access/audit.ts';
+import { AUDIT_RESULTS, type AuditQuery, type AuditScope, newestRecords } from '#proto/types/access/audit.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import { numberQuery } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
 import { askManagers, type NodeAnswer } from './merge.ts';
-
-/** The reply of GET /shoal/audit. */
-export interface AuditView {
-  /** The oldest first. */
-  readonly Records: readonly (AuditRecord & { readonly Node: string })[];
-  /** Whether older records match, too. */
-  readonly More: boolean;
-  /** The managers whose records are missing. */
-  readonly Unanswered: readonly { readonly Node: string; readonly Reason: string }[];
-  /** This node runs no manager, so it has only its own records. */
-  readonly Local: boolean;
-}
 
 interface AuditRouteModules extends Pick<ClusterApiModules, 'manager' | 'clock'> {
   readonly audit: AuditSource;
@@ -39,14 +23,7 @@ const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 10_000;
 
 export function auditRoutes(modules: AuditRouteModules): Route[] {
-  return [
-    route(
-      'GET /shoal/audit',
-      'audit',
-      async (request) => json(await search(modules, request)),
-      'Returns the newest audit records of all managers. Filters: `user`, `project`, `object`, `action`, `result`, `since`, `until`, `limit`.',
-    ),
-  ];
+  return [implement('GET /shoal/audit', async (request) => json(await search(modules, request)))];
 }
 
 async function search(modules: AuditRouteModules, request: ApiRequest): Promise<AuditView> {

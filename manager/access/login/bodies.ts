@@ -1,6 +1,4 @@
-import { invalid } from '#proto/base/errors.ts';
-import type { ApiRequest } from '#proto/http/types.ts';
-import { type Grant, ROLES } from '#proto/types/access/rights.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
 import {
   booleanField,
   decodeBody,
@@ -15,7 +13,10 @@ import {
   textListField,
   withDefault,
   word,
-} from '../../api/convert/fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { invalid } from '#proto/base/errors.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
+import { type Grant, ROLES } from '#proto/types/access/rights.ts';
 import type { EnableRequest } from './port-settings.ts';
 import type { InvitationOpts, RightsChange } from './users.ts';
 
@@ -55,7 +56,7 @@ export const lifetimeMs = [
   mappedField(givenCountField, { decode: (seconds) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }),
 ] as const;
 
-export const enableBody = objectField<EnableRequest>({
+export const enableBody = objectField<EnableRequest, BodyOf<'POST /shoal/access/port/enable'>>({
   port: ['Port', givenCountField],
   hosts: ['Hosts', textListField],
   source: ['Source', oneOf('source', ['authority', 'acme', 'secret'])],
@@ -69,18 +70,21 @@ interface Creation extends Omit<RightsChange, 'removedProjects'> {
   readonly lifetimeMs?: number;
 }
 
-export const creationBody = objectField<Creation>({
+export const creationBody = objectField<Creation, BodyOf<'POST /shoal/access/users'>>({
   name: ['Name', withDefault(textField, '')],
   ...rightsFields,
   lifetimeMs,
 });
 
-export const rightsBody = objectField<RightsChange>({
+export const rightsBody = objectField<RightsChange, BodyOf<'POST /shoal/access/users/{name}/roles'>>({
   ...rightsFields,
   removedProjects: ['RemoveProjects', textListField],
 });
 
-export const invitationBody = objectField<InvitationOpts>({ lifetimeMs, resets: ['Reset', booleanField] });
+export const invitationBody = objectField<InvitationOpts, BodyOf<'POST /shoal/access/users/{name}/invite'>>({
+  lifetimeMs,
+  resets: ['Reset', booleanField],
+});
 
 export interface LoginProof {
   readonly user?: string;
@@ -102,18 +106,24 @@ const proofFields = {
   token: ['Token', textField],
 } as const;
 
-export const loginBody = objectField<LoginRequest>({
+export const loginBody = objectField<LoginRequest, BodyOf<'POST /shoal/access/login'>>({
   publicKey: ['PublicKey', required(textField)],
   project: ['Project', textField],
   ...proofFields,
 });
 
-export const sessionBody = objectField<LoginProof & { readonly link?: string }>({
+export const sessionBody = objectField<
+  LoginProof & { readonly link?: string },
+  BodyOf<'POST /shoal/access/session'>
+>({
   ...proofFields,
   link: ['Link', textField],
 });
 
-export const passwordBody = objectField<{ readonly current: string; readonly next: string }>({
+export const passwordBody = objectField<
+  { readonly current: string; readonly next: string },
+  BodyOf<'POST /shoal/access/password'>
+>({
   current: ['Password', withDefault(textField, '')],
   next: ['NewPassword', withDefault(textField, '')],
 });

@@ -1,12 +1,11 @@
 import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto';
+import type { CodeKind } from '#proto/api/access.ts';
 import type { Random } from '#proto/base/random.ts';
 
 /*
  * Tokens, invitations, links and cookies are `shoal_KIND_ID_SECRET_FINGERPRINT`. The prefix lets scanners find leaked ones; the fingerprint of
  * the users' authority lets a client verify the cluster before it sends the code.
  */
-
-export type CodeKind = 'token' | 'invitation' | 'link' | 'session';
 
 export interface Code {
   readonly kind: CodeKind;

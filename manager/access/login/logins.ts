@@ -1,3 +1,4 @@
+import type { CodeKind, IdentityView } from '#proto/api/access.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { unauthenticated } from '#proto/http/access.ts';
@@ -16,7 +17,6 @@ import {
 } from './callers.ts';
 import { checkProject, DAY_MS } from './checks.ts';
 import type { LoginClient } from './clients.ts';
-import type { CodeKind } from './codes.ts';
 import { FailedLogins } from './failed-logins.ts';
 import { createLink, loginOfLink } from './links.ts';
 import { Passwords } from './passwords.ts';
@@ -33,7 +33,7 @@ import {
 } from './rows.ts';
 import { createToken, revoke, type TokenRequest } from './tokens.ts';
 import { requireUser, Users } from './users.ts';
-import { type IdentityView, identityView } from './views.ts';
+import { identityView } from './views.ts';
 
 const LOGIN_MS = 30 * DAY_MS;
 /** CI jobs log in anew each time, and seldom log out. */

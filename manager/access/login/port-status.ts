@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:tls';
+import type { ManagerPortView, PortView } from '#proto/api/access.ts';
 import { ConditionKind } from '#proto/base/conditions.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
@@ -7,7 +8,6 @@ import { conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { fingerprintOf } from './codes.ts';
-import type { ManagerPortView, PortView } from './views.ts';
 
 const PROBE_MS_MAX = 2_000;
 

@@ -1,4 +1,4 @@
-import type { RightsView } from './views.ts';
+import type { RightsView } from '#proto/api/access.ts';
 
 /** Returns a text such as `deployer in shop, viewer in all projects`. */
 export function rolesText({ Administrator, Grants }: RightsView): string {

@@ -1,5 +1,7 @@
+import type { CodeView, IdentityView } from '#proto/api/access.ts';
+import { implement } from '#proto/api/routes.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
@@ -21,21 +23,16 @@ import type { Logins } from './logins.ts';
 import { loginAddressOf, portStatus } from './port-status.ts';
 import { credentialsWhere, type Minted } from './rows.ts';
 import { requireUser } from './users.ts';
-import {
-  type CodeView,
-  codeView,
-  credentialView,
-  type IdentityView,
-  identityView,
-  userView,
-} from './views.ts';
+import { codeView, credentialView, identityView, userView } from './views.ts';
 
 type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
 
 /** Like `Handlers`, but with the whole store for every caller: users and credentials belong to no project. */
 interface AccessHandlers {
-  reads(handle: (view: StoreView, request: ApiRequest) => Promise<Reply> | Reply): ApiHandler;
-  writes(handle: (logins: Logins, request: ApiRequest) => Promise<Reply>): ApiHandler;
+  reads<Own extends Reply>(
+    handle: (view: StoreView, request: ApiRequest) => Promise<Own> | Own,
+  ): ApiHandler<Own>;
+  writes<Own extends Reply>(handle: (logins: Logins, request: ApiRequest) => Promise<Own>): ApiHandler<Own>;
   shown(minted: Minted): CodeView;
 }
 
@@ -62,61 +59,49 @@ export function accessRoutes({ reads, writes }: Handlers, modules: Modules): Rou
 
 function portRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/access/port',
-      'administer',
       reads(async (view) => json(await portStatus(view))),
-      'Returns the settings of the HTTPS port, and whether each manager listens.',
     ),
-    route(
+    implement(
       'POST /shoal/access/port/enable',
-      'administer',
       writes(async (logins, request) => {
         const invitation = await logins.enable(await bodyOf(request, enableBody));
         return json(invitation ? { Invitation: shown(invitation) } : {});
       }),
-      'Turns the HTTPS port on, or changes it. Returns an invitation if no administrator can log in.',
     ),
-    route(
+    implement(
       'POST /shoal/access/port/disable',
-      'administer',
       writes(async (logins) => {
         await logins.disable();
         return emptyReply();
       }),
-      'Turns the HTTPS port off. Users and credentials stay.',
     ),
   ];
 }
 
 function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): Route[] {
   return [
-    route(
+    implement(
       'POST /shoal/access/login',
-      'login',
       writes(async (logins, request) => {
         const body = await bodyOf(request, loginBody);
         const login = await logIn(logins, body, keyHolder(body), request, view());
         request.note({ user: login.Name, credential: login.Credential });
         return json(login);
       }),
-      'Certifies `PublicKey` in exchange for `User` and `Password`, an `Invitation` or a `Token`.',
     ),
-    route(
+    implement(
       'GET /shoal/access/whoami',
-      'account',
       reads(({ credentials }, { caller }) => json(identityView(caller, credentials.get(caller.credential)))),
-      'Returns the name and the roles of the caller.',
     ),
-    route(
+    implement(
       'POST /shoal/access/password',
-      'account',
       writes(async (logins, request) => {
         const { current, next } = await bodyOf(request, passwordBody);
         await logins.changePassword(request.caller, current, next);
         return emptyReply();
       }),
-      'Replaces the caller’s `Password` by `NewPassword`, and ends the user’s other logins.',
     ),
   ];
 }
@@ -140,21 +125,16 @@ export async function logIn<Given>(
 
 function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/access/users',
-      'administer',
       reads(({ users }) => json([...users.all()].map(userView))),
-      'Lists the users with their roles.',
     ),
-    route(
+    implement(
       'GET /shoal/access/users/{name}',
-      'administer',
       reads((view, { ref }) => json(userView(requireUser(view, ref)))),
-      'Returns a user.',
     ),
-    route(
+    implement(
       'POST /shoal/access/users',
-      'administer',
       writes(async ({ users }, request) => {
         const body = await bodyOf(request, creationBody);
         request.note({ object: body.name });
@@ -162,43 +142,35 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
         noteRoles(request, { isAdministrator: body.isAdministrator ?? false, grants: body.grants ?? [] });
         return json(shown(invitation), 201);
       }),
-      'Creates a user, and returns an invitation.',
     ),
-    route(
+    implement(
       'POST /shoal/access/users/{name}/roles',
-      'administer',
       writes(async ({ users }, request) => {
         const user = await users.changeRights(request.ref, await bodyOf(request, rightsBody));
         noteRoles(request, user.rights);
         return json(userView(user));
       }),
-      'Grants or revokes roles of a user, and returns the user.',
     ),
-    route(
+    implement(
       'POST /shoal/access/users/{name}/invite',
-      'administer',
       writes(async ({ users }, request) =>
         json(shown(await users.invite(request.ref, await bodyOf(request, invitationBody))), 201),
       ),
-      'Returns a new invitation. With `Reset`, the user’s password and credentials end.',
     ),
-    route(
+    implement(
       'DELETE /shoal/access/users/{name}',
-      'administer',
       writes(async ({ users }, { ref }) => {
         await users.remove(ref);
         return emptyReply();
       }),
-      'Removes a user with all credentials.',
     ),
   ];
 }
 
 function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: Modules): Route[] {
   return [
-    route(
+    implement(
       'POST /shoal/access/tokens',
-      'account',
       writes(async (logins, request) => {
         const { isAdministrator = false, grants = [], ...body } = await bodyOf(request, creationBody);
         request.note({ object: body.name });
@@ -210,28 +182,23 @@ function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: M
         noteRoles(request, { isAdministrator, grants });
         return json(shown(token), 201);
       }),
-      'Creates a token with at most the caller’s roles. Only this reply contains it.',
     ),
-    route(
+    implement(
       'GET /shoal/access/credentials',
-      'account',
       reads((view, { caller }) => {
         const valid = credentialsWhere(view, ownerCheck(view, caller)).filter(
           ({ expiresAtMs }) => expiresAtMs > clock.wallMs(),
         );
         return json(valid.sort((a, b) => a.version - b.version).map((row) => credentialView(view, row)));
       }),
-      'Lists the caller’s logins, tokens and invitations; for an administrator, all.',
     ),
-    route(
+    implement(
       'DELETE /shoal/access/credentials/{id}',
-      'account',
       writes(async (logins, request) => {
         const { kind, id, name } = await logins.revoke(request.ref, request.caller);
         request.note({ object: `${kind} ${id} of ${name}` });
         return emptyReply();
       }),
-      'Revokes a credential by its id, or a token by its name.',
     ),
   ];
 }

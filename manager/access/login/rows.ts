@@ -1,3 +1,4 @@
+import type { CodeKind } from '#proto/api/access.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
@@ -7,7 +8,7 @@ import { newId } from '#proto/types/ids.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import type { NewCredential } from './callers.ts';
-import { type CodeKind, codeDigest, fingerprintOf, newCode } from './codes.ts';
+import { codeDigest, fingerprintOf, newCode } from './codes.ts';
 
 /* The changes of the table `credential`. */
 

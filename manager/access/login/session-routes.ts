@@ -1,8 +1,10 @@
+import type { IdentityView, NewSessionView, SessionView } from '#proto/api/access.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isAnonymous } from '#proto/http/access.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { sessionCookie } from '#proto/http/session.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
 import { SSO_PROVIDER_ID } from '#proto/types/access/oidc.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
@@ -12,7 +14,7 @@ import { bodyOf, sessionBody } from './bodies.ts';
 import { BROWSER, type SessionSecrets } from './clients.ts';
 import { loginAddressOf } from './port-status.ts';
 import { logIn, loginsOf } from './routes.ts';
-import { codeView, type IdentityView, identityView, type NewSessionView, type SessionView } from './views.ts';
+import { codeView, identityView } from './views.ts';
 
 type Modules = Pick<ClusterApiModules, 'manager'>;
 
@@ -21,15 +23,12 @@ export function sessionRoutes(handlers: Handlers, modules: Modules): Route[] {
   const { reads, writes } = handlers;
   const view = (): StoreView => requireManager(modules).store.view();
   return [
-    route(
+    implement(
       'GET /shoal/access/session',
-      'login',
       reads((_scoped, request) => json(sessionView(view(), request))),
-      'Returns whether the cluster has single sign-on, and the caller’s `Identity` if it is logged in.',
     ),
-    route(
+    implement(
       'POST /shoal/access/session',
-      'login',
       writes(async (_scoped, request) => {
         pageOf(request);
         const { link, ...proof } = await bodyOf(request, sessionBody);
@@ -38,26 +37,21 @@ export function sessionRoutes(handlers: Handlers, modules: Modules): Route[] {
         if (Object.keys(proof).length > 0) throw invalid('expected no other proof beside a Link');
         return opened(request, await logins.byLink(link, BROWSER));
       }),
-      'Sets a session’s cookie and returns its `Key`, in exchange for `User` and `Password`, an `Invitation`, a `Token` or a `Link`.',
     ),
-    route(
+    implement(
       'DELETE /shoal/access/session',
-      'account',
       writes(async (_scoped, { caller }) => {
         if (view().credentials.get(caller.credential)?.kind !== 'session')
           throw invalid('the request has no session: "shoal credential rm" revokes other credentials');
         await loginsOf(modules).revoke(caller.credential, caller);
         return { kind: 'empty', status: 204, headers: { 'set-cookie': sessionCookie('', 0) } };
       }),
-      'Ends the caller’s session, and removes its cookie.',
     ),
-    route(
+    implement(
       'POST /shoal/access/links',
-      'account',
       writes(async (_scoped, { caller }) =>
         json(codeView(await loginsOf(modules).createLink(caller), loginAddressOf(view())), 201),
       ),
-      'Returns a `Code` that logs one browser in as the caller, within 10 minutes.',
     ),
     ...singleSignOnRoutes(handlers),
   ];
@@ -66,23 +60,19 @@ export function sessionRoutes(handlers: Handlers, modules: Modules): Route[] {
 /** The page keeps the checks between the steps, which binds the provider's answer to the browser that has asked. */
 function singleSignOnRoutes({ writes }: Handlers): Route[] {
   return [
-    route(
+    implement(
       'POST /shoal/access/session/sso/start',
-      'login',
       writes(async ({ control }, request) => {
         const page = pageOf(request);
         return json(await (await control.oidc()).people.startCode(page));
       }),
-      'Starts a code flow at the provider, which redirects to the console.',
     ),
-    route(
+    implement(
       'POST /shoal/access/session/sso/code',
-      'login',
       writes(async ({ control }, request) => {
         const redirect = { uri: pageOf(request), ...(await bodyOf(request, redirectBody)) };
         return opened(request, await (await control.oidc()).people.byCode(redirect, BROWSER, request.note));
       }),
-      'Opens a session in exchange for the `Query` of the provider’s redirect and the `Checks` of the start.',
     ),
   ];
 }
@@ -101,7 +91,10 @@ function pageOf({ headers: { origin } }: ApiRequest): string {
   return `${origin}/`;
 }
 
-function opened({ note }: ApiRequest, { cookie, key, ...identity }: IdentityView & SessionSecrets): Reply {
+function opened(
+  { note }: ApiRequest,
+  { cookie, key, ...identity }: IdentityView & SessionSecrets,
+): Answer<'POST /shoal/access/session'> {
   note({ user: identity.Name, credential: identity.Credential });
   const body: NewSessionView = { ...identity, Key: key };
   return {

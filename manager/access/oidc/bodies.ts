@@ -1,12 +1,6 @@
 import { X509Certificate } from 'node:crypto';
-import { invalid } from '#proto/base/errors.ts';
-import {
-  type ClaimValue,
-  isLoopbackUri,
-  type SsoProvider,
-  type TrustRule,
-} from '#proto/types/access/oidc.ts';
-import type { Stored } from '#proto/types/objects.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import type { CodeChecks } from '#proto/api/single-sign-on.ts';
 import {
   booleanField,
   type Field,
@@ -15,11 +9,18 @@ import {
   objectField,
   textField,
   withDefault,
-} from '../../api/convert/fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { invalid } from '#proto/base/errors.ts';
+import {
+  type ClaimValue,
+  isLoopbackUri,
+  type SsoProvider,
+  type TrustRule,
+} from '#proto/types/access/oidc.ts';
+import type { Stored } from '#proto/types/objects.ts';
 import { lifetimeMs, required, rightsFields } from '../login/bodies.ts';
 import type { ClientKey } from '../login/clients.ts';
 import type { RightsChange } from '../login/users.ts';
-import type { CodeChecks } from './views.ts';
 
 /* The bodies of the requests, with all checks that need only one value. */
 
@@ -86,7 +87,7 @@ export type ProviderRequest = Omit<SsoProvider, keyof Stored | 'id' | 'source' |
 const redirectUri = checked(word, 'http://127.0.0.1:PORT/PATH or http://localhost:PORT/PATH', isLoopbackUri);
 const scope = checked(word, 'one word', (text) => !text.includes(' '));
 
-export const providerBody = objectField<ProviderRequest>({
+export const providerBody = objectField<ProviderRequest, BodyOf<'POST /shoal/access/sso'>>({
   ...issuerFields,
   clientId: ['ClientID', required(word)],
   clientSecret: ['ClientSecret', proof],
@@ -97,7 +98,10 @@ export const providerBody = objectField<ProviderRequest>({
   loginMs: [lifetimeMs[0], withDefault(lifetimeMs[1], DEFAULT_LOGIN_MS)],
 });
 
-export const groupBody = objectField<RightsChange & { readonly group: string }>({
+export const groupBody = objectField<
+  RightsChange & { readonly group: string },
+  BodyOf<'POST /shoal/access/sso/groups'>
+>({
   group: ['Group', required(word)],
   ...rightsFields,
   removedProjects: ['RemoveProjects', listField(word)],
@@ -120,7 +124,7 @@ const repository = checked(
 );
 const condition = checked(claimValue, 'a value with * only at its end', ({ value }) => !/\*./.test(value));
 
-export const ruleBody = objectField<RuleRequest>({
+export const ruleBody = objectField<RuleRequest, BodyOf<'POST /shoal/access/trust'>>({
   id: ['Name', withDefault(textField, '')],
   ...issuerFields,
   audience: ['Audience', word],
@@ -136,7 +140,10 @@ const keyFields = { publicKey: ['PublicKey', required(textField)], project: ['Pr
 /** `ClientKey` without `undefined` as a value. */
 type Key = Pick<ClientKey, 'publicKey'> & { readonly project?: string };
 
-export const startBody = objectField<{ readonly isDevice?: boolean }>({ isDevice: ['Device', booleanField] });
+export const startBody = objectField<
+  { readonly isDevice?: boolean },
+  BodyOf<'POST /shoal/access/login/sso/start'>
+>({ isDevice: ['Device', booleanField] });
 
 const checks = objectField<CodeChecks>({
   State: ['State', required(word)],
@@ -152,11 +159,19 @@ export interface Redirect {
 
 const redirectFields = { query: ['Query', required(proof)], checks: ['Checks', required(checks)] } as const;
 
-export const redirectBody = objectField<Redirect>(redirectFields);
+export const redirectBody = objectField<Redirect, BodyOf<'POST /shoal/access/session/sso/code'>>(
+  redirectFields,
+);
 
-export const codeBody = objectField<Key & Redirect>({ ...keyFields, ...redirectFields });
+export const codeBody = objectField<Key & Redirect, BodyOf<'POST /shoal/access/login/sso/code'>>({
+  ...keyFields,
+  ...redirectFields,
+});
 
-export const deviceBody = objectField<Key & { readonly deviceCode: string }>({
+export const deviceBody = objectField<
+  Key & { readonly deviceCode: string },
+  BodyOf<'POST /shoal/access/login/sso/device'>
+>({
   ...keyFields,
   deviceCode: ['DeviceCode', required(proof)],
 });
@@ -167,7 +182,7 @@ export interface JobRequest extends Key {
   readonly rule?: string;
 }
 
-export const jobBody = objectField<JobRequest>({
+export const jobBody = objectField<JobRequest, BodyOf<'POST /shoal/access/login/ci'>>({
   ...keyFields,
   token: ['Token', required(proof)],
   rule: ['Rule', word],

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { decodeJwt } from 'jose';
+import type { LoginView } from '#proto/api/access.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
@@ -9,7 +10,6 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
 import { DAY_MS } from '../login/checks.ts';
 import { keyHolder } from '../login/clients.ts';
-import type { LoginView } from '../login/views.ts';
 import type { JobRequest } from './bodies.ts';
 import type { Claims } from './claims.ts';
 import { CLOCK_TOLERANCE_SECONDS } from './issuer.ts';

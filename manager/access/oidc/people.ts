@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { IdentityView, LoginView } from '#proto/api/access.ts';
+import type { CodeFlowView, DeviceFlowView, WaitingView } from '#proto/api/single-sign-on.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import type { SsoProvider } from '#proto/types/access/oidc.ts';
 import type { Certified, LoginClient } from '../login/clients.ts';
 import { requirePort } from '../login/rows.ts';
-import type { IdentityView, LoginView } from '../login/views.ts';
 import type { Redirect } from './bodies.ts';
 import { type Claims, listClaim, printable, textClaim } from './claims.ts';
 import { REASON_CHARS_MAX } from './issuer.ts';
@@ -12,7 +13,6 @@ import type { OidcModules } from './modules.ts';
 import { PersonFlows } from './person-flows.ts';
 import { rightsOfGroups } from './rights.ts';
 import { logoutsOf, requireProvider } from './rows.ts';
-import type { CodeFlowView, DeviceFlowView, WaitingView } from './views.ts';
 
 /** A credential keeps groups without a role, too, in case they get one: up to this many characters of their names. */
 const OTHER_GROUPS_CHARS_MAX = 4_096;

@@ -1,9 +1,9 @@
 import * as client from 'openid-client';
+import type { CodeChecks, CodeFlowView, DeviceFlowView, WaitingView } from '#proto/api/single-sign-on.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { SsoProvider } from '#proto/types/access/oidc.ts';
 import { type Claims, listClaim, printable, textClaim } from './claims.ts';
 import { type Issuer, ownErrorIn, REASON_CHARS_MAX, reasonOf } from './issuer.ts';
-import type { CodeChecks, CodeFlowView, DeviceFlowView, WaitingView } from './views.ts';
 
 /*
  * A person's login at the provider. The user's client keeps all state between the steps, so each step can reach another

@@ -1,63 +1,9 @@
+import type { ClaimView, ProviderView, RuleView } from '#proto/api/single-sign-on.ts';
 import type { ClaimValue, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import { timestamp } from '../../api/convert/time.ts';
-import { type RightsView, rightsView } from '../login/views.ts';
+import { rightsView } from '../login/views.ts';
 
 /* The replies of the routes of single sign-on and of trusted jobs. None has the client's secret. */
-
-export interface ProviderView {
-  readonly Issuer: string;
-  readonly HasAuthority: boolean;
-  readonly ClientID: string;
-  readonly HasClientSecret: boolean;
-  readonly RedirectUri: string;
-  readonly Scopes: readonly string[];
-  readonly NameClaim: string;
-  readonly GroupsClaim: string;
-  readonly LifetimeSeconds: number;
-  readonly Groups: readonly ({ readonly Group: string } & RightsView)[];
-}
-
-export interface ClaimView {
-  readonly Claim: string;
-  readonly Value: string;
-}
-
-export interface RuleView extends RightsView {
-  readonly Name: string;
-  readonly Issuer: string;
-  readonly HasAuthority: boolean;
-  readonly Audience: string;
-  readonly Repository: ClaimView;
-  readonly Conditions: readonly ClaimView[];
-  readonly CreatedAt: string;
-}
-
-/** The random values that tie the end of a code flow to its start. */
-export interface CodeChecks {
-  readonly State: string;
-  readonly Nonce: string;
-  readonly Verifier: string;
-}
-
-export interface CodeFlowView {
-  /** The page for the user's browser. */
-  readonly Url: string;
-  readonly RedirectUri: string;
-  readonly Checks: CodeChecks;
-}
-
-export interface DeviceFlowView {
-  readonly Url: string;
-  readonly UserCode: string;
-  readonly DeviceCode: string;
-  readonly IntervalSeconds: number;
-  readonly ExpiresInSeconds: number;
-}
-
-/** The reply, with status 202, while the user has not confirmed a device. */
-export interface WaitingView {
-  readonly Waiting: 'authorization_pending' | 'slow_down';
-}
 
 export function providerView(provider: SsoProvider): ProviderView {
   return {

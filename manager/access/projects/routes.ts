@@ -1,70 +1,60 @@
-import { mayTake } from '#proto/http/access.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
-import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
+import type { ProjectView } from '#proto/api/projects.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
 import {
   decodeBody,
-  type FieldConverters,
   givenBooleanField,
   givenCountField,
   objectField,
   textField,
   textListField,
-} from '../../api/convert/fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { mayTake } from '#proto/http/access.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ManagerApiModules } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type ProjectChange, type ProjectLists, projectNotFound } from './projects.ts';
-import { type ChangedProjectView, projectViews, projectWarnings } from './view.ts';
+import { projectViews, projectWarnings } from './view.ts';
 
-const LISTS: FieldConverters<ProjectLists> = {
+const LISTS = {
   hosts: ['Hosts', textListField],
   ports: ['Ports', textListField],
   exceptions: ['Exceptions', textListField],
-};
+} as const;
 
-const projectChange = objectField<ProjectChange & { readonly name?: string }>({
-  name: ['Name', textField],
-  ...LISTS,
-  remove: ['Remove', objectField<ProjectLists>(LISTS)],
-  stacks: ['Stacks', textListField],
-  services: ['Services', textListField],
-  networks: ['Networks', textListField],
-  secrets: ['Secrets', textListField],
-  configs: ['Configs', textListField],
-  volumes: ['Volumes', textListField],
-  hasFixedStacks: ['FixedStacks', givenBooleanField],
-  nanoCpus: ['NanoCPUs', givenCountField],
-  memoryBytes: ['MemoryBytes', givenCountField],
-  replicas: ['Replicas', givenCountField],
-});
+const projectChange = objectField<ProjectChange & { readonly name?: string }, BodyOf<'POST /shoal/projects'>>(
+  {
+    name: ['Name', textField],
+    ...LISTS,
+    remove: ['Remove', objectField<ProjectLists>(LISTS)],
+    stacks: ['Stacks', textListField],
+    services: ['Services', textListField],
+    networks: ['Networks', textListField],
+    secrets: ['Secrets', textListField],
+    configs: ['Configs', textListField],
+    volumes: ['Volumes', textListField],
+    hasFixedStacks: ['FixedStacks', givenBooleanField],
+    nanoCpus: ['NanoCPUs', givenCountField],
+    memoryBytes: ['MemoryBytes', givenCountField],
+    replicas: ['Replicas', givenCountField],
+  },
+);
 
 export function projectRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/projects',
-      'view',
       reads((view, request) => json(projectViews(view, namesFor(view, request)))),
-      "Lists the caller's projects with their objects, grants and quotas.",
     ),
-    route('GET /shoal/projects/{name}', 'view', reads(inspect), 'Returns a project.'),
-    route(
-      'POST /shoal/projects',
-      'administer',
-      writes(create),
-      'Creates the project `Name`; the other fields are those of an update.',
-    ),
-    route(
-      'POST /shoal/projects/{name}/update',
-      'administer',
-      writes(update),
-      'Gives a project `Stacks`, `Services`, `Networks`, `Secrets`, `Configs` and `Volumes`; adds `Hosts`, `Ports` and `Exceptions`, or removes those in `Remove`; sets `FixedStacks`, `NanoCPUs`, `MemoryBytes` and `Replicas`.',
-    ),
-    route(
+    implement('GET /shoal/projects/{name}', reads(inspect)),
+    implement('POST /shoal/projects', writes(create)),
+    implement('POST /shoal/projects/{name}/update', writes(update)),
+    implement(
       'DELETE /shoal/projects/{name}',
-      'administer',
       writes(({ control }, { ref }) => control.projects.remove(ref).then(() => emptyReply())),
-      'Removes a project that has no objects, and no members.',
     ),
   ];
 }
@@ -74,19 +64,25 @@ function namesFor({ projects }: StoreView, { caller }: ApiRequest): string[] {
   return [...names].filter((name) => mayTake(caller, 'view', name)).sort();
 }
 
-function inspect(view: StoreView, request: ApiRequest): Reply {
+function inspect(view: StoreView, request: ApiRequest): Answer<'GET /shoal/projects/{name}'> {
   if (!namesFor(view, request).includes(request.ref)) throw projectNotFound(request.ref);
-  return json(projectViews(view, [request.ref])[0]);
+  return json(projectViews(view, [request.ref])[0] as ProjectView);
 }
 
-async function create({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function create(
+  { control, store }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/projects'>> {
   const { name = '', ...change } = decodeBody(projectChange, await request.json<unknown>());
   await control.projects.create(name, change);
   request.note({ object: name, project: name });
-  return json({ Warnings: projectWarnings(store.view(), name) } satisfies ChangedProjectView, 201);
+  return json({ Warnings: projectWarnings(store.view(), name) }, 201);
 }
 
-async function update({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function update(
+  { control, store }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/projects/{name}/update'>> {
   await control.projects.update(request.ref, decodeBody(projectChange, await request.json<unknown>()));
-  return json({ Warnings: projectWarnings(store.view(), request.ref) } satisfies ChangedProjectView);
+  return json({ Warnings: projectWarnings(store.view(), request.ref) });
 }

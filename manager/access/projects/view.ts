@@ -1,3 +1,4 @@
+import type { AmountsView, ProjectView } from '#proto/api/projects.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
@@ -9,34 +10,6 @@ import { whyReadOnly } from './judge.ts';
 import { type RowKind, specsIn, stacksIn } from './names.ts';
 import { findProject } from './projects.ts';
 import { quotaWarnings, usageOf } from './quota.ts';
-
-export interface AmountsView {
-  readonly NanoCPUs?: number;
-  readonly MemoryBytes?: number;
-  readonly Replicas?: number;
-}
-
-/** The reply of GET /shoal/projects/{name}. Objects are listed by name. */
-export interface ProjectView {
-  readonly Name: string;
-  readonly Stacks: readonly string[];
-  /** The project's deployers cannot create other stacks. */
-  readonly FixedStacks: boolean;
-  readonly Services: readonly string[];
-  readonly Networks: readonly string[];
-  readonly Secrets: readonly string[];
-  readonly Configs: readonly string[];
-  readonly Volumes: readonly string[];
-  readonly Hosts: readonly string[];
-  readonly Ports: readonly string[];
-  readonly Exceptions: readonly string[];
-  readonly Quota: AmountsView;
-  readonly Usage: AmountsView;
-}
-
-export interface ChangedProjectView {
-  readonly Warnings: readonly string[];
-}
 
 export function projectViews(view: StoreView, names: readonly string[]): ProjectView[] {
   const rowsOf = (kind: RowKind) =>

@@ -1,11 +1,11 @@
 import { createHmac } from 'node:crypto';
+import type { WebhookBody } from '#proto/api/alerts.ts';
 import type { ReceiverFormat, ReceiverSecret } from '#proto/types/alert.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { timeText } from '../../status/problems/context.ts';
 import type { StoreView } from '../../store/view.ts';
 import { type DueMessage, timeOf } from '../plan/audience.ts';
-import type { WebhookBody } from '../replies.ts';
 import { alertView } from '../view.ts';
 import type { ReceiverCall } from './call.ts';
 

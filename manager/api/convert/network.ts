@@ -1,9 +1,3 @@
-import { invalid } from '#proto/base/errors.ts';
-import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
-import type { Network } from '#proto/types/objects.ts';
-import type { IpamConfig, IpamOptions, NetworkSpec } from '#proto/types/specs.ts';
-import { isIpv4 } from '../../allocator/networks.ts';
-import { VXLAN_IDS } from '../../allocator/vxlan-ids.ts';
 import {
   booleanField,
   decodeBody,
@@ -13,7 +7,13 @@ import {
   textField,
   textMapField,
   withDefault,
-} from './fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
+import type { Network } from '#proto/types/objects.ts';
+import type { IpamConfig, IpamOptions, NetworkSpec } from '#proto/types/specs.ts';
+import { isIpv4 } from '../../allocator/networks.ts';
+import { VXLAN_IDS } from '../../allocator/vxlan-ids.ts';
 import { timestamp } from './time.ts';
 
 export const DRIVER_DEFAULT = 'overlay';

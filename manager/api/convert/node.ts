@@ -1,7 +1,4 @@
-import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
-import type { Node } from '#proto/types/objects.ts';
-import type { NodeSpec } from '#proto/types/specs.ts';
-import type { Reachability } from '#proto/types/states.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import {
   absentEncodedAs,
   decodeBody,
@@ -10,8 +7,12 @@ import {
   textMapField,
   withDefault,
   word,
-} from './fields.ts';
-import { genericResources } from './task-spec.ts';
+} from '#proto/api/specs/fields.ts';
+import { genericResources } from '#proto/api/specs/task-spec.ts';
+import { conditionsOf, conditionText } from '#proto/types/conditions.ts';
+import type { Node } from '#proto/types/objects.ts';
+import type { NodeSpec } from '#proto/types/specs.ts';
+import type { Reachability } from '#proto/types/states.ts';
 import { metaView } from './time.ts';
 import type { TlsInfo } from './tls-info.ts';
 
@@ -48,13 +49,13 @@ export interface ManagerView {
 }
 
 /** Converts a node for the API. */
-export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): Record<string, unknown> {
+export function nodeView(node: Node, tls: TlsInfo, manager?: ManagerView): NodeJson {
   const { state, addr } = node.status;
   const message = [node.status.message ?? [], conditionsOf(node).map(conditionText)].flat().join('; ');
   return {
     ID: node.id,
     ...metaView(node),
-    Spec: nodeSpec.encode(node.spec),
+    Spec: nodeSpec.encode(node.spec) as NodeJson['Spec'],
     Description: descriptionView(node, tls),
     Status: {
       State: state,
@@ -84,7 +85,7 @@ export function withConditionsInVersion(node: Node): Node {
   return { ...node, description: { ...description, engine: { ...description.engine, version } } };
 }
 
-function descriptionView({ description }: Node, tls: TlsInfo): Record<string, unknown> {
+function descriptionView({ description }: Node, tls: TlsInfo): NodeJson['Description'] {
   if (description === undefined) return { Platform: {}, Resources: {}, Engine: {}, TLSInfo: tls };
   const { platform, resources, engine } = description;
   return {

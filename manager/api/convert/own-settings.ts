@@ -1,5 +1,5 @@
+import { OWN_SETTINGS } from '#proto/api/specs/container-spec.ts';
 import type { ContainerSpec, SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
-import { OWN_SETTINGS } from './container-spec.ts';
 
 /*
  * Docker's client reads a spec into types that lack Shoal's own settings, and sends it back without them, so its updates keep

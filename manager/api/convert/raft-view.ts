@@ -1,79 +1,12 @@
+import type { LatencyView, MemberView, RaftView, SpareView } from '#proto/api/managers.ts';
 import type { RaftLatency } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
-import { type ManagersBackupView, managersBackupView } from '../volumes/backup-replies.ts';
+import { managersBackupView } from '../volumes/backup-replies.ts';
 import { timestamp } from './time.ts';
-
-/** The response of GET /shoal/raft. Durations are in milliseconds, sizes in bytes. */
-export interface RaftView {
-  readonly ClusterID: string;
-  readonly Epoch: number;
-  /** The answering manager. */
-  readonly NodeID: string;
-  readonly Quorum: {
-    readonly Kept: boolean;
-    readonly Voters: number;
-    readonly Needed: number;
-    readonly Reachable: number;
-    /** Time since which there has been no leader. */
-    readonly LostSince?: string;
-    /** True if other managers have a leader that the answering manager cannot reach. */
-    readonly CutOff?: boolean;
-    /** The problem and how to solve it; empty if there is none. */
-    readonly Message: string;
-  };
-  /** True if there is no leader: `Members` is then the last member list that this manager knew. */
-  readonly Stale: boolean;
-  readonly Members: readonly MemberView[];
-  /** Workers that are promoted automatically if a manager is lost. */
-  readonly Spares: readonly SpareView[];
-  /** True if managers need the unlock key after a restart. */
-  readonly AutoLock: boolean;
-  /** Absent if the swarm has no repository for backups. */
-  readonly Backup?: ManagersBackupView;
-}
-
-interface SpareView {
-  readonly NodeID: string;
-  readonly Hostname: string;
-  readonly Ready: boolean;
-  /** Time after which an unreachable manager is replaced. */
-  readonly AfterSeconds: number;
-}
-
-export interface MemberView {
-  readonly NodeID: string;
-  readonly Hostname: string;
-  readonly RaftID: number;
-  readonly Addr: string;
-  readonly RaftAddr: string;
-  readonly Voter: boolean;
-  readonly Leader: boolean;
-  readonly Reachable: boolean;
-  /** Why the member's status is unknown. */
-  readonly Error?: string;
-  readonly Term?: number;
-  readonly Commit?: number;
-  readonly Applied?: number;
-  /** Log entries by which the member's commit index is behind the most advanced member. */
-  readonly Lag?: number;
-  readonly SnapshotIndex?: number;
-  readonly DiskBytes?: number;
-  /** True if the disk of the Raft log is full. */
-  readonly DiskFull?: boolean;
-  /** Duration of disk writes in the last minute. */
-  readonly Fsync?: LatencyView;
-  readonly TickLate?: LatencyView;
-}
-
-export interface LatencyView {
-  readonly Count: number;
-  readonly P50Ms: number;
-  readonly P99Ms: number;
-}
 
 export function raftView(report: RaftReport): RaftView {
   const { view, self, quorum, members, leader, leaderlessSinceMs } = report;

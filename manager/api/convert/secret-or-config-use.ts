@@ -1,3 +1,4 @@
+import type { UseView } from '#proto/api/services.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { secretAndConfigIdsOf, versionOf } from '../../orchestrator/deployments/versions.ts';
 import { acmeFilesOf, routeFileIdsOf } from '../../orchestrator/routes/files.ts';
@@ -5,19 +6,6 @@ import { whyBackupsNeed } from '../../orchestrator/volumes/backup-secrets.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { SecretOrConfigKind } from './secret-or-config.ts';
 import { timestamp } from './time.ts';
-
-/** An item of GET /shoal/secrets and GET /shoal/configs, which are sorted by name. */
-export interface UseView {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Project: string;
-  /** Present if this is an earlier version, which is kept for rollbacks: the name of the current one. */
-  readonly VersionOf?: string;
-  readonly CreatedAt: string;
-  /** The services whose tasks or routes use it. */
-  readonly Services: readonly string[];
-  readonly OtherUses: readonly ('backups' | 'certificates')[];
-}
 
 export function useViews(view: StoreView, kind: SecretOrConfigKind): UseView[] {
   const uses = view.services

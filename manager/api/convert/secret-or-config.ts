@@ -1,6 +1,3 @@
-import { invalid } from '#proto/base/errors.ts';
-import type { SecretOrConfig } from '#proto/types/objects.ts';
-import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
 import {
   absentEncodedAs,
   type Field,
@@ -9,8 +6,11 @@ import {
   textField,
   textMapField,
   withDefault,
-} from './fields.ts';
-import { driverField } from './task-spec.ts';
+} from '#proto/api/specs/fields.ts';
+import { driverField } from '#proto/api/specs/task-spec.ts';
+import { invalid } from '#proto/base/errors.ts';
+import type { SecretOrConfig } from '#proto/types/objects.ts';
+import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
 import { metaView } from './time.ts';
 
 /*

@@ -1,14 +1,15 @@
+import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import type { Idleness } from '#proto/api/observing.ts';
+import { listField } from '#proto/api/specs/fields.ts';
+import { endpointSpec, portConfig, serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
-import type { Idleness } from '../../status/service-health.ts';
 import type { TaskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
-import { listField } from './fields.ts';
-import { endpointSpec, portConfig, serviceSpec } from './service-spec.ts';
 import { metaView, timestamp } from './time.ts';
 
 const ports = listField(portConfig);
@@ -23,13 +24,9 @@ export interface ServiceViewOpts {
 }
 
 /** Converts a service for the API. */
-export function serviceView(
-  view: StoreView,
-  service: Service,
-  opts: ServiceViewOpts = {},
-): Record<string, unknown> {
-  const shownSpec = (spec: ServiceSpec): unknown =>
-    serviceSpec.encode(opts.insertDefaults ? withDefaults(spec) : spec);
+export function serviceView(view: StoreView, service: Service, opts: ServiceViewOpts = {}): ServiceJson {
+  const shownSpec = (spec: ServiceSpec) =>
+    serviceSpec.encode(opts.insertDefaults ? withDefaults(spec) : spec) as ServiceSpecJson;
   const update = shownUpdateOf(view, service);
   return {
     ID: service.id,
@@ -46,22 +43,30 @@ export function serviceView(
 }
 
 /** Returns the allocated ports and addresses. If there are none, returns an empty endpoint, as Docker does. */
-function endpointView({ spec, endpoint }: Service, view: StoreView): Record<string, unknown> {
+function endpointView({ spec, endpoint }: Service, view: StoreView): ServiceJson['Endpoint'] {
   if (endpoint === undefined || endpoint.ports.length + endpoint.vips.length === 0) return { Spec: {} };
   return {
     Spec: spec.endpoint === undefined ? {} : endpointSpec.encode({ ...spec.endpoint, mode: endpoint.mode }),
-    ...(endpoint.ports.length > 0 && { Ports: ports.encode(endpoint.ports) }),
+    ...(endpoint.ports.length > 0 && { Ports: ports.encode(endpoint.ports) as PublishedPortJson[] }),
     ...(endpoint.vips.length > 0 && { VirtualIPs: vipsView(endpoint, view) }),
   };
 }
 
-function vipsView({ vips }: Endpoint, { networks }: StoreView): unknown {
+function vipsView(
+  { vips }: Endpoint,
+  { networks }: StoreView,
+): NonNullable<ServiceJson['Endpoint']['VirtualIPs']> {
   return vips.flatMap(({ networkId, addr }) =>
     withIpv6(networks.get(networkId), addr).map((Addr) => ({ NetworkID: networkId, Addr })),
   );
 }
 
-function updateView({ state, startedAtMs, completedAtMs, message }: UpdateStatus): Record<string, unknown> {
+function updateView({
+  state,
+  startedAtMs,
+  completedAtMs,
+  message,
+}: UpdateStatus): NonNullable<ServiceJson['UpdateStatus']> {
   return {
     State: state,
     StartedAt: timestamp(startedAtMs),
@@ -70,13 +75,16 @@ function updateView({ state, startedAtMs, completedAtMs, message }: UpdateStatus
   };
 }
 
-function jobView(service: Service, runStartedAtMs: number | undefined): Record<string, unknown> {
+function jobView(
+  service: Service,
+  runStartedAtMs: number | undefined,
+): NonNullable<ServiceJson['JobStatus']> {
   return {
     JobIteration: { Index: awaitedIteration(service) },
     ...(runStartedAtMs !== undefined && { LastExecution: timestamp(runStartedAtMs) }),
   };
 }
 
-function countsView({ running, desired, completed }: TaskCounts): Record<string, number> {
+function countsView({ running, desired, completed }: TaskCounts): NonNullable<ServiceJson['ServiceStatus']> {
   return { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed };
 }

@@ -1,8 +1,3 @@
-import { invalid } from '#proto/base/errors.ts';
-import { parseSubnet } from '#proto/base/ip.ts';
-import type { NodeAvailability } from '#proto/types/states.ts';
-import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
-import type { SuppliedRoot } from '../../control/root.ts';
 import {
   booleanField,
   countField,
@@ -11,7 +6,12 @@ import {
   textField,
   textListField,
   word,
-} from './fields.ts';
+} from '#proto/api/specs/fields.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { parseSubnet } from '#proto/base/ip.ts';
+import type { NodeAvailability } from '#proto/types/states.ts';
+import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
+import type { SuppliedRoot } from '../../control/root.ts';
 import {
   type SwarmSpecRequest,
   suppliedRootOf,

@@ -1,8 +1,3 @@
-import type { Cluster } from '#proto/types/objects.ts';
-import type { ClusterSpec, ExternalCa } from '#proto/types/specs.ts';
-import { joinToken } from '../../ca/tokens.ts';
-import { UNLIMITED_HISTORY } from '../../control/cluster-numbers.ts';
-import type { SuppliedRoot } from '../../control/root.ts';
 import {
   absentEncodedAs,
   countField,
@@ -20,8 +15,13 @@ import {
   textMapField,
   withDefault,
   word,
-} from './fields.ts';
-import { driverField } from './task-spec.ts';
+} from '#proto/api/specs/fields.ts';
+import { driverField } from '#proto/api/specs/task-spec.ts';
+import type { Cluster } from '#proto/types/objects.ts';
+import type { ClusterSpec, ExternalCa } from '#proto/types/specs.ts';
+import { joinToken } from '../../ca/tokens.ts';
+import { UNLIMITED_HISTORY } from '../../control/cluster-numbers.ts';
+import type { SuppliedRoot } from '../../control/root.ts';
 import { metaView } from './time.ts';
 import { clusterTls } from './tls-info.ts';
 

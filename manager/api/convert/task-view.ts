@@ -1,3 +1,7 @@
+import type { TaskJson } from '#proto/api/docker.ts';
+import { listField } from '#proto/api/specs/fields.ts';
+import { portConfig } from '#proto/api/specs/service-spec.ts';
+import { taskSpec } from '#proto/api/specs/task-spec.ts';
 import type { Network, Revision, Task, TaskStatus } from '#proto/types/objects.ts';
 import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
@@ -5,16 +9,13 @@ import { withIpv6 } from '../../allocator/dual-stack.ts';
 import { restartDelayMessage, unconfirmedStateMessage } from '../../orchestrator/explain/task-reason.ts';
 import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
-import { listField } from './fields.ts';
 import { DRIVER_DEFAULT, optionsOf } from './network.ts';
-import { portConfig } from './service-spec.ts';
-import { taskSpec } from './task-spec.ts';
 import { metaView, timestamp } from './time.ts';
 
 const ports = listField(portConfig);
 
 /** Converts a task for the API. */
-export function taskView(view: StoreView, task: Task): Record<string, unknown> {
+export function taskView(view: StoreView, task: Task): TaskJson {
   const revision = view.revision(task.serviceId, task.specVersion);
   const attachments = attachmentsView(view, task);
   return {
@@ -33,21 +34,25 @@ export function taskView(view: StoreView, task: Task): Record<string, unknown> {
 }
 
 /** As in Docker, a job's slots are shown from 0, slot 0 is omitted, and `JobIteration` identifies the task's run. */
-function slotView({ services }: StoreView, { serviceId, slot, specVersion }: Task): Record<string, unknown> {
+function slotView(
+  { services }: StoreView,
+  { serviceId, slot, specVersion }: Task,
+): Pick<TaskJson, 'Slot' | 'JobIteration'> {
   const service = services.get(serviceId);
   if (service === undefined || !isJob(service.spec.mode)) return slot === 0 ? {} : { Slot: slot };
   const JobIteration = { Index: iterationOfTasks(service, specVersion) };
   return { ...(slot > 1 && { Slot: slot - 1 }), JobIteration };
 }
 
-function specView(revision: Revision | undefined): unknown {
-  if (revision === undefined) return {};
-  const { Runtime: _, ...spec } = taskSpec.encode(revision.task) as Record<string, unknown>;
+function specView(revision: Revision | undefined): TaskJson['Spec'] {
+  const { Runtime: _, ...spec } = (taskSpec.encode(revision?.task) ?? {}) as TaskJson['Spec'] & {
+    Runtime?: string;
+  };
   return spec;
 }
 
 /** `note` is shown as the error if the task has none. */
-function statusView(status: TaskStatus, note: string | undefined): Record<string, unknown> {
+function statusView(status: TaskStatus, note: string | undefined): TaskJson['Status'] {
   const { container, error = note } = status;
   return {
     Timestamp: timestamp(status.atMs),
@@ -66,7 +71,7 @@ function statusView(status: TaskStatus, note: string | undefined): Record<string
 }
 
 /** Returns the task's networks that still exist. Missing addresses are omitted, because clients parse the field. */
-function attachmentsView(view: StoreView, task: Task): Record<string, unknown>[] {
+function attachmentsView(view: StoreView, task: Task): NonNullable<TaskJson['NetworksAttachments']> {
   return [...ingressOf(view, task), ...task.networks].flatMap(({ networkId, addresses }) => {
     const network = view.networks.get(networkId);
     if (network === undefined) return [];
@@ -82,7 +87,7 @@ function ingressOf({ services, networks }: StoreView, { serviceId }: Task): Task
     .map(({ networkId }) => ({ networkId, addresses: [] }));
 }
 
-function networkView(network: Network): Record<string, unknown> {
+function networkView(network: Network): { readonly ID: string } & Record<string, unknown> {
   const { spec, ipam } = network;
   const driver = spec.driver ?? DRIVER_DEFAULT;
   return {

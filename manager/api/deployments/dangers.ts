@@ -1,6 +1,7 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { isTie } from '../../control/deployments/places/shared-volumes.ts';
-import { type Problem, problemAt } from '../../control/deployments/problems.ts';
+import { problemAt } from '../../control/deployments/problems.ts';
 import { hasVolume, volumeMountsOf } from '../../control/deployments/volumes.ts';
 import { normalTaskOf } from '../../orchestrator/deployments/normal-spec.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -15,9 +16,9 @@ export function dangersOf(
   view: StoreView,
   stack: string,
   { writes, removed }: Pick<Outline, 'writes' | 'removed'>,
-): Problem[] {
+): StackProblem[] {
   const ofChanged = writes.flatMap(({ before, spec }) => {
-    const at = (key: string, messages: readonly string[]): Problem[] =>
+    const at = (key: string, messages: readonly string[]): StackProblem[] =>
       messages.map((message) => problemAt(stack, { service: spec.name, key }, message));
     const hidden = at('volumes', hiddenFolders(view, before?.spec, spec));
     if (before === undefined) return hidden;

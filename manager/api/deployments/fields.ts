@@ -1,3 +1,5 @@
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import type { FieldChange } from '#proto/api/stacks.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
@@ -5,10 +7,8 @@ import { normalSpecOf } from '../../orchestrator/deployments/normal-spec.ts';
 import { servicesOfStack } from '../../orchestrator/deployments/stack.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
 import type { StoreView } from '../../store/view.ts';
-import { serviceSpec } from '../convert/service-spec.ts';
 import { credentialHider, type Hider } from '../revisions/credentials.ts';
 import { specDifference } from '../revisions/spec-difference.ts';
-import type { FieldChange } from './json.ts';
 
 /** Returns a function that hides the passwords in a stack's specs, and its secrets, also other versions and external ones. */
 export function stackHider(view: StoreView, stack: string, wanted: readonly ServiceSpec[]): Hider {

@@ -1,3 +1,4 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
@@ -5,7 +6,7 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
-import { type Problem, problemAt, shortName } from '../../control/deployments/problems.ts';
+import { problemAt, shortName } from '../../control/deployments/problems.ts';
 import { forecast } from '../../leader/forecast.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { explainService } from '../../orchestrator/explain/service.ts';
@@ -27,7 +28,7 @@ export interface StackForecast {
   /** False if the forecast ended before the services had converged. */
   readonly isComplete: boolean;
   /** One for each written service with a task that finds no node. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StackProblem[];
 }
 
 /**
@@ -44,7 +45,7 @@ export async function forecastStack(
   const all = await forecastWrites(copy, prepared, outline, signal);
   const jobs = outline.writes.filter(({ runsJob }) => runsJob);
   const jobNames = new Set(jobs.map(({ spec }) => shortName(prepared.stack, spec.name)));
-  const isOfJob = ({ Service = '' }: Problem): boolean => jobNames.has(Service);
+  const isOfJob = ({ Service = '' }: StackProblem): boolean => jobNames.has(Service);
   if (!all.problems.some(isOfJob)) return all;
   // A job may have run before other services take their resources.
   const alone = await forecastWrites(start, prepared, { ...outline, writes: jobs, removed: [] }, signal);
@@ -99,7 +100,7 @@ async function placementProblems(
   stack: string,
   writes: readonly ServiceWrite[],
   nowMs: number,
-): Promise<Problem[]> {
+): Promise<StackProblem[]> {
   const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
   const problems = services.flatMap((service) => {
     const state = new ServiceState(after, service);
@@ -130,7 +131,7 @@ function lacksTasksToJudge(view: StoreView, service: Service): boolean {
   return state.isGlobal && !service.withoutRun && desiredOf(service.spec, state) === 0;
 }
 
-function unplacedProblem(state: ServiceState, stack: string): Problem | undefined {
+function unplacedProblem(state: ServiceState, stack: string): StackProblem | undefined {
   const service = state.service.spec.name;
   for (const slot of state.slotsWhere((tasks) => tasks.some((task) => task.state === TaskState.Pending))) {
     const waiting = slot.tasks.find(
@@ -150,7 +151,7 @@ function unplacedProblem(state: ServiceState, stack: string): Problem | undefine
 }
 
 /** The scheduler ignores limits, but a node does not start a task whose limit exceeds its processors. */
-function cpuLimitProblem(state: ServiceState, stack: string): Problem | undefined {
+function cpuLimitProblem(state: ServiceState, stack: string): StackProblem | undefined {
   const { name, task, mode } = state.service.spec;
   const limit = task.resources?.limits?.nanoCpus;
   if (!limit || (mode.kind === 'replicated' && mode.replicas === 0)) return undefined;

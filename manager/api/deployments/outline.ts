@@ -1,3 +1,4 @@
+import type { ObjectPlan } from '#proto/api/plans.ts';
 import type { Deployment, DeploymentId } from '#proto/types/deployment.ts';
 import { firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, type ServiceId } from '#proto/types/ids.ts';
@@ -9,7 +10,7 @@ import { settleObjects } from '../../orchestrator/deployments/objects.ts';
 import { keptDeployments, leavingServices } from '../../orchestrator/deployments/stack.ts';
 import { versionOf } from '../../orchestrator/deployments/versions.ts';
 import { specToWrite } from '../../orchestrator/deployments/wanted-spec.ts';
-import { type ObjectPlan, objectDifferences } from '../../orchestrator/plan-difference.ts';
+import { objectDifferences } from '../../orchestrator/plan-difference.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 

@@ -1,8 +1,9 @@
+import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { certificateWarnings } from '../../certificates/status.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
-import { Findings, type Problem } from '../../control/deployments/problems.ts';
+import { Findings } from '../../control/deployments/problems.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { withSourcesOf } from '../../control/stacks/built-images.ts';
 import { volumeWarnings } from '../../control/volumes/spec-checks.ts';
@@ -20,7 +21,6 @@ import { dangersOf } from './dangers.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { watchInterruptions } from './interruptions.ts';
-import type { StackPlanView } from './json.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
 import { rotationDangers } from './rotations.ts';
@@ -74,7 +74,7 @@ function changesContainers({ before, spec }: Pick<ServiceWrite, 'before' | 'spec
   return before !== undefined && changesTasks(before, spec);
 }
 
-function withoutCredentials(problem: Problem): Problem {
+function withoutCredentials(problem: StackProblem): StackProblem {
   return { ...problem, Message: withoutQuotedCredentials(problem.Message) };
 }
 
@@ -147,7 +147,7 @@ function servicesMovingWith(before: StoreView, after: StoreView, ids: readonly S
 }
 
 /** During an upgrade, nodes of an older release may be unable to read the deployment or one of its services. */
-function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs: number): Problem[] {
+function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs: number): StackProblem[] {
   const findings = new Findings(deployment.stack);
   findings.attempt({}, () =>
     refuseUnreadable({ changes: [{ kind: 'putDeployment', deployment }], atMs }, view),

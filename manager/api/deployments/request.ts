@@ -1,3 +1,16 @@
+import type { BodyOf } from '#proto/api/routes.ts';
+import {
+  booleanField,
+  decodeBody,
+  type Field,
+  givenIntegerField,
+  listField,
+  objectField,
+  textField,
+  textListField,
+} from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
@@ -8,20 +21,8 @@ import { checkStackName, STACK_LABEL } from '#proto/types/stacks.ts';
 import { Findings, type Place, shortName } from '../../control/deployments/problems.ts';
 import type { StackRequest, UnsetVariable } from '../../control/deployments/request.ts';
 import { withAuth } from '../../control/registry-auth.ts';
-import {
-  booleanField,
-  decodeBody,
-  type Field,
-  givenIntegerField,
-  listField,
-  objectField,
-  textField,
-  textListField,
-} from '../convert/fields.ts';
 import { networkRequest } from '../convert/network.ts';
 import { secretOrConfigSpec } from '../convert/secret-or-config.ts';
-import { serviceSpec } from '../convert/service-spec.ts';
-import type { DeploymentRequest } from './json.ts';
 
 /** For services, networks, secrets and configs each. */
 const OBJECTS_MAX = 500;
@@ -50,7 +51,7 @@ const unsetVariable = objectField<Partial<UnsetVariable>>({
   key: ['Key', textField],
 });
 
-const bodyField = objectField<Body>({
+const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Services: ['Services', objects],
   Networks: ['Networks', objects],
   Secrets: ['Secrets', objects],

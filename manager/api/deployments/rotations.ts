@@ -1,7 +1,8 @@
+import type { ObjectPlan } from '#proto/api/plans.ts';
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
-import { type Problem, shortName } from '../../control/deployments/problems.ts';
+import { shortName } from '../../control/deployments/problems.ts';
 import { isRotated } from '../../control/deployments/rotated.ts';
-import type { ObjectPlan } from '../../orchestrator/plan-difference.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */
@@ -9,7 +10,7 @@ export function rotationDangers(
   view: StoreView,
   { stack, spec }: PreparedStack,
   objects: readonly ObjectPlan[],
-): Problem[] {
+): StackProblem[] {
   return objects.flatMap(({ Kind: kind, Name, Action }) => {
     if (kind === 'network' || Action !== 'update') return [];
     const current = view[`${kind}s`].byName(Name);

@@ -1,7 +1,9 @@
+import { type Answer, implement } from '#proto/api/routes.ts';
+import type { StackPlanView } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, json, type Reply } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import { imagePrefixFor } from '../../access/images/names.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
@@ -14,7 +16,6 @@ import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
 import { buildsRoute } from './builds.ts';
-import type { AbortedView, StackImagesView, StackPlanView, SubmittedView } from './json.ts';
 import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
 import { listStacks } from './stacks.ts';
@@ -30,32 +31,25 @@ export function deploymentRoutes(
 ): Route[] {
   const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
   return [
-    route(
+    implement(
       'GET /shoal/stacks',
-      'view',
       reads(async (view) => json(await listStacks(view))),
-      'Lists the stacks with their newest deployments.',
     ),
     imagesRoute({ reads }),
     buildsRoute({ reads }),
-    route(
+    implement(
       'POST /shoal/stacks/{name}/plan',
-      'deploy',
       reads(async (_view, request, manager) => {
         const { plan } = await planned({ ...manager, clock }, await stackRequestOf(request), request, plans);
         return json(plan);
       }),
-      'Returns what a deployment would change, and why it would be refused; changes nothing.',
     ),
-    route(
+    implement(
       'POST /shoal/stacks/{name}/deployments',
-      'deploy',
       writes((manager, request) => submit({ ...manager, clock }, request, plans)),
-      'Stores a deployment of `Services`, `Networks`, `Secrets` and `Configs`, which the leader carries out.',
     ),
-    route(
+    implement(
       'GET /shoal/stacks/{name}/deployments/{number}',
-      'view',
       reads(async (view, request, { store }) =>
         json(
           await nextStatus(
@@ -66,31 +60,19 @@ export function deploymentRoutes(
           ),
         ),
       ),
-      'Returns the progress of a deployment, or of the `last` one. With `?after=TAG`, waits for a change.',
     ),
-    route(
+    implement(
       'GET /shoal/stacks/{name}/deployments/{number}/log',
-      'logs',
       reads((view, request) => json({ Lines: deploymentOf(view, request).status.failure?.logLines ?? [] })),
-      'Returns the last log lines of the task that has failed a deployment.',
     ),
-    route(
-      'POST /shoal/stacks/{name}/abort',
-      'deploy',
-      writes(abort),
-      'Makes the unfinished deployments of a stack go back, or only `?deployment=N`.',
-    ),
+    implement('POST /shoal/stacks/{name}/abort', writes(abort)),
   ];
 }
 
 function imagesRoute({ reads }: Pick<Handlers, 'reads'>): Route {
-  return route(
+  return implement(
     'GET /shoal/stacks/{name}/images',
-    'build',
-    reads((view, { ref, caller }) =>
-      json({ Prefix: imagePrefixFor(view, ref, caller) } satisfies StackImagesView),
-    ),
-    'Returns the `Prefix` of the names that the caller may give to the images of a stack.',
+    reads((view, { ref, caller }) => json({ Prefix: imagePrefixFor(view, ref, caller) })),
   );
 }
 
@@ -124,7 +106,11 @@ async function planned(
   return { pinned, plan };
 }
 
-async function submit(manager: Modules, request: ApiRequest, plans: Mutex): Promise<Reply> {
+async function submit(
+  manager: Modules,
+  request: ApiRequest,
+  plans: Mutex,
+): Promise<Answer<'POST /shoal/stacks/{name}/deployments'>> {
   const { deployments } = manager.control;
   const wanted = await stackRequestOf(request);
   if (wanted.unbuilt.length > 0)
@@ -132,24 +118,25 @@ async function submit(manager: Modules, request: ApiRequest, plans: Mutex): Prom
       `the images of ${wanted.unbuilt.join(', ')} are not built: only a plan can do without them`,
     );
   const earlier = deployments.repeated(wanted);
-  if (earlier !== undefined)
-    return json({ Deployment: earlier.number, Warnings: [] } satisfies SubmittedView);
+  if (earlier !== undefined) return json({ Deployment: earlier.number, Warnings: [] });
   const { pinned, plan } = await planned(manager, wanted, request, plans);
   const Warnings = plan.Warnings ?? [];
   // The first request with this id may have been stored meanwhile.
   if (deployments.repeated(wanted) === undefined) {
     refuseProblems(wanted.stack, plan.Problems);
-    if (plan.Unchanged) return json({ Warnings } satisfies SubmittedView);
+    if (plan.Unchanged) return json({ Warnings });
   }
-  return json({ Deployment: await deployments.submit(pinned), Warnings } satisfies SubmittedView, 201);
+  return json({ Deployment: await deployments.submit(pinned), Warnings }, 201);
 }
 
-async function abort({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function abort(
+  { control }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/abort'>> {
   const numbers = await control.deployments.abort(request.ref, numberQuery(request, 'deployment'));
-  return json({ Deployments: numbers } satisfies AbortedView);
+  return json({ Deployments: numbers });
 }
 
-function deploymentOf(view: StoreView, { ref, target }: ApiRequest): Deployment {
-  const [, number = ''] = /\/stacks\/[^/]+\/deployments\/([^/?]+)/.exec(target) ?? [];
-  return findDeployment(view, ref, number);
+function deploymentOf(view: StoreView, { ref, refs }: ApiRequest): Deployment {
+  return findDeployment(view, ref, refs?.[1] ?? '');
 }

@@ -1,3 +1,4 @@
+import type { StackView } from '#proto/api/stacks.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
@@ -11,7 +12,6 @@ import { idlenessOf } from '../../status/service-health.ts';
 import { taskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-import type { StackView } from './json.ts';
 
 /** Returns the stacks that have a service or an unfinished deployment, in order of name. */
 export async function listStacks(view: StoreView): Promise<StackView[]> {

@@ -1,3 +1,4 @@
+import type { DeploymentStatusView, FailureView } from '#proto/api/stacks.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
@@ -8,7 +9,6 @@ import { TaskState } from '#proto/types/states.ts';
 import { progressOf } from '../../orchestrator/deployments/progress.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-import type { DeploymentStatusView, FailureView } from './json.ts';
 
 /** Short enough that a client soon notices a manager that has lost its leader. */
 const WAIT_MS_MAX = 10_000;

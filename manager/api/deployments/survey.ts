@@ -1,5 +1,5 @@
+import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
-import type { SurveyReply, SurveyRequest } from '#proto/http/data-routes.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { hostFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { storageChangesOf } from '../../control/deployments/places/storage.ts';

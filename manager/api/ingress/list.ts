@@ -1,4 +1,5 @@
-import { type Route, route } from '#proto/http/router.ts';
+import { implement } from '#proto/api/routes.ts';
+import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { findService } from '../../control/lookup.ts';
@@ -14,14 +15,12 @@ export function httpRouteListRoutes(
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/routes',
-      'view',
       reads((view, { query }) => {
         const views = new RouteViews(view, clock.wallMs());
         return json(chosenServices(view, query).flatMap((service) => views.of(service)));
       }),
-      'Lists the HTTP routes with their tasks, certificates and problems. `?service=` and `?stack=` choose some.',
     ),
   ];
 }

@@ -1,3 +1,4 @@
+import type { RouteView } from '#proto/api/ingress.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import { ingressProblemsOf } from '#proto/types/ingress/conditions.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
@@ -6,7 +7,6 @@ import type { Node } from '#proto/types/objects.ts';
 import { INGRESS_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
-import type { RouteView } from './json.ts';
 
 /** A problem names at most this many nodes and counts the rest. */
 const NODES_NAMED_MAX = 5;

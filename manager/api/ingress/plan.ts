@@ -1,14 +1,15 @@
+import type { RoutePlan } from '#proto/api/ingress.ts';
+import type { StackProblem } from '#proto/api/stacks.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { PreparedStack } from '../../control/deployments/prepare.ts';
-import { type Problem, problemAt } from '../../control/deployments/problems.ts';
+import { problemAt } from '../../control/deployments/problems.ts';
 import { leavingServices } from '../../orchestrator/deployments/stack.ts';
 import type { StoreView } from '../../store/view.ts';
 import { addressOf } from './address.ts';
-import type { RoutePlan } from './json.ts';
 
 /* What a deployment does with the routes of its stack. */
 
@@ -42,7 +43,7 @@ function planOf(old: Entry | undefined, { address, service, route }: Entry): Rou
 }
 
 /** Returns the addresses that a deployment gives up, or opens to more clients. */
-export function routeDangers(view: StoreView, prepared: PreparedStack): Problem[] {
+export function routeDangers(view: StoreView, prepared: PreparedStack): StackProblem[] {
   const { before, after } = entriesAround(view, prepared);
   return [...before].flatMap(([key, { service, address, route }]) => {
     const next = after.get(key)?.route;

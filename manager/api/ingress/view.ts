@@ -1,3 +1,4 @@
+import type { RouteHostView, RouteState, RouteTaskView, RouteView } from '#proto/api/ingress.ts';
 import { type InvalidRoute, invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { portOfTask, whyNoPort } from '#proto/types/ingress/task-target.ts';
@@ -17,7 +18,6 @@ import { isCanary } from '../../orchestrator/updates/canaries.ts';
 import type { StoreView } from '../../store/view.ts';
 import { certificateView } from '../certificates/view.ts';
 import { addressOf } from './address.ts';
-import type { RouteHostView, RouteState, RouteTaskView, RouteView } from './json.ts';
 import { IngressNodes } from './nodes.ts';
 
 /** Describes routes as one view of the store has them. */

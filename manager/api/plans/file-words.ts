@@ -1,8 +1,8 @@
+import type { FieldChange } from '#proto/api/stacks.ts';
 import { shellLine } from '#proto/base/text.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { FILES, parseFilesTag } from '#proto/types/volumes/folders.ts';
-import type { FieldChange } from '../deployments/json.ts';
 import { parsed } from '../revisions/credentials.ts';
 import { bytesOf, cpusOf, durationOf } from './file-units.ts';
 

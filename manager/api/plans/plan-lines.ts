@@ -1,7 +1,5 @@
+import type { ObjectPlan, PlanView, ServicePlan, TaskPlan, VolumePlan } from '#proto/api/plans.ts';
 import { humanSize } from '#proto/base/bytes.ts';
-import type { ObjectPlan, ServicePlan, TaskPlan } from '../../orchestrator/plan-difference.ts';
-import type { VolumePlan } from '../../orchestrator/volumes/difference.ts';
-import type { PlanView } from '../plan.ts';
 
 export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
 

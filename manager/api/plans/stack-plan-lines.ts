@@ -1,7 +1,7 @@
+import type { RoutePlan } from '#proto/api/ingress.ts';
+import type { ServicePlan, TaskPlan } from '#proto/api/plans.ts';
+import type { FieldChange, StackPlanView } from '#proto/api/stacks.ts';
 import { withShortDigests } from '#proto/base/text.ts';
-import type { ServicePlan, TaskPlan } from '../../orchestrator/plan-difference.ts';
-import type { FieldChange, StackPlanView } from '../deployments/json.ts';
-import type { RoutePlan } from '../ingress/json.ts';
 import { inFileWords } from './file-words.ts';
 import { INCOMPLETE, objectLine, taskLine, volumeLine } from './plan-lines.ts';
 

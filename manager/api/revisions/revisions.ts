@@ -1,30 +1,16 @@
+import { type Answer, implement } from '#proto/api/routes.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import { findService } from '../../control/lookup.ts';
 import { revisionsOf, type ServiceRevision, specOfRevision } from '../../control/revisions.ts';
 import { withLoginOf } from '../../control/stacks/rollback-logins.ts';
-import { serviceSpec } from '../convert/service-spec.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
-import { rolloutView, type VerdictView, verdictView } from './rollout.ts';
-
-/** One spec that a service had or has; part of the reply of GET /shoal/services/{id}/revisions. */
-export interface RevisionView extends Partial<VerdictView> {
-  readonly Revision: number;
-  readonly CreatedAt: string;
-  /** The caller who has written the spec, or `(automatic)`; absent if unknown. */
-  readonly Author?: string;
-  /** The last message of the update to this spec; absent if no tasks were updated. */
-  readonly Outcome?: string;
-  readonly Spec: unknown;
-}
-
-/** The reply to a rollback: the ids of the services that changed. */
-export interface RestoredView {
-  readonly Services: readonly string[];
-}
+import { rolloutView, verdictView } from './rollout.ts';
 
 /** Returns the routes for earlier specs of services, and for canaries of updates. */
 export function revisionRoutes(
@@ -32,32 +18,21 @@ export function revisionRoutes(
   { clock }: Pick<ClusterApiModules, 'clock'>,
 ): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/services/{id}/revisions',
-      'view',
       reads((view, request) => json(revisionsOf(view, findService(view, request.ref)).map(revisionView))),
-      'Returns the kept specs of a service.',
     ),
-    route(
+    implement(
       'GET /shoal/services/{id}/rollout',
-      'view',
       reads((view, { ref, query }) => json(rolloutView(view, findService(view, ref), query, clock.wallMs()))),
-      'Returns whether the current spec of a service runs.',
     ),
-    route(
-      'POST /shoal/services/{id}/rollback',
-      'deploy',
-      writes(rollBackService),
-      'Updates a service to the kept spec `?revision=N`.',
-    ),
-    route(
+    implement('POST /shoal/services/{id}/rollback', writes(rollBackService)),
+    implement(
       'POST /shoal/services/{id}/promote',
-      'deploy',
       writes(async ({ control }, request) => {
         await control.rollouts.promote(request.ref);
         return emptyReply(200);
       }),
-      'Continues an update that waits for its canaries.',
     ),
   ];
 }
@@ -73,16 +48,19 @@ function revisionView(revision: ServiceRevision): RevisionView {
     ...(author !== undefined && { Author: author }),
     ...(outcome !== undefined && { Outcome: outcome }),
     ...(verdict && verdictView(verdict)),
-    Spec: serviceSpec.encode(spec),
+    Spec: serviceSpec.encode(spec) as object,
   };
 }
 
-async function rollBackService(manager: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function rollBackService(
+  manager: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/services/{id}/rollback'>> {
   const view = manager.store.view();
   const service = findService(view, request.ref);
   const number = numberQuery(request, 'revision');
   if (number === undefined) throw invalid('revision is missing: expected its number, such as revision=3');
   const spec = withLoginOf(specOfRevision(view, service, number), [service.spec]);
   await manager.control.rollouts.restore([{ service, spec }]);
-  return json({ Services: [service.id] } satisfies RestoredView);
+  return json({ Services: [service.id] });
 }

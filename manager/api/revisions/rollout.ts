@@ -1,8 +1,8 @@
+import type { CauseView, RolloutView, VerdictView } from '#proto/api/services.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import type { UpdateState } from '#proto/types/states.ts';
-import { hasFailed, type RolloutCause, type RolloutResult, type Verdict } from '#proto/types/verdict.ts';
+import { hasFailed, type RolloutCause, type Verdict } from '#proto/types/verdict.ts';
 import { judgeStart } from '../../orchestrator/rollout/controller.ts';
 import { judgeRollout } from '../../orchestrator/rollout/judge.ts';
 import { ownStartPolicy, volumeStartPolicy } from '../../orchestrator/rollout/policies.ts';
@@ -17,38 +17,6 @@ import { currentUpdateOf, ServiceState } from '../../orchestrator/service-state.
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-
-export interface VerdictView {
-  readonly Result: RolloutResult;
-  /** The number of slots that were judged. */
-  readonly Slots: number;
-  /** Why it has failed; after a success, a failure that was allowed or has passed. */
-  readonly Cause?: CauseView;
-}
-
-interface CauseView {
-  readonly Kind: RolloutCause['kind'];
-  readonly Message: string;
-  readonly TaskID?: string;
-  readonly ExitCode?: number;
-}
-
-/** The rollout of a service's current spec. It has no `Result` while it goes on. */
-export interface RolloutView extends Partial<VerdictView> {
-  readonly Service: string;
-  /** The version of the service at which it got this spec. */
-  readonly SpecVersion: number;
-  readonly Activity: 'starting' | 'updating' | 'going-back' | 'running-job';
-  /** The leader has restored this spec, because the update from it had failed for this cause. */
-  readonly RolledBack?: CauseView;
-  readonly UpdateStatus?: { readonly State: UpdateState; readonly Message: string };
-  readonly HasVolumes: boolean;
-  readonly Ready: number;
-  readonly Desired: number;
-  readonly WaitsFor?: string;
-  /** The leader's time, for `since`. */
-  readonly Now: string;
-}
 
 export function verdictView({ result, slots, cause }: Verdict): VerdictView {
   return { Result: result, Slots: slots, ...(cause && { Cause: causeView(cause) }) };

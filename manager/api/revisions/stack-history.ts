@@ -1,57 +1,20 @@
+import type { Answer } from '#proto/api/routes.ts';
+import { implement } from '#proto/api/routes.ts';
+import type { DeploymentView } from '#proto/api/stacks.ts';
 import { Mutex } from '#proto/base/mutex.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.ts';
-import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { asStoredFor } from '../../access/policy/placement.ts';
 import { type HistoryEntry, historyOf } from '../../control/stacks/history.ts';
 import { imagesWithLogins } from '../../control/stacks/rollback-logins.ts';
 import { timestamp } from '../convert/time.ts';
-import type { StackPlanView } from '../deployments/json.ts';
 import { loginsIn } from '../deployments/logins.ts';
 import { planStack } from '../deployments/plan.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ManagerApiModules } from '../manager.ts';
 import { PLANS_WAITING_MAX } from '../plan.ts';
-
-/** Part of the reply of GET /shoal/stacks/{name}/deployments. */
-export interface DeploymentView {
-  readonly Deployment: number;
-  readonly CreatedAt: string;
-  /** The time of its last change, unless `shoal deploy` or a rollback has stored it and it has ended. */
-  readonly EndedAt: string;
-  /** The callers who have made it: several, if their updates of single services followed each other closely. */
-  readonly Authors?: readonly string[];
-  readonly Changed: readonly { readonly Service: string; readonly Revision: number }[];
-  /** The services that it has removed, if it has succeeded. */
-  readonly Removed?: readonly string[];
-  /** Present until it has a result. */
-  readonly Stage?: DeploymentStage;
-  readonly Result?: DeploymentResult;
-  readonly Failure?: string;
-  readonly Message?: string;
-  readonly GitCommit?: string;
-  /** The deployment that this rollback restores. */
-  readonly Restores?: number;
-}
-
-/** The reply of POST /shoal/stacks/{name}/rollback. Without `Deployment` and `Services`, the stack runs `Restores` already. */
-export interface StackRollbackView {
-  /** The ids of the services that have got another spec. */
-  readonly Services: readonly string[];
-  readonly Restores: number;
-  /** The deployment that carries out the rollback. There is none while a manager runs release 0.3.0. */
-  readonly Deployment?: number;
-  readonly Warnings: readonly string[];
-}
-
-/** The reply of POST /shoal/stacks/{name}/rollback?dry-run=1. */
-export interface RollbackPlanView extends StackPlanView {
-  readonly Restores: number;
-  /** The images that nodes may have to pull with a login, by the name of the service. Absent if there is none. */
-  readonly Pulls?: Readonly<Record<string, string>>;
-}
 
 /** Returns the routes that list and restore the deployments of a stack. */
 export function stackHistoryRoutes({ reads, writes }: Handlers): Route[] {
@@ -60,17 +23,12 @@ export function stackHistoryRoutes({ reads, writes }: Handlers): Route[] {
   const plan = reads((_view, request, manager) => plans.run(() => planRollback(manager, request)));
   const start = writes(rollBack);
   return [
-    route(
+    implement(
       'GET /shoal/stacks/{name}/deployments',
-      'view',
       reads((view, request) => json(historyOf(view, request.ref).map(deploymentView))),
-      'Returns the deployments of a stack with their results.',
     ),
-    route(
-      'POST /shoal/stacks/{name}/rollback',
-      'deploy',
-      (request) => (boolQuery(request.query, 'dry-run') ? plan : start)(request),
-      'Restores `?deployment=N`, by default the last good one. With `?dry-run=1`, returns only the plan. With `?logins=1`, the body has `RegistryAuth` by service.',
+    implement('POST /shoal/stacks/{name}/rollback', (request) =>
+      (boolQuery(request.query, 'dry-run') ? plan : start)(request),
     ),
   ];
 }
@@ -98,7 +56,10 @@ function deploymentView(entry: HistoryEntry): DeploymentView {
   };
 }
 
-async function planRollback({ control, store }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function planRollback(
+  { control, store }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/rollback'>> {
   const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
   control.checkDeployment(prepared);
   const Pulls = imagesWithLogins(store.view(), prepared.spec.services);
@@ -107,14 +68,17 @@ async function planRollback({ control, store }: ManagerApiModules, request: ApiR
     Restores: prepared.restores,
     ...(Object.keys(Pulls).length > 0 && { Pulls }),
   };
-  if (prepared.isDeployment) return json(plan satisfies RollbackPlanView);
+  if (prepared.isDeployment) return json(plan);
   // Ordinary updates need no newer release, and run the jobs that they change.
   const changed = prepared.spec.services.filter(({ name }) => name in plan.Fields);
   const Jobs = changed.filter((spec) => isJob(spec.mode) && !isScheduled(spec)).map(({ name }) => name);
-  return json({ ...plan, Problems: [], Jobs } satisfies RollbackPlanView);
+  return json({ ...plan, Problems: [], Jobs });
 }
 
-async function rollBack({ control }: ManagerApiModules, request: ApiRequest): Promise<Reply> {
+async function rollBack(
+  { control }: ManagerApiModules,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/rollback'>> {
   const { services, restores, deployment, warnings } = await control.stackRollbacks.start(
     request.ref,
     numberQuery(request, 'deployment'),
@@ -126,5 +90,5 @@ async function rollBack({ control }: ManagerApiModules, request: ApiRequest): Pr
     Restores: restores,
     ...(deployment !== undefined && { Deployment: deployment }),
     Warnings: warnings,
-  } satisfies StackRollbackView);
+  });
 }

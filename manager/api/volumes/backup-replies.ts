@@ -1,43 +1,9 @@
+import type { ManagersBackupView } from '#proto/api/managers.ts';
+import type { BackupView } from '#proto/api/volumes.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
-import type { BackupHeader } from '../backup.ts';
 import { timestamp } from '../convert/time.ts';
-
-/** An item in the reply of GET /shoal/volumes/{name}/backups, which lists the oldest first. */
-export interface BackupView {
-  readonly ID: string;
-  readonly At: string;
-  readonly ClusterID: string;
-  readonly VolumeUID: string;
-  readonly Generation: number;
-  /** Absent if restic before 0.17 has written the backup. */
-  readonly SizeBytes?: number;
-  /** An earlier volume had the same name and was removed. */
-  readonly Origin: 'this volume' | 'earlier volume' | 'other cluster';
-}
-
-/** The state of the managers' own backups. */
-export interface ManagersBackupView {
-  readonly Repository: string;
-  readonly Schedule?: string;
-  readonly Running: boolean;
-  /** The last backup that succeeded in this repository. */
-  readonly LastAt?: string;
-  readonly LastID?: string;
-  /** Why the last backup could not delete older ones. */
-  readonly Warning?: string;
-  /** Why the last attempt failed; absent after a success. */
-  readonly Error?: string;
-}
-
-/** The reply of POST /shoal/managers-backup/restore. */
-export interface RestoredView {
-  readonly BackupID: string;
-  readonly Header: BackupHeader;
-  /** The new manager; absent in a dry run. */
-  readonly NodeID?: string;
-}
 
 /** `uid` is that of the volume that has the name now. */
 export function volumeBackupViews(

@@ -1,7 +1,11 @@
 import { Readable } from 'node:stream';
+import type { RestoredManagersView } from '#proto/api/managers.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { type Answer, implement } from '#proto/api/routes.ts';
+import { booleanField, decodeBody, objectField, textField } from '#proto/api/specs/fields.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { chooseManagersBackup } from '#proto/types/volumes/backups.ts';
@@ -10,12 +14,11 @@ import type { Repositories } from '../../backups/repositories.ts';
 import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
 import { wholeOf } from '../../store/view.ts';
 import { readBackup } from '../backup.ts';
-import { booleanField, decodeBody, objectField, textField } from '../convert/fields.ts';
 import { restoreRequest } from '../convert/swarm-requests.ts';
 import { type Handlers, handlersOf } from '../handlers.ts';
 import type { OperatorLifecycle } from '../lifecycle.ts';
 import type { ClusterApiModules } from '../manager.ts';
-import { managersBackupView, type RestoredView, volumeBackupViews } from './backup-replies.ts';
+import { managersBackupView, volumeBackupViews } from './backup-replies.ts';
 
 export interface RepositoryApiModules extends Pick<ClusterApiModules, 'manager' | 'clock'> {
   readonly repositories: Pick<Repositories, 'list' | 'readFile'>;
@@ -25,20 +28,16 @@ export interface RepositoryApiModules extends Pick<ClusterApiModules, 'manager' 
 /** Returns the routes that start and show the managers' backup. */
 export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
   return [
-    route(
+    implement(
       'GET /shoal/managers-backup',
-      'view',
       reads(({ cluster }) => json(managersBackupView(cluster) ?? null)),
-      "Returns the state of the managers' backups in the swarm's repository; `null` without a repository.",
     ),
-    route(
+    implement(
       'POST /shoal/managers-backup',
-      'administer',
       writes(async ({ control }) => {
         await control.cluster.startBackup();
         return emptyReply();
       }),
-      "Starts a backup of the managers to the swarm's repository; 409 while one runs.",
     ),
   ];
 }
@@ -54,18 +53,8 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
     return json(views.filter(({ Origin }) => !view.whole || Origin === 'this volume'));
   });
   return [
-    route(
-      'GET /shoal/volumes/{name}/backups',
-      'view',
-      list,
-      "Lists the backups of a volume in its repository, the oldest first; for a removed volume, in the swarm's.",
-    ),
-    route(
-      'POST /shoal/managers-backup/restore',
-      'administer',
-      (request) => restore(modules, request),
-      'Restores the managers from a repository; the body has `Repository`, `Password`, `Keys`, `BackupID` and `DryRun`, the query is that of `/shoal/restore`.',
-    ),
+    implement('GET /shoal/volumes/{name}/backups', list),
+    implement('POST /shoal/managers-backup/restore', (request) => restore(modules, request)),
   ];
 }
 
@@ -78,7 +67,7 @@ interface RestoreBody {
   readonly dryRun?: boolean;
 }
 
-const restoreBody = objectField<RestoreBody>({
+const restoreBody = objectField<RestoreBody, BodyOf<'POST /shoal/managers-backup/restore'>>({
   repository: ['Repository', textField],
   password: ['Password', textField],
   keys: ['Keys', textField],
@@ -90,7 +79,7 @@ const restoreBody = objectField<RestoreBody>({
 async function restore(
   { repositories, lifecycle }: RepositoryApiModules,
   request: ApiRequest,
-): Promise<Reply> {
+): Promise<Answer<'POST /shoal/managers-backup/restore'>> {
   const body = decodeBody(restoreBody, await request.json<unknown>());
   const addresses = restoreRequest(request.query);
   const access = accessOf(body);
@@ -98,7 +87,7 @@ async function restore(
   const { id } = chooseManagersBackup(backups, body.backupId, access.repository);
   const chunks = await repositories.readFile(access, id, request.signal);
   const { header } = await readBackup(Readable.from(chunks));
-  const found: RestoredView = { BackupID: id, Header: header };
+  const found: RestoredManagersView = { BackupID: id, Header: header };
   if (body.dryRun) return json(found);
   return json({ ...found, NodeID: await lifecycle.restore(addresses, Readable.from(chunks)) });
 }

@@ -1,13 +1,13 @@
 import type { IncomingMessage } from 'node:http';
+import type { MergeReply } from '#proto/api/node.ts';
+import type { MergedView } from '#proto/api/volumes.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
-import type { MergeReply } from '#proto/http/data-routes.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { mergeOf } from '../../orchestrator/volumes/merge.ts';
 import { callNode, type NodeCallModules, nameOf, wholeBody } from '../../relay/node-call.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { MergedView } from './replies.ts';
 
 /**
  * Adds the files of a volume's other folders to one, and sets those aside. No file is replaced or deleted, so the request can

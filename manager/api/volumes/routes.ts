@@ -1,6 +1,8 @@
+import { implement } from '#proto/api/routes.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { type Route, route } from '#proto/http/router.ts';
-import { type ApiHandler, type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
 import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
 import type { Volumes } from '../../control/volumes/volumes.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
@@ -9,33 +11,26 @@ import type { StoreView } from '../../store/view.ts';
 import type { Handlers } from '../handlers.ts';
 import type { ClusterApiModules } from '../manager.ts';
 import { mergeFolders } from './merge.ts';
-import type { StartedView } from './replies.ts';
 import { volumeViews } from './view.ts';
 
 /** Returns the routes for the volumes of the whole cluster. */
 export function volumeRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModules, 'clock'>): Route[] {
   const { reads } = handlers;
   return [
-    route(
+    implement(
       'GET /shoal/volumes',
-      'view',
       reads(async (view) => json(await volumeViews(view, [...view.volumes.all()], clock.wallMs()))),
-      'Returns the named local volumes of all nodes, with their nodes, states, users and copies.',
     ),
-    route(
+    implement(
       'GET /shoal/volumes/{name}',
-      'view',
       reads(async (view, { ref }) => {
         const [only] = await volumeViews(view, [findVolume(view, ref)], clock.wallMs());
-        return json(only);
+        return json(only as VolumeView);
       }),
-      'Returns a volume, with the progress of its operation and the outcomes of earlier ones.',
     ),
-    route(
+    implement(
       'POST /shoal/volumes/{name}/merge',
-      'administer',
       reads(async (view, request, { dialer }) => json(await mergeFolders(view, request, { dialer, clock }))),
-      "Adds the files that other nodes have under a volume's name to its folder, and sets their folders aside.",
     ),
     ...operationRoutes(handlers),
   ];
@@ -44,48 +39,27 @@ export function volumeRoutes(handlers: Handlers, { clock }: Pick<ClusterApiModul
 type Begin = (volumes: Volumes, request: ApiRequest) => Promise<Started>;
 
 function operationRoutes({ writes }: Handlers): Route[] {
-  const begins = (begin: Begin): ApiHandler =>
+  const begins = (begin: Begin) =>
     writes(async ({ control, store }, request) => {
       const started = await begin(control.volumes, request);
       return json(startedView(store.view(), started, request.ref));
     });
   return [
-    route(
-      'POST /shoal/volumes/{name}/move',
-      'deploy',
-      begins(move),
-      'Begins to move a volume to `?node=`, at most at `?rate=` bytes a second.',
-    ),
-    route(
+    implement('POST /shoal/volumes/{name}/move', begins(move)),
+    implement(
       'POST /shoal/volumes/{name}/backup',
-      'deploy',
       begins((volumes, { ref }) => volumes.backUp(ref)),
-      'Begins a backup of a volume.',
     ),
-    route(
-      'POST /shoal/volumes/{name}/restore',
-      'deploy',
-      begins(restore),
-      'Begins to restore the newest backup or `?backup=ID`, on `?node=`; with `?as=NAME` into a new volume.',
-    ),
-    route(
+    implement('POST /shoal/volumes/{name}/restore', begins(restore)),
+    implement(
       'POST /shoal/volumes/{name}/reset',
-      'deploy',
       begins((volumes, request) => volumes.reset(request.ref, nodeQuery(request))),
-      "Begins to replace a volume's data by an empty folder, on `?node=`.",
     ),
-    route(
+    implement(
       'POST /shoal/volumes/{name}/cancel',
-      'deploy',
       begins((volumes, { ref }) => volumes.cancel(ref)),
-      'Ends the operation of a volume; the data stays as it was.',
     ),
-    route(
-      'DELETE /shoal/volumes/{name}',
-      'deploy',
-      begins(remove),
-      "Begins to delete a volume's data, or the copies on `?node=`. With `?force=1`, forgets them if their node is down.",
-    ),
+    implement('DELETE /shoal/volumes/{name}', begins(remove)),
   ];
 }
 

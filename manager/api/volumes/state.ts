@@ -1,3 +1,4 @@
+import type { VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
@@ -5,7 +6,6 @@ import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
 import { isSplit } from '../../orchestrator/volumes/sharing.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { VolumeStateWord, VolumeView } from './replies.ts';
 
 type State = Pick<VolumeView, 'State' | 'Message'>;
 

@@ -1,6 +1,6 @@
+import type { OperationView, VolumeView } from '#proto/api/volumes.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import type { OperationKind, OperationStep } from '#proto/types/volumes/volume.ts';
-import type { OperationView, VolumeView } from './replies.ts';
 
 /* What commands and the console say about a volume. Pure. */
 

@@ -1,3 +1,4 @@
+import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from '#proto/api/volumes.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type {
@@ -17,7 +18,6 @@ import { nodeLossPolicyOf } from '../../orchestrator/volumes/operations/lost-nod
 import { ownFoldersOf } from '../../orchestrator/volumes/users.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
-import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from './replies.ts';
 import { stateOf } from './state.ts';
 
 /** Returns volumes as the API shows them. */

@@ -1,7 +1,7 @@
+import type { WatchedStatus, WatchMessage } from '#proto/api/watch.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { scopedView } from '../../access/projects/scoped-view.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { WatchedStatus, WatchMessage } from './messages.ts';
 import { Picture, type Touched } from './picture.ts';
 
 export interface Viewer {

@@ -1,3 +1,4 @@
+import type { WatchedStatus } from '#proto/api/watch.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -8,7 +9,6 @@ import type { TaskId } from '#proto/types/ids.ts';
 import type { TableName } from '../../store/schema.ts';
 import type { EventBatch, Store } from '../../store/view.ts';
 import { Audience, type Viewer } from './audience.ts';
-import type { WatchedStatus } from './messages.ts';
 
 export interface FeedModules {
   readonly store: Pick<Store, 'view' | 'subscribe'>;

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { ObjectKind, WatchedNode, WatchedTask, WatchMessage } from '#proto/api/watch.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Node, Task } from '#proto/types/objects.ts';
 import { isTerminal, taskStateName } from '#proto/types/states.ts';
 import { nodeView } from '../../status/view.ts';
 import { TABLES, type TableName } from '../../store/schema.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { ObjectKind, WatchedNode, WatchedTask, WatchMessage } from './messages.ts';
 
 /** What has changed in the whole store. */
 export interface Touched {

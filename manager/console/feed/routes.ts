@@ -1,5 +1,6 @@
+import { implement } from '#proto/api/routes.ts';
 import { memoize } from '#proto/base/memoize.ts';
-import { type Route, route } from '#proto/http/router.ts';
+import type { Route } from '#proto/http/router.ts';
 import { type ClusterApiModules, type ManagerApiModules, requireManager } from '../../api/manager.ts';
 import type { AcceptViewer } from './sockets.ts';
 
@@ -10,16 +11,11 @@ export function watchRoutes(modules: ClusterApiModules): Route[] {
     (await import('./sockets.ts')).serveFeed(manager, modules),
   );
   return [
-    route(
-      'GET /shoal/watch',
-      'view',
-      async ({ caller, upgrade }) => {
-        const manager = requireManager(modules);
-        const connection = upgrade('websocket');
-        (await feedOf(manager))(caller, connection);
-        return { kind: 'hijacked' };
-      },
-      'A WebSocket with nodes, tasks and the status, then their changes, and the kinds of objects that have changed.',
-    ),
+    implement('GET /shoal/watch', async ({ caller, upgrade }) => {
+      const manager = requireManager(modules);
+      const connection = upgrade('websocket');
+      (await feedOf(manager))(caller, connection);
+      return { kind: 'hijacked' };
+    }),
   ];
 }

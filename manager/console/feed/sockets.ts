@@ -1,11 +1,11 @@
 import { WebSocketServer } from 'ws';
+import type { StatusView } from '#proto/api/observing.ts';
 import { dispatchCall } from '#proto/http/call.ts';
 import { answerPings } from '#proto/http/pings.ts';
 import type { UpgradeEvent } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { handlersOf } from '../../api/handlers.ts';
 import { type ClusterApiModules, type ManagerApiModules, refusalOf } from '../../api/manager.ts';
-import type { StatusView } from '../../status/replies.ts';
 import { statusRoutes } from '../../status/routes.ts';
 import { Feed, type FeedModules } from './feed.ts';
 

@@ -1,3 +1,4 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type Deployment, type DeploymentId, firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, newId } from '#proto/types/ids.ts';
@@ -11,7 +12,7 @@ import type { ServicesModules, ServicesOpts } from '../services.ts';
 import { withImageVolumes } from './image-volumes.ts';
 import { type Lookup, withPinnedImages } from './images.ts';
 import { type PreparedStack, prepareStack } from './prepare.ts';
-import { formatProblem, type Problem } from './problems.ts';
+import { formatProblem } from './problems.ts';
 import type { StackRequest } from './request.ts';
 
 /** The deployment in progress, and those that wait for it. */
@@ -102,7 +103,7 @@ function idOf({ stack, requestId }: StackRequest): DeploymentId | undefined {
 }
 
 /** Throws INVALID_ARGUMENT with one line for each problem, if there is any. */
-export function refuseProblems(stack: string, problems: readonly Problem[] = []): void {
+export function refuseProblems(stack: string, problems: readonly StackProblem[] = []): void {
   if (problems.length === 0) return;
   const lines = problems.map((problem) => `  ${formatProblem(problem)}`);
   throw invalid([`stack ${stack} cannot be deployed; nothing was changed:`, ...lines].join('\n'));

@@ -1,3 +1,4 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -10,7 +11,7 @@ import { checkReplicas } from '../service-checks.ts';
 import { prepareNetworks } from './networks.ts';
 import { withPlaces } from './places/prepare.ts';
 import { checkPorts } from './ports.ts';
-import { Findings, type Problem } from './problems.ts';
+import { Findings } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
@@ -29,10 +30,10 @@ export interface PreparedStack {
   readonly spec: DeploymentSpec;
   /** The networks, secrets and configs to write with the deployment. */
   readonly changes: readonly Change[];
-  readonly problems?: readonly Problem[];
+  readonly problems?: readonly StackProblem[];
   readonly warnings?: readonly string[];
   /** Losses of data that the specs alone do not show. */
-  readonly dangers?: readonly Problem[];
+  readonly dangers?: readonly StackProblem[];
 }
 
 /** Checks a request against the cluster, and turns it into a deployment. Changes only `view`. */

@@ -1,13 +1,5 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-
-/** A reason to refuse a stack, or a warning. Part of the replies of the API. */
-export interface Problem {
-  /** The name in the Compose file, without the stack's. */
-  readonly Service?: string;
-  /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
-  readonly Key?: string;
-  readonly Message: string;
-}
 
 /** Where a problem is: the full name of a service, and a key of the Compose file. */
 export interface Place {
@@ -20,7 +12,7 @@ export function shortName(stack: string, name: string): string {
   return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
 }
 
-export function problemAt(stack: string, { service, key }: Place, message: string): Problem {
+export function problemAt(stack: string, { service, key }: Place, message: string): StackProblem {
   return {
     ...(service !== undefined && { Service: shortName(stack, service) }),
     ...(key !== undefined && { Key: key }),
@@ -30,7 +22,7 @@ export function problemAt(stack: string, { service, key }: Place, message: strin
 
 /** Collects the problems and warnings of one stack, so that a user learns of all at once. */
 export class Findings {
-  readonly problems: Problem[] = [];
+  readonly problems: StackProblem[] = [];
   readonly warnings: string[] = [];
   readonly #stack: string;
 
@@ -55,7 +47,7 @@ export class Findings {
 }
 
 /** Returns a problem as one line, such as `service web: ports: port 80/tcp is published by …`. */
-export function formatProblem({ Service, Key, Message }: Problem): string {
+export function formatProblem({ Service, Key, Message }: StackProblem): string {
   const parts = [Service === undefined ? undefined : `service ${Service}`, Key, Message];
   return parts.filter((part) => part !== undefined).join(': ');
 }

@@ -1,8 +1,8 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Survey } from './places/survey.ts';
-import type { Problem } from './problems.ts';
 
 /** What a user wants a stack to be. All objects have the stack's label, and services refer to objects by name. */
 export interface StackRequest {
@@ -34,7 +34,7 @@ export interface StackRequest {
   >;
   readonly survey?: Survey;
   /** What earlier steps have found. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StackProblem[];
   readonly warnings: readonly string[];
 }
 

@@ -1,3 +1,4 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
 import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
@@ -14,7 +15,7 @@ import {
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
-import { formatProblem, type Problem, problemAt } from './problems.ts';
+import { formatProblem, problemAt } from './problems.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
@@ -39,8 +40,8 @@ export function prepareStarts(
   { view, findings, stack }: StackDraft,
   request: StackRequest,
   specs: readonly ServiceSpec[],
-): { readonly services: ServiceSpec[]; readonly dangers: Problem[] } {
-  const dangers: Problem[] = [];
+): { readonly services: ServiceSpec[]; readonly dangers: StackProblem[] } {
+  const dangers: StackProblem[] = [];
   const services = specs.map((wanted) => {
     const running = view.services.byName(wanted.name)?.spec;
     const paths = lastingPathsOf(request, wanted, running);

@@ -1,3 +1,5 @@
+import type { BuiltService } from '#proto/api/stacks.ts';
+import { SOURCES_LABEL } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -7,24 +9,6 @@ import { servicesOfStack } from '../../orchestrator/deployments/stack.ts';
 import { imagesOf } from '../../orchestrator/images/uses.ts';
 import type { StoreView } from '../../store/view.ts';
 import { inTime, type PinModules, RESOLVE_MS_MAX } from '../image-pin.ts';
-
-/**
- * The label in which `shoal deploy` records what a service's images were built from. Only the client reads its value. It is no
- * `shoal.*` label, which a leader of an older release would refuse.
- */
-export const SOURCES_LABEL = 'internal.shoal.sources';
-
-/** A service that has the label. */
-export interface BuiltService {
-  readonly Sources: string;
-  readonly Image: string;
-  /** The mounted images by their targets. */
-  readonly Mounts: Readonly<Record<string, string>>;
-  /** Those of these images that are named with a digest, as built ones are, and that a node has. */
-  readonly Stored: readonly string[];
-  /** The caller is an administrator, and a member of the project may have chosen images and label. */
-  readonly IsOfMember: boolean;
-}
 
 export interface WantedBase {
   readonly image: string;

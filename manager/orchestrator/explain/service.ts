@@ -1,3 +1,4 @@
+import type { RefusalView, ServiceExplanation, TaskExplanation } from '#proto/api/services.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { taskStateName } from '#proto/types/states.ts';
@@ -6,51 +7,11 @@ import type { Refusal } from '#scheduler/filters.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../store/view.ts';
-import { type ScalingView, scalingView } from '../autoscale/view.ts';
+import { scalingView } from '../autoscale/view.ts';
 import { openCanaryOf, ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { explainSlot, isFinal, shownTask } from './task-reason.ts';
-import { explainVolumes, type VolumeExplanation } from './volumes.ts';
-
-/** Why the tasks of a service are where they are; also the reply of GET /shoal/services/{id}/explain. */
-export interface ServiceExplanation {
-  readonly ID: string;
-  readonly Name: string;
-  /** For each slot, the newest task that should run, else the newest. */
-  readonly Tasks: readonly TaskExplanation[];
-  /** Names of the nodes that could run one more task now. */
-  readonly FittingNodes: readonly string[];
-  /** Why the other nodes could not. A node can appear under several reasons. */
-  readonly Refusals: readonly RefusalView[];
-  /** The named volumes of the service; absent if it has none. */
-  readonly Volumes?: readonly VolumeExplanation[];
-  /** Whether running tasks are being moved because a user requested a rebalance. */
-  readonly Rebalancing?: boolean;
-  /** The ids of the tasks with the new spec; present while an update waits for its canaries. */
-  readonly Canaries?: readonly string[];
-  /** Present if the service is autoscaled. */
-  readonly Scaling?: ScalingView;
-}
-
-interface TaskExplanation {
-  readonly ID: string;
-  readonly Name: string;
-  readonly State: string;
-  /** Name of the node; absent for a task that has none. */
-  readonly Node?: string;
-  readonly Reason: string;
-  /** The task has ended, and the restart policy starts no other. */
-  readonly Final?: true;
-}
-
-export interface RefusalView {
-  readonly Nodes: readonly string[];
-  readonly Reason: string;
-  /** What the user can change so that these nodes fit. */
-  readonly Remedy: string;
-  /** Whether the remedy alone lets a node run the task. */
-  readonly Sufficient: boolean;
-}
+import { explainVolumes } from './volumes.ts';
 
 export function explainService(
   view: StoreView,

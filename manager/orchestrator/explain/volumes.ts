@@ -1,3 +1,4 @@
+import type { VolumeExplanation } from '#proto/api/services.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
@@ -8,15 +9,6 @@ import { boundVolumesOf } from '../volumes/bindings.ts';
 import { obstacleOf } from '../volumes/operations/automatic.ts';
 import type { OperationContext } from '../volumes/operations/operation.ts';
 import { operationText, whyUnreachable } from '../volumes/pins.ts';
-
-/** What a named volume means for the placement of a service's tasks. */
-export interface VolumeExplanation {
-  readonly Name: string;
-  /** Name of the node that has the data; absent if the service's tasks do not follow the volume, or it has no node yet. */
-  readonly Node?: string;
-  readonly SizeBytes?: number;
-  readonly Reason: string;
-}
 
 export function explainVolumes(
   view: StoreView,

@@ -1,31 +1,9 @@
+import type { RunView, ScheduleView } from '#proto/api/services.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { JobRun, Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { nextTime } from './next-time.ts';
-import { type ScheduleSettings, scheduleOf } from './settings.ts';
-
-/** When a job runs and has run; also the reply of GET /shoal/services/{id}/schedule. Times are in ISO 8601. */
-export interface ScheduleView {
-  readonly ID: string;
-  readonly Name: string;
-  readonly Schedule: string;
-  readonly TimeZone: string;
-  readonly Concurrency: ScheduleSettings['concurrency'];
-  readonly Suspended: boolean;
-  /** The next scheduled time; absent while the schedule is suspended. */
-  readonly Next?: string;
-  /** The last runs, newest first. */
-  readonly Runs: readonly RunView[];
-}
-
-export interface RunView {
-  readonly Scheduled: string;
-  readonly Started: string;
-  /** Absent while the run is in progress. */
-  readonly Ended?: string;
-  readonly Result: 'running' | NonNullable<JobRun['result']>;
-  readonly Error?: string;
-}
+import { scheduleOf } from './settings.ts';
 
 /** Throws FAILED_PRECONDITION if the service has no schedule. */
 export function scheduleView({ id, spec, schedule }: Service, nowMs: number): ScheduleView {

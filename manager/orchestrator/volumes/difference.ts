@@ -1,24 +1,9 @@
+import type { VolumePlan } from '#proto/api/plans.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
-
-/** What changes for one followed volume, in the reply of POST /shoal/plan. */
-export interface VolumePlan {
-  readonly Name: string;
-  /**
-   * - create: starts empty. adopt: a folder that exists is followed from now on. unfollow: tasks no longer follow the data.
-   * - move, restore, reset: the operation of that name.
-   * - keep: its last service goes, and the data stays. stay: should move, and cannot. lose: its node is down.
-   */
-  readonly Action: 'create' | 'adopt' | 'unfollow' | 'move' | 'restore' | 'reset' | 'keep' | 'stay' | 'lose';
-  /** Names of the data's node before and after the change. */
-  readonly From?: string;
-  readonly To?: string;
-  readonly SizeBytes?: number;
-  readonly Reason?: string;
-}
 
 /** Returns the volumes that differ between two views. `obstacles` has, by name, why a volume cannot leave its node. */
 export function volumeDifferences(

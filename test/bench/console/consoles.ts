@@ -5,7 +5,7 @@ import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { enableConsole, linkTo } from '#deploy/local/console.ts';
 import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
-import type { CodeView, PortView } from '#manager/access/login/views.ts';
+import type { CodeView, PortView } from '#proto/api/access.ts';
 import { launchBrowser } from '#test/support/console/browser.ts';
 import { cpuMsOf } from '../agents/usage.ts';
 import { unlessAborted } from '../agents/waits.ts';

@@ -5,7 +5,7 @@ import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import { pathsIn } from '#agent/core/linux/files/mounts.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { runCommand } from '#deploy/local/run.ts';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { IMAGE } from '../engines/image.ts';
 import { Polling } from '../engines/polling.ts';
 import { type Layout, type Writer, writeLayout, writerScript } from './files.ts';

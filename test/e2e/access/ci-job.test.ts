@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { parse } from 'yaml';
 import { hostAddress } from '#deploy/local/lan.ts';
-import type { PortView } from '#manager/access/login/views.ts';
+import type { PortView } from '#proto/api/access.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { Laptop } from '#test/support/e2e/access.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';

@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Browser } from 'playwright-core';
 import { clientOf } from '#deploy/local/cluster.ts';
-import type { CodeView } from '#manager/access/login/views.ts';
+import type { CodeView } from '#proto/api/access.ts';
 import {
   accessibilityViolations,
   type ConsolePage,

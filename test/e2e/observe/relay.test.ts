@@ -9,7 +9,7 @@ import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { signalDaemon } from '#deploy/local/daemon.ts';
-import type { ClusterDisks } from '#proto/types/disk-usage.ts';
+import type { ClusterDisks } from '#proto/api/node.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
@@ -124,7 +124,7 @@ async function streams({ t, cluster, start }: Lab): Promise<void> {
 
   const client = clientOf(cluster.node('m1'));
   const attach = (query: Record<string, string>) =>
-    client.hijack('/containers/shop_web.1/attach', { query: { stream: '1', ...query } });
+    client.hijack('POST', '/containers/shop_web.1/attach', { query: { stream: '1', ...query } });
   const [reader, writer] = [(await attach({ stdout: '1' })).end(), await attach({ stdin: '1' })];
   await client.call('GET', '/containers/shop_web.1/json');
   writer.write('typed\n');
@@ -190,7 +190,7 @@ async function ports({ t, cluster, start }: Lab): Promise<void> {
   const socket = connect(Number(await forward.shows(/127\.0\.0\.1:(\d+)/)), '127.0.0.1');
   t.regex(await text(socket.end('GET / HTTP/1.0\r\n\r\n')), /version 1\n$/);
   const reach = (task: string, port: string): Promise<unknown> =>
-    clientOf(cluster.node('m1')).hijack(`/shoal/containers/${task}/connect`, { query: { port } });
+    clientOf(cluster.node('m1')).hijack('POST', `/shoal/containers/${task}/connect`, { query: { port } });
   await t.throwsAsync(reach('shop_web.1', '82'), { message: /accepts connections on TCP port 82/ });
   await t.throwsAsync(reach('shop_web.1', '65536'), { message: /invalid port/ });
   await t.throwsAsync(reach('host.1', '81'), { message: /has no ports of its own/ });
@@ -212,7 +212,7 @@ async function roles({ t, cluster }: Lab): Promise<void> {
 
   const { Id } = JSON.parse((await exec(ann, 'shop_web.1')).text) as { Id: string };
   t.like(await answerOf(ben.client(), 'POST', `/exec/${Id}/start`, { body: {} }), { status: 403 });
-  const connection = await ann.client().hijack(`/exec/${Id}/start`, { body: {} });
+  const connection = await ann.client().hijack('POST', `/exec/${Id}/start`, { body: {} });
   const ended = text(connection).catch(() => '');
   await access.revoke(ann.credential);
   await ended;

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { JOURNAL_IMAGE, otherWorker, VolumeLab } from '#test/support/e2e/volume-lab.ts';
 import { releaseTest } from '#test/support/suite.ts';

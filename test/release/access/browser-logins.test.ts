@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { Page } from 'playwright-core';
 import { hostAddress } from '#deploy/local/lan.ts';
-import type { CredentialView } from '#manager/access/login/views.ts';
+import type { CredentialView } from '#proto/api/access.ts';
 import { launchBrowser, openConsole } from '#test/support/console/browser.ts';
 import { enableAccess } from '#test/support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';

@@ -1,7 +1,7 @@
 import { get } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
-import type { ApiEvent } from '#deploy/cli/load/chart-text.ts';
-import type { ChartView, ClusterLoadView } from '#manager/history/replies.ts';
+import type { EventJson } from '#proto/api/docker.ts';
+import type { ChartView, ClusterLoadView } from '#proto/api/observing.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -118,7 +118,7 @@ async function pointsOn(cluster: E2eCluster, node: string): Promise<ChartView['P
   );
 }
 
-async function eventsOn(cluster: E2eCluster, node: string, ...filters: string[]): Promise<ApiEvent[]> {
+async function eventsOn(cluster: E2eCluster, node: string, ...filters: string[]): Promise<EventJson[]> {
   const options = [
     '--since',
     '1h',
@@ -128,5 +128,5 @@ async function eventsOn(cluster: E2eCluster, node: string, ...filters: string[])
     'json',
     ...filters.flatMap((each) => ['-f', each]),
   ];
-  return (await cluster.lines(node, 'events', ...options)).map((line) => JSON.parse(line) as ApiEvent);
+  return (await cluster.lines(node, 'events', ...options)).map((line) => JSON.parse(line) as EventJson);
 }

@@ -1,5 +1,5 @@
 import type { Locator, Page } from 'playwright-core';
-import type { ServiceJson } from '#manager/console/app/model/service/replies.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
 import { buildWebImage } from '../e2e/web-image.ts';
 import { accessibilityViolations } from './browser.ts';
 import { button, CREATE, type Scene } from './service-steps.ts';

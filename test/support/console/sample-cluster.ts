@@ -1,6 +1,6 @@
 import { copyFileSync, cpSync } from 'node:fs';
 import { join } from 'node:path';
-import type { StatusView } from '#manager/status/replies.ts';
+import type { StatusView } from '#proto/api/observing.ts';
 import type { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Browser } from 'playwright-core';
 import { removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
-import type { ClusterLoadView } from '#manager/history/replies.ts';
+import type { ClusterLoadView } from '#proto/api/observing.ts';
 import { DockerCli } from '../docker-cli.ts';
 import { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';

@@ -1,8 +1,8 @@
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
 import { clientOf } from '#deploy/local/cluster.ts';
-import type { CodeView } from '#manager/access/login/views.ts';
-import type { ServiceJson } from '#manager/console/app/model/service/replies.ts';
+import type { CodeView } from '#proto/api/access.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
 import type { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 import type { ConsolePage } from './browser.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { repeatUntil, waitFor } from '../wait-for.ts';

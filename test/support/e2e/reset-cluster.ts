@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
 import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
-import type { RaftView } from '#manager/api/convert/raft-view.ts';
+import type { RaftView } from '#proto/api/managers.ts';
 import { waitFor } from '../wait-for.ts';
 import type { E2eCluster } from './e2e-cluster.ts';
 

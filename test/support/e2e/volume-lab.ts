@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ApiTask } from '#deploy/cli/tasks.ts';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { busyboxContext } from '../busybox-image.ts';
 import type { DockerAnswer } from '../docker-cli.ts';
 import { waitFor } from '../wait-for.ts';
@@ -78,7 +78,7 @@ export class VolumeLab implements AsyncDisposable {
   }
 
   /** Returns the tasks of a service that are to run. */
-  tasks(service: string): Promise<ApiTask[]> {
+  tasks(service: string): Promise<TaskJson[]> {
     const filters = JSON.stringify({ service: [service], 'desired-state': ['running', 'ready'] });
     return this.swarm.client('m1').call('GET', '/tasks', { query: { filters } });
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { WebhookBody } from '#manager/alerts/replies.ts';
+import type { WebhookBody } from '#proto/api/alerts.ts';
 
 export interface ReceivedCall {
   readonly path: string;

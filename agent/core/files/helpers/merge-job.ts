@@ -9,7 +9,7 @@ import {
   readSync,
   renameSync,
 } from 'node:fs';
-import type { MergeReply } from '#proto/http/data-routes.ts';
+import type { MergeReply } from '#proto/api/node.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
 import { decodeFileName, pathOf } from '../../image/tar/entry.ts';
 import { TarReader } from '../../image/tar/reader.ts';

@@ -1,5 +1,6 @@
 import { relative, resolve } from 'node:path';
 import { decodeFileName, nameOf } from '#agent/core/image/tar/entry.ts';
+import type { MountJson } from '#proto/api/docker.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import { FILES, filesTag } from '#proto/types/volumes/folders.ts';
@@ -20,7 +21,7 @@ import {
 } from './entries.ts';
 import { isWithin, rootOf, rootsBelow, volumeRootsOf } from './layout.ts';
 import { fewerFilesNotes, newVolumeNote, unsentDataNotes } from './notes.ts';
-import type { FolderVolume, InVolume, Place, RunningMount, Upload } from './places.ts';
+import type { FolderVolume, InVolume, Place, Upload } from './places.ts';
 import { splitData } from './split-data.ts';
 
 /** A mount of a path of the project. */
@@ -181,7 +182,7 @@ class PlaceFinder {
     return new Set(rootsBelow(path, this.#roots).map((root) => nameIn(path, root)));
   }
 
-  #runningMounts(volume: string): RunningMount[] {
+  #runningMounts(volume: string): MountJson[] {
     const all = [...this.#project.running.services.values()].flatMap(({ mounts }) => mounts);
     return all.filter(({ Type, Source }) => Type === 'volume' && Source === volume);
   }

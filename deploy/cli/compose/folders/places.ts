@@ -1,3 +1,4 @@
+import type { MountJson } from '#proto/api/docker.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { Entry } from './entries.ts';
 
@@ -58,15 +59,8 @@ export interface StackState {
 
 interface RunningService {
   readonly isJob: boolean;
-  readonly mounts: readonly RunningMount[];
+  readonly mounts: readonly MountJson[];
   readonly configTargets: readonly string[];
-}
-
-export interface RunningMount {
-  readonly Type?: string;
-  readonly Source?: string;
-  readonly Target?: string;
-  readonly VolumeOptions?: { readonly Subpath?: string; readonly Labels?: LabelMap };
 }
 
 export const NEW_STACK: StackState = { services: new Map(), volumes: new Map() };

@@ -1,5 +1,5 @@
-import type { UnsetVariableJson } from '#manager/api/deployments/json.ts';
 import { unsetVariableText } from '#manager/control/deployments/unset-variables.ts';
+import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
 import { type Findings, withoutDots } from '../project.ts';

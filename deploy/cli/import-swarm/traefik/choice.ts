@@ -1,7 +1,7 @@
+import type { NetworkJson } from '#proto/api/docker.ts';
 import { authRouteOf } from '#proto/types/ingress/references.ts';
 import { FORWARD_AUTH } from '#proto/types/settings/http-types.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
-import type { ApiNetwork } from '../../docker-source.ts';
 import { shortName, stackOf } from '../stack-names.ts';
 import type { RouteValues } from './middlewares.ts';
 import { type Draft, draftsOf, labelsOf, onlyRedirects, type Router } from './routers.ts';
@@ -14,7 +14,7 @@ import { Untranslatable } from './settings.ts';
  */
 
 export interface ChoiceOpts {
-  readonly networks: readonly ApiNetwork[];
+  readonly networks: readonly NetworkJson[];
   /** Returns the name that a service has after the import. */
   readonly newNameOf: (spec: ServiceSpec) => string;
 }

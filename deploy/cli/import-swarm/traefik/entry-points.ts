@@ -1,6 +1,6 @@
 import { parse } from 'yaml';
 import type { ContainerSpec, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
-import type { ApiFile } from '../swarm-objects.ts';
+import type { SwarmFile } from '../swarm-objects.ts';
 import { below, hasSection, isTrue, listAt, objectsBelow, type Settings } from './settings.ts';
 
 /* What Traefik's static configuration adds to routers: its entry points can be private, and can have middlewares. */
@@ -45,7 +45,7 @@ export function isIngressPort({ protocol, publishedPort }: PortConfig): boolean 
 }
 
 /** Returns the entry points of the swarm's Traefik services; the usual ones if no configuration can be read. */
-export function staticSetupOf(specs: readonly ServiceSpec[], configs: readonly ApiFile[]): StaticSetup {
+export function staticSetupOf(specs: readonly ServiceSpec[], configs: readonly SwarmFile[]): StaticSetup {
   const proxies = specs
     .filter(isTraefik)
     .map((spec) => ({ spec, settings: staticSettings(spec.task.container, configs) }));
@@ -103,7 +103,7 @@ function stricter(one: EntryPoint, other: EntryPoint | undefined): EntryPoint {
 }
 
 /** Traefik uses the first of these that it has: a file, arguments, variables. Only a file in a config can be read here. */
-function staticSettings(container: ContainerSpec, configs: readonly ApiFile[]): Settings {
+function staticSettings(container: ContainerSpec, configs: readonly SwarmFile[]): Settings {
   const { command = [], args = [], env = [] } = container;
   const flags = pairsIn([...command, ...args], /^--([^=]+)(?:=(.*))?$/s);
   const isFile = (path = ''): boolean =>

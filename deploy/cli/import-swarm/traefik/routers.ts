@@ -1,8 +1,8 @@
+import type { NetworkJson } from '#proto/api/docker.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
 import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import { isJob, type LabelMap, type ServiceSpec } from '#proto/types/specs.ts';
-import type { ApiNetwork } from '../../docker-source.ts';
 import type { EntryPoint, StaticSetup } from './entry-points.ts';
 import {
   type Effect,
@@ -105,7 +105,7 @@ const ROUTER_OPTIONS =
   /^(rule|rulesyntax|priority|service|(entrypoints|middlewares)(\[\d+\])?|(tls|observability)(\..*)?)$/;
 
 /** Returns the translation of a router for each of its paths. Throws Untranslatable. */
-export function draftsOf(router: Router, networks: readonly ApiNetwork[]): ReadonlyMap<string, Draft> {
+export function draftsOf(router: Router, networks: readonly NetworkJson[]): ReadonlyMap<string, Draft> {
   const problem = routerProblem(router) ?? serviceProblem(router.spec, networks);
   if (problem !== undefined) throw new Untranslatable(problem);
   const scopesByPath = Map.groupBy(router.rule.scopes, ({ path }) => path);
@@ -143,7 +143,7 @@ function routerProblem(router: Router): string | undefined {
   return unknown && `Shoal cannot translate its option ${unknown}`;
 }
 
-function serviceProblem({ mode, task }: ServiceSpec, networks: readonly ApiNetwork[]): string | undefined {
+function serviceProblem({ mode, task }: ServiceSpec, networks: readonly NetworkJson[]): string | undefined {
   if (isJob(mode)) return 'a job cannot have routes';
   const encrypted = networks.find(
     ({ Id, Options }) =>

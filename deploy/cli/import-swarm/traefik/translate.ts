@@ -4,7 +4,7 @@ import { ROUTE_PREFIX } from '#proto/types/settings/http-table.ts';
 import type { LabelMap, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { ComposedFile } from '../compose-files.ts';
 import { fileNameOf } from '../stack-names.ts';
-import type { ApiFile } from '../swarm-objects.ts';
+import type { SwarmFile } from '../swarm-objects.ts';
 import {
   type Choice,
   type ChoiceOpts,
@@ -22,7 +22,7 @@ import { isTrue, objectsBelow, type Settings, settingsOfLabels } from './setting
 /* Translates the Traefik labels of a swarm's services to routes. Pure. */
 
 export interface TranslationOpts extends ChoiceOpts {
-  readonly configs: readonly ApiFile[];
+  readonly configs: readonly SwarmFile[];
   /** Leaves ports 80 and 443 to the services that publish them. */
   readonly keepsPorts?: boolean;
 }

@@ -1,6 +1,6 @@
+import type { Transport } from '#proto/api/client.ts';
 import { RESTART_DEFAULTS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import { parseKeyValues } from '../../context.ts';
-import type { EngineClient } from '../../engine-client.ts';
 import type { CommandName, Flag, GivenFlags } from './flags.ts';
 
 /* Options edit the JSON of a spec, so that fields which this client does not know stay as they are. */
@@ -10,7 +10,7 @@ export type Json = Readonly<Record<string, unknown>>;
 export interface EditContext {
   readonly command: CommandName;
   readonly given: GivenFlags;
-  readonly client: Pick<EngineClient, 'call'>;
+  readonly client: Transport;
 }
 
 /** Options that change one part of a spec. `apply` is called if one of them was given. */

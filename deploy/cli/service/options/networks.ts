@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from 'commander';
-import { parseKeyValues, pathOf } from '../../context.ts';
+import { callApi } from '#proto/api/client.ts';
+import { parseKeyValues } from '../../context.ts';
 import { parseFields } from '../../option-values.ts';
 import {
   collection,
@@ -61,6 +62,5 @@ function parseAttachment(text: string): Attachment {
 }
 
 async function idOf(client: EditContext['client'], name: string): Promise<string> {
-  return (await client.call<{ Id: string }>('GET', pathOf('networks', name), { query: { scope: 'swarm' } }))
-    .Id;
+  return (await callApi(client, 'GET /networks/{id}', { id: name, query: { scope: 'swarm' } })).Id;
 }

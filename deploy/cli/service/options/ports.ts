@@ -1,9 +1,9 @@
 import { InvalidArgumentError } from 'commander';
+import type { PublishedPortJson } from '#proto/api/docker.ts';
 import { parseFields } from '../../option-values.ts';
-import type { ApiPort } from '../../service-spec.ts';
 import { collection, type Edit, itemsOf, sorted } from './edits.ts';
 
-type Port = Omit<ApiPort, 'PublishedPort'> & Partial<Pick<ApiPort, 'PublishedPort'>>;
+type Port = Omit<PublishedPortJson, 'PublishedPort'> & Partial<Pick<PublishedPortJson, 'PublishedPort'>>;
 
 const PORT_MAX = 65_535;
 const SHORT = /^(?:(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/(tcp|udp|sctp))?$/;

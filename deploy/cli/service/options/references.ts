@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander';
+import { callApi } from '#proto/api/client.ts';
 import { parseFields, parseFileMode } from '../../option-values.ts';
 import { CONTAINER, collection, type Edit, type EditContext, itemsOf, type Json } from './edits.ts';
 import type { CommandName } from './flags.ts';
@@ -65,9 +66,8 @@ async function referenceOf(
   { source, target }: Request,
   client: EditContext['client'],
 ): Promise<Json> {
-  const query = { filters: JSON.stringify({ name: [source] }) };
-  const path = `/${kind.toLowerCase()}s`;
-  const objects = await client.call<{ ID: string; Spec: { Name: string } }[]>('GET', path, { query });
+  const query = { filters: { name: [source] } };
+  const objects = await callApi(client, kind === 'Secret' ? 'GET /secrets' : 'GET /configs', { query });
   const found = objects.find(({ Spec }) => Spec.Name === source);
   if (found === undefined) throw new Error(`${kind.toLowerCase()} not found: ${source}`);
   return { [`${kind}ID`]: found.ID, [`${kind}Name`]: source, ...target };

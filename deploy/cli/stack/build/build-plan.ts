@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { tryParseReference } from '#agent/core/image/reference.ts';
-import type { Problem } from '#manager/api/deployments/json.ts';
+import type { StackProblem } from '#proto/api/stacks.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { type BuildOrder, buildOrder, buildsInCycles, servicesNamedBy } from './build-order.ts';
@@ -11,7 +11,7 @@ import { recipesOf } from './recipe.ts';
 interface BuildPlan {
   readonly order: BuildOrder;
   /** With problems, nothing may be built. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StackProblem[];
 }
 
 /** Orders the builds of a stack, and finds what would fail them before any of them starts. */
@@ -35,7 +35,7 @@ export function planBuilds(builds: readonly StackBuild[], rebuild: readonly stri
   return { order, problems };
 }
 
-function unknownToRebuild(names: readonly string[], builds: readonly StackBuild[]): Problem[] {
+function unknownToRebuild(names: readonly string[], builds: readonly StackBuild[]): StackProblem[] {
   const known = builds.map(({ service }) => service);
   const expected = known.length === 0 ? 'no service has one' : `expected one of ${known.join(', ')}`;
   return names

@@ -1,5 +1,5 @@
-import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
 import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
+import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
 import { nameBelow } from '#proto/types/access/image-names.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { ignorePatternsIn } from '#agent/core/build/tree/ignore.ts';
-import type { BaseJson } from '#manager/api/deployments/builds.ts';
+import type { BaseJson } from '#proto/api/stacks.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { readIfPresent } from '../../endpoint.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';

@@ -1,10 +1,5 @@
-import type {
-  DeploymentRequest,
-  NamedJson,
-  StackJson,
-  StackPlanView,
-} from '#manager/api/deployments/json.ts';
-import { SOURCES_LABEL } from '#manager/control/stacks/built-images.ts';
+import type { DeploymentRequest, NamedJson, StackJson, StackPlanView } from '#proto/api/stacks.ts';
+import { SOURCES_LABEL } from '#proto/api/stacks.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { StackClient } from '../stack-client.ts';
 import type { BuildOrder } from './build-order.ts';

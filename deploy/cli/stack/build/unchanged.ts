@@ -1,6 +1,5 @@
-import type { BaseJson, BuildsRequest, BuildsView } from '#manager/api/deployments/builds.ts';
-import type { BuiltService } from '#manager/control/stacks/built-images.ts';
-import { ApiError } from '../../engine-client.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { BaseJson, BuildsRequest, BuiltService } from '#proto/api/stacks.ts';
 import { credentialsFor } from '../registry-credentials.ts';
 import type { StackClient } from '../stack-client.ts';
 import { hashOf, type Sources } from './sources.ts';
@@ -98,7 +97,7 @@ async function ask(
   const { byImage } = await credentialsFor(Bases.map(({ Image }) => Image));
   const body: BuildsRequest = { Bases, RegistryAuth: Object.fromEntries(byImage) };
   try {
-    const { Services, Digests } = await stack.ask<BuildsView>('POST', 'builds', { body });
+    const { Services, Digests } = await stack.ask('POST /shoal/stacks/{name}/builds', { body });
     const digests = new Map(Bases.map((base, at) => [keyOf(base), Digests[at] || undefined]));
     return { present: new Map(Object.entries(Services)), digests };
   } catch (error) {

@@ -1,8 +1,10 @@
-import type { NamedJson, StackJson } from '#manager/api/deployments/json.ts';
+import type { Transport } from '#proto/api/client.ts';
+import { ApiError, callApi } from '#proto/api/client.ts';
+import type { MountJson } from '#proto/api/docker.ts';
+import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { imagePrefixOf } from '#proto/types/access/image-names.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
-import type { RunningMount, StackState, Upload } from '../../compose/folders/places.ts';
-import { ApiError, type EngineClient } from '../../engine-client.ts';
+import type { StackState, Upload } from '../../compose/folders/places.ts';
 
 /* Chooses the images for the folders of a stack: those that its services have, or new ones. */
 
@@ -11,7 +13,7 @@ const OF_ADMINISTRATORS = imagePrefixOf('project.folders');
 const IMAGE_LABELS = [FOLDER_SETTINGS.filesImage.label, FOLDER_SETTINGS.dataImage.label];
 
 interface ServiceJson extends NamedJson {
-  readonly TaskTemplate?: { readonly ContainerSpec?: { readonly Mounts?: readonly RunningMount[] } };
+  readonly TaskTemplate?: { readonly ContainerSpec?: { readonly Mounts?: readonly MountJson[] } };
 }
 
 export interface FolderImages {
@@ -23,7 +25,7 @@ export interface FolderImages {
 /** A service that has the same files keeps its image, also that of another user, unless the cluster has lost it. */
 export async function chooseFolderImages(
   { stack, uploads, running }: { stack: StackJson; uploads: readonly Upload[]; running: StackState },
-  client: Pick<EngineClient, 'call'>,
+  client: Transport,
   prefix: string,
 ): Promise<FolderImages> {
   const named = new Map(
@@ -48,9 +50,9 @@ export async function chooseFolderImages(
 }
 
 /** A member may not ask about an administrator's image, which then counts as present. */
-async function isLost(image: string, client: Pick<EngineClient, 'call'>): Promise<boolean> {
+async function isLost(image: string, client: Transport): Promise<boolean> {
   try {
-    await client.call('GET', `/distribution/${image}/json`);
+    await callApi(client, 'GET /distribution/{name*}/json', { name: image });
     return false;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
@@ -58,7 +60,7 @@ async function isLost(image: string, client: Pick<EngineClient, 'call'>): Promis
   }
 }
 
-function imagesIn({ Type, Source, VolumeOptions }: RunningMount): string[] {
+function imagesIn({ Type, Source, VolumeOptions }: MountJson): string[] {
   return Type === 'image'
     ? [Source ?? '']
     : IMAGE_LABELS.flatMap((label) => VolumeOptions?.Labels?.[label] ?? []);
@@ -79,7 +81,7 @@ export function withFolderImages<Stack extends StackJson>(
   return { ...stack, Services };
 }
 
-function renamed(mount: RunningMount, rename: (image: string) => string): RunningMount {
+function renamed(mount: MountJson, rename: (image: string) => string): MountJson {
   const { Type, Source, VolumeOptions } = mount;
   if (Type === 'image' && Source) return { ...mount, Source: rename(Source) };
   if (VolumeOptions?.Labels === undefined) return mount;

@@ -1,16 +1,18 @@
 import { Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
+import type { Transport } from '#proto/api/client.ts';
+import { callApi } from '#proto/api/client.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { totalSizeOf } from '../../compose/folders/entries.ts';
 import type { Upload } from '../../compose/folders/places.ts';
-import { type EngineClient, isUnknownRoute } from '../../engine-client.ts';
+import { isUnknownRoute } from '../../engine-client.ts';
 import type { Board, Row } from '../board.ts';
 import { elapsed } from '../terminal.ts';
 import { archiveOf } from './archive.ts';
 
 interface SendModules {
-  readonly client: Pick<EngineClient, 'call'>;
+  readonly client: Transport;
   readonly board: Pick<Board, 'show'>;
 }
 
@@ -64,7 +66,7 @@ async function send(
   });
   try {
     const opts = { query: { t: image }, content: { type: 'application/gzip', data }, signal };
-    return (await client.call<{ readonly Digest: string }>('POST', '/shoal/folders', opts)).Digest;
+    return (await callApi(client, 'POST /shoal/folders', { ...opts })).Digest;
   } catch (error) {
     const reason = isUnknownRoute(error)
       ? 'the managers need Shoal 0.5.0 or later'

@@ -1,9 +1,10 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { StatusView } from '../../../status/replies.ts';
-import type { ObjectKind, WatchMessage } from '../../feed/messages.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { StatusView } from '#proto/api/observing.ts';
+import type { ObjectKind, WatchMessage } from '#proto/api/watch.ts';
 import { type Connection, changesOf, type Live, NOTHING_YET, withMessage } from '../model/live.ts';
 import { Cell } from './cell.ts';
-import { readSession, SessionError, socketUrl } from './session.ts';
+import { readSession, socketUrl } from './session.ts';
 import { login } from './user.ts';
 
 /* The page's one connection to the feed. */
@@ -118,6 +119,6 @@ async function reasonOfLoss(): Promise<Connection> {
     if (Identity === undefined) return 'logged-out';
     return Identity.Administrator || Identity.Grants.length > 0 ? 'lost' : 'forbidden';
   } catch (error) {
-    return error instanceof SessionError && error.status === 503 ? 'no-leader' : 'lost';
+    return error instanceof ApiError && error.status === 503 ? 'no-leader' : 'lost';
   }
 }

@@ -1,8 +1,8 @@
-import type { ProjectView } from '../../../access/projects/view.ts';
+import type { ProjectView } from '#proto/api/projects.ts';
 import { type Loading, useApi } from './use-api.ts';
 
 export function useProjects(): Loading<readonly ProjectView[]> {
-  return useApi('/shoal/projects', { on: ['project', 'service'] });
+  return useApi('GET /shoal/projects', { on: ['project', 'service'] });
 }
 
 /** Returns a function that finds an object's project. While that is unknown it is empty, which only roles in all projects cover. */

@@ -1,9 +1,10 @@
-import type { IdentityView, NewSessionView, SessionView } from '../../../access/login/views.ts';
-import type { CodeFlowView } from '../../../access/oidc/views.ts';
+import type { IdentityView, NewSessionView, SessionView } from '#proto/api/access.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { CodeFlowView } from '#proto/api/single-sign-on.ts';
+import { request, SESSION_KEY } from './api.ts';
 
-/* Logs this browser in and out. proto/http/session.ts tells why a session needs a key beside its cookie. */
+/* Logs this browser in and out. */
 
-const KEY = 'shoal-session-key';
 /** A single sign-on that this tab has started. */
 const FLOW = 'shoal-single-sign-on';
 /** Longer than a manager waits for a leader, or for a provider. */
@@ -22,30 +23,15 @@ export interface Arrival extends SessionView {
   readonly Failure?: string;
 }
 
-export class SessionError extends Error {
-  readonly status: number;
-
-  constructor(status: number, message: string) {
-    super(message);
-    this.status = status;
-  }
-}
-
-/** Returns the headers that every request needs. */
-export function sessionHeaders(): Record<string, string> {
-  const key = localStorage.getItem(KEY);
-  return key === null ? {} : { 'Shoal-Session-Key': key };
-}
-
 /** Returns the address of a WebSocket route. */
 export function socketUrl(target: string): string {
   const url = new URL(target, location.origin.replace(/^http/, 'ws'));
-  url.searchParams.set('session-key', localStorage.getItem(KEY) ?? '');
+  url.searchParams.set('session-key', localStorage.getItem(SESSION_KEY) ?? '');
   return url.href;
 }
 
 export function readSession(): Promise<SessionView> {
-  return call('GET', '');
+  return request('GET /shoal/access/session', timely());
 }
 
 /** Completes the login that the page's address carries, and removes its secrets from the address and the history. */
@@ -69,30 +55,28 @@ export async function resumeSession(): Promise<Arrival> {
 
 export async function logIn(proof: Proof): Promise<IdentityView> {
   try {
-    return await open('', proof);
+    return opened(await request('POST /shoal/access/session', { body: proof, ...timely() }));
   } catch (error) {
     // The manager's one refusal speaks of commands.
-    throw error instanceof SessionError && error.status === 401
-      ? new SessionError(401, refusalOf(proof))
-      : error;
+    throw error instanceof ApiError && error.status === 401 ? new ApiError(401, refusalOf(proof)) : error;
   }
 }
 
 /** Leaves the page for the provider, which redirects back to it. */
 export async function startSingleSignOn(): Promise<void> {
-  const { Url, Checks } = await call<CodeFlowView>('POST', '/sso/start');
+  const { Url, Checks } = await request('POST /shoal/access/session/sso/start', timely());
   sessionStorage.setItem(FLOW, JSON.stringify({ Checks, hash: location.hash }));
   location.assign(Url);
 }
 
 export async function logOut(): Promise<void> {
   try {
-    await call('DELETE', '');
+    await request('DELETE /shoal/access/session', timely());
   } catch (error) {
-    if (!(error instanceof SessionError && error.status === 401)) throw error;
+    if (!(error instanceof ApiError && error.status === 401)) throw error;
   } finally {
     // Without its key the session is useless, also if no manager could end it.
-    localStorage.removeItem(KEY);
+    localStorage.removeItem(SESSION_KEY);
   }
 }
 
@@ -102,12 +86,11 @@ async function finishSingleSignOn(Query: string): Promise<void> {
   if (flow === null) throw new Error('This tab has not started the single sign-on. Start it again.');
   const { Checks, hash } = JSON.parse(flow) as Pick<CodeFlowView, 'Checks'> & { readonly hash: string };
   history.replaceState(null, '', `/${hash}`);
-  await open('/sso/code', { Query, Checks });
+  opened(await request('POST /shoal/access/session/sso/code', { body: { Query, Checks }, ...timely() }));
 }
 
-async function open(path: string, body: object): Promise<IdentityView> {
-  const { Key, ...identity } = await call<NewSessionView>('POST', path, body);
-  localStorage.setItem(KEY, Key);
+function opened({ Key, ...identity }: NewSessionView): IdentityView {
+  localStorage.setItem(SESSION_KEY, Key);
   return identity;
 }
 
@@ -119,14 +102,6 @@ function refusalOf(proof: Proof): string {
   return 'The invitation is wrong, used or expired. Ask an administrator for a new one.';
 }
 
-async function call<T>(method: string, path: string, body?: object): Promise<T> {
-  const response = await fetch(`/shoal/access/session${path}`, {
-    method,
-    headers: { ...sessionHeaders(), ...(body && { 'Content-Type': 'application/json' }) },
-    body: body === undefined ? null : JSON.stringify(body),
-    signal: AbortSignal.timeout(REPLY_MS_MAX),
-  });
-  const reply: unknown = response.status === 204 ? undefined : await response.json();
-  if (!response.ok) throw new SessionError(response.status, (reply as { readonly message: string }).message);
-  return reply as T;
+function timely(): { readonly signal: AbortSignal } {
+  return { signal: AbortSignal.timeout(REPLY_MS_MAX) };
 }

@@ -1,6 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ObjectKind } from '../../feed/messages.ts';
-import { type ApiError, asApiError, request } from './api.ts';
+import type { ApiError } from '#proto/api/client.ts';
+import { type ArgList, type Line, prepared, type ReplyOf } from '#proto/api/client.ts';
+import type { ObjectKind } from '#proto/api/watch.ts';
+import { asApiError, send } from './api.ts';
 import { onChange } from './live.ts';
 
 /** Both are undefined until the first reply. While the manager does not answer, the last data stays beside the error. */
@@ -14,14 +16,19 @@ interface ReloadOpts {
   readonly on?: readonly ObjectKind[];
   /** Loads again at this interval, for measurements, of which no change is announced. */
   readonly everyMs?: number;
+  /** With false, nothing is loaded. */
+  readonly isWanted?: boolean;
 }
 
 /** The least time between two requests of one hook, however much changes. */
 const PAUSE_MS = 1_000;
 const RETRY_MS = 3_000;
 
-/** Returns the reply to a GET, and keeps it current. Without a path it loads nothing. */
-export function useApi<T>(path: string | undefined, opts: ReloadOpts = {}): Loading<T> {
+/** Returns the reply to a GET, and keeps it current. */
+export function useApi<Of extends Line>(line: Of, ...args: ArgList<Of, ReloadOpts>): Loading<ReplyOf<Of>> {
+  type T = ReplyOf<Of>;
+  const opts: ReloadOpts = args[0] ?? {};
+  const path = opts.isWanted === false ? undefined : prepared(line, ...(args as ArgList<Of>)).path;
   const [state, setState] = useState<Loading<T> & { readonly path?: string }>({});
   useEffect(() => {
     if (path === undefined) return undefined;
@@ -52,7 +59,7 @@ async function keepLoading<T>(
   });
   for (;;) {
     due = Promise.withResolvers();
-    const result: Loading<T> = await request<T>('GET', path, { signal }).then(
+    const result: Loading<T> = await send<T>({ method: 'GET', path }, signal).then(
       (data) => ({ data }),
       (error: unknown) => ({ error: asApiError(error) }),
     );

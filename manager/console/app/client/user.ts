@@ -1,6 +1,7 @@
+import type { IdentityView } from '#proto/api/access.ts';
+import type { ApiError } from '#proto/api/client.ts';
 import { type Action, mayTake } from '#proto/http/access.ts';
-import type { IdentityView } from '../../../access/login/views.ts';
-import { type ApiError, asApiError, refusedLogins } from './api.ts';
+import { asApiError, refusedLogins } from './api.ts';
 import { Cell } from './cell.ts';
 import { type Arrival, readSession } from './session.ts';
 

@@ -1,4 +1,4 @@
-import type { ObjectKind, WatchedNode, WatchedStatus, WatchMessage } from '../../feed/messages.ts';
+import type { ObjectKind, WatchedNode, WatchedStatus, WatchMessage } from '#proto/api/watch.ts';
 
 export type LiveNode = WatchedNode;
 

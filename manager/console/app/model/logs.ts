@@ -1,10 +1,8 @@
+import type { Loose } from '#proto/api/client.ts';
+import type { LogEntry, LogQuery } from '#proto/api/observing.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { type FoundLine, unknownNameWarning } from '#proto/types/log-search.ts';
-import { queryText } from './address.ts';
 import { counted } from './format.ts';
-
-/** An item of the replies of GET /shoal/logs and /shoal/access-log. */
-export type LogEntry<Line> = Line | { readonly warning: string } | { readonly error: string };
 
 /** What the address says about the lines to show. `since` and `until` are durations before now, or times. */
 export interface LogSearch {
@@ -51,18 +49,18 @@ export function unixSeconds(moment: string | undefined, nowMs: number): string |
 }
 
 /** Returns the request for a search. With `after`, it follows the lines that come after those. */
-export function logsPath(search: LogSearch, nowMs: number, after?: Log): string {
+export function logsQuery(search: LogSearch, nowMs: number, after?: Log): Loose<LogQuery> {
   const { names, text, match, tail, skip = 0 } = search;
   const last = after?.lines.at(-1);
-  const query = queryText({
+  return {
     tail: tail + skip,
-    [match === 'regex' || match === 'field' ? match : 'text']: text,
+    ...(text && (match === 'field' ? { field: [text] } : match === 'regex' ? { regex: text } : { text })),
     'ignore-case': true,
     since: last ? justAfter(last.time) : unixSeconds(search.since, nowMs),
     until: unixSeconds(search.until, nowMs),
     follow: after && true,
-  });
-  return `/shoal/logs${query}${names.map((name) => `&name=${encodeURIComponent(name)}`).join('')}`;
+    name: names,
+  };
 }
 
 function justAfter(time: string): string {

@@ -1,6 +1,5 @@
+import type { NodeStatusView, ServiceHealth } from '#proto/api/observing.ts';
 import type { DeploymentResult, DeploymentStage } from '#proto/types/deployment.ts';
-import type { NodeStatusView } from '../../../status/replies.ts';
-import type { ServiceHealth } from '../../../status/service-health.ts';
 
 /** The meaning of a colour. Each has an icon of its own. `busy`: a change goes on. `done`: it has ended well. */
 export type Tone = 'good' | 'warning' | 'error' | 'busy' | 'done' | 'neutral';

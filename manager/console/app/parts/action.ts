@@ -1,7 +1,8 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { ApiError } from '#proto/api/client.ts';
 import type { Action as Right } from '#proto/http/access.ts';
-import { ApiError, asApiError } from '../client/api.ts';
+import { asApiError } from '../client/api.ts';
 import { Cell, useCell } from '../client/cell.ts';
 import { announceChanges, useConnection } from '../client/live.ts';
 import { may } from '../client/user.ts';

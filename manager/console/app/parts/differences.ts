@@ -1,4 +1,4 @@
-import type { FieldChange } from '../../../api/deployments/json.ts';
+import type { FieldChange } from '#proto/api/stacks.ts';
 import { type Content, html } from './html.ts';
 
 /** The old and the new values of fields. */

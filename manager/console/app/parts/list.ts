@@ -1,10 +1,8 @@
 import { h } from 'preact';
 import { useParameter } from '../client/address.ts';
-import { request } from '../client/api.ts';
 import type { Loading } from '../client/use-api.ts';
 import { objectHref } from '../model/address.ts';
 import { matchesFilter } from '../model/format.ts';
-import type { Change } from '../model/lists/changes.ts';
 import { Card } from './card.ts';
 import { Filter } from './field.ts';
 import { type Content, html } from './html.ts';
@@ -67,8 +65,4 @@ export function objectLinks(
     .slice(0, max)
     .map((name, at) => html`${at > 0 && ', '}<a href=${objectHref(type, name)}>${name}</a>`);
   return html`${links}${names.length > max && muted(` and ${names.length - max} more`)}`;
-}
-
-export function send<T = undefined>({ method, path, body }: Change): Promise<T> {
-  return request<T>(method, path, { body });
 }

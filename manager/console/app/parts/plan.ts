@@ -1,23 +1,17 @@
 import { h } from 'preact';
-import type { PlanView } from '../../../api/plan.ts';
+import type { Prepared } from '#proto/api/client.ts';
+import type { PlanView } from '#proto/api/plans.ts';
 import { planLines } from '../../../api/plans/plan-lines.ts';
 import { request } from '../client/api.ts';
 import { counted } from '../model/format.ts';
 import { type Content, html } from './html.ts';
 import { Notice } from './states.ts';
 
-/** A request that an action first plans and then sends. */
-export interface PlannedRequest {
-  readonly method: 'POST' | 'DELETE';
-  readonly path: string;
-  readonly body?: unknown;
-}
-
 const LINES_MAX = 200;
 
 /** Returns the forecast of the requests' effects, in the words of `shoal service plan`. `own` are effects that it cannot show. */
 export async function planOf(
-  requests: readonly PlannedRequest[],
+  requests: readonly Prepared[],
   signal: AbortSignal,
   own: readonly string[] = [],
 ): Promise<Content> {
@@ -26,7 +20,7 @@ export async function planOf(
     Path: path,
     Body: body === undefined ? '' : JSON.stringify(body),
   }));
-  const plan = await request<PlanView>('POST', '/shoal/plan', { body: { Requests }, signal });
+  const plan = (await request('POST /shoal/plan', { body: { Requests }, signal })) as PlanView;
   const isEmpty = plan.Objects.length + plan.Services.length === 0 && plan.Volumes === undefined;
   const forecast = isEmpty && own.length > 0 ? [] : planLines({ ...plan, Warnings: [] });
   return h(PlanLines, { lines: [...own, ...forecast], warnings: warningsOf(plan) });

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { ApiError } from '../client/api.ts';
+import type { ApiError } from '#proto/api/client.ts';
 import type { Loading } from '../client/use-api.ts';
 import type { Tone } from '../model/tones.ts';
 import { type Content, html } from './html.ts';

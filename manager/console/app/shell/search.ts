@@ -1,10 +1,7 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { CredentialView } from '../../../access/login/views.ts';
-import type { RouteView } from '../../../api/ingress/json.ts';
-import type { VolumeView } from '../../../api/volumes/replies.ts';
 import { useStatus } from '../client/live.ts';
-import { useApi } from '../client/use-api.ts';
+import { type Loading, useApi } from '../client/use-api.ts';
 import { may } from '../client/user.ts';
 import { hrefOf, objectHref } from '../model/address.ts';
 import { type Findable, search } from '../model/search.ts';
@@ -34,19 +31,19 @@ export function Search(): Content {
     ${isOpen && h(SearchDialog, { onClose: () => setOpen(false) })}`;
 }
 
-function useNames(path: string | undefined): string[] {
-  return useApi<readonly { readonly Name: string }[]>(path).data?.map(({ Name }) => Name) ?? [];
+function namesOf({ data = [] }: Loading<readonly { readonly Name: string }[]>): string[] {
+  return data.map(({ Name }) => Name);
 }
 
 function useFindables(): Findable[] {
   const { Services = [], Nodes = [] } = useStatus() ?? {};
-  const volumes = useApi<readonly VolumeView[]>('/shoal/volumes').data ?? [];
-  const routes = useApi<readonly RouteView[]>('/shoal/routes').data ?? [];
-  const secrets = useNames('/shoal/secrets');
-  const configs = useNames('/shoal/configs');
-  const projects = useNames('/shoal/projects');
-  const users = useNames(may('administer') ? '/shoal/access/users' : undefined);
-  const credentials = useApi<readonly CredentialView[]>('/shoal/access/credentials').data ?? [];
+  const volumes = useApi('GET /shoal/volumes').data ?? [];
+  const routes = useApi('GET /shoal/routes').data ?? [];
+  const secrets = namesOf(useApi('GET /shoal/secrets'));
+  const configs = namesOf(useApi('GET /shoal/configs'));
+  const projects = namesOf(useApi('GET /shoal/projects'));
+  const users = namesOf(useApi('GET /shoal/access/users', { isWanted: may('administer') }));
+  const credentials = useApi('GET /shoal/access/credentials').data ?? [];
   const withPage = (kind: Parameters<typeof objectHref>[0], names: readonly string[]): Findable[] =>
     [...new Set(names)].map((name) => ({ name, kind, href: objectHref(kind, name) }));
   const inList = (kind: string, names: readonly string[]): Findable[] =>

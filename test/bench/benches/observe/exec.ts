@@ -31,7 +31,7 @@ export const RELAYED_EXEC: Part = {
       const client = lab.client(node);
       const body = { Cmd: COMMAND, AttachStdout: true };
       const { Id } = await client.call<{ Id: string }>('POST', `/containers/${id}/exec`, { body });
-      await text(await client.hijack(`/exec/${Id}/start`, { body: {} }));
+      await text(await client.hijack('POST', `/exec/${Id}/start`, { body: {} }));
       await client.call('GET', `/exec/${Id}/json`);
     });
     return [

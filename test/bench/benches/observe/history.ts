@@ -12,8 +12,8 @@ import {
 } from '#deploy/local/daemon.ts';
 import { SwarmFolder } from '#deploy/node/swarm/swarm-settings.ts';
 import { FRAMES_KEPT, Frames, MINUTE_MS, QUARTER } from '#manager/history/frames.ts';
-import type { ChartView } from '#manager/history/replies.ts';
 import type { Entry } from '#manager/history/sample.ts';
+import type { ChartView } from '#proto/api/observing.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';

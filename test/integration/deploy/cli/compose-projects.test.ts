@@ -5,8 +5,8 @@ import {
   secretOrConfigViolations,
   serviceViolations,
 } from '#manager/access/policy/violations.ts';
-import type { StackJson } from '#manager/api/deployments/json.ts';
 import { decodeStackRequest } from '#manager/api/deployments/request.ts';
+import type { StackJson } from '#proto/api/stacks.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
 import { releaseTest } from '#test/support/suite.ts';

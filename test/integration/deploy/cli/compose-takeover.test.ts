@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import test from 'ava';
 import { loadStack } from '#deploy/cli/compose/load.ts';
-import { decodeBody } from '#manager/api/convert/fields.ts';
-import { serviceSpec } from '#manager/api/convert/service-spec.ts';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
 import { normalSpecOf } from '#manager/orchestrator/deployments/normal-spec.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { writePinnedStacks } from '#test/support/e2e/published-stacks.ts';

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { Command } from 'commander';
 import { addCreate } from '#deploy/cli/service/create.ts';
 import { addUpdate } from '#deploy/cli/service/update.ts';
-import { isEmptyJson } from '#manager/api/convert/fields.ts';
+import { isEmptyJson } from '#proto/api/specs/fields.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';

@@ -3,7 +3,7 @@ import { guardedRoutes } from '#agent/api/access/guard.ts';
 import { metricsRoutes } from '#agent/api/metrics.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
-import { callApi } from '#proto/http/call.ts';
+import { answerCall } from '#proto/http/call.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
@@ -19,7 +19,7 @@ const ownership: Ownership = {
 async function get(routes: Route[], target: string, caller = callerOf('ann', { shop: 'operator' })) {
   const guarded = guardedRoutes(routes, { engine: {} as Engine, ownership: () => ownership });
   const call = { method: 'GET', target, headers: {}, body: new Uint8Array(), caller };
-  const { status, body } = await callApi(
+  const { status, body } = await answerCall(
     { routes: guarded, permits: mayTake },
     call,
     new AbortController().signal,

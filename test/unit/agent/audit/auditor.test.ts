@@ -6,7 +6,7 @@ import { operatorRoutes } from '#manager/api/operator.ts';
 import { clusterRoutes } from '#manager/api/routes.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { ADMINISTRATOR, anonymousAt, mayTake, unauthenticated } from '#proto/http/access.ts';
-import { callApi } from '#proto/http/call.ts';
+import { answerCall } from '#proto/http/call.ts';
 import { type RequestLine, type Route, route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import type { AuditFacts, AuditRecord } from '#proto/types/access/audit.ts';
@@ -33,7 +33,7 @@ function auditedNode(routes: readonly Route[]) {
   const send = async (caller: Caller, line: string): Promise<Added[]> => {
     const [method = '', target = ''] = line.split(' ');
     const call = { caller, method, target, headers: {}, body: Buffer.alloc(0) };
-    await callApi({ routes, permits: mayTake, audit }, call, new AbortController().signal);
+    await answerCall({ routes, permits: mayTake, audit }, call, new AbortController().signal);
     await audit[Symbol.asyncDispose]();
     return added.splice(0);
   };
@@ -91,7 +91,7 @@ test('login: is recorded with its user if it fails or yields a credential', asyn
     if (query.has('done')) note({ credential: 'c9' });
     return emptyReply();
   };
-  const { send } = auditedNode([route('POST /shoal/access/login', 'login', login, '')]);
+  const { send } = auditedNode([route('POST /shoal/access/login', 'login', login)]);
   const logIn = (query: string) => send(STRANGER, `POST /shoal/access/login?${query}`);
   t.like(await logIn('done'), [{ series: 'changes', Action: 'login', User: 'ann', Credential: 'c9' }]);
   t.like(await logIn('wrong'), [{ series: 'anonymous', User: 'ann', Result: 'refused' }]);

@@ -251,6 +251,7 @@ test('wait: a container becomes unhealthy and ends with 0 when it is stopped, fa
   t.deepEqual(await controller.wait(new AbortController().signal), {
     code: 0,
     error: 'dockerexec: unhealthy container: health check exited with 1: cannot reach db',
+    fault: 'unhealthy',
   });
 });
 

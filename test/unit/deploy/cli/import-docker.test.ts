@@ -47,8 +47,8 @@ test('what Shoal lacks is reported with the reason; what it has already is left 
   const docker: DockerObjects = {
     ...NONE,
     images: [
-      { Id: 'sha256:1', RepoTags: ['web:latest', 'had:1'], Size: 1 },
-      { Id: 'sha256:2', RepoTags: [], Size: 1 },
+      { Id: 'sha256:1', RepoTags: ['web:latest', 'had:1'], Created: 0, Size: 1 },
+      { Id: 'sha256:2', RepoTags: [], Created: 0, Size: 1 },
     ],
     volumes: [
       { ...volume, Name: 'data' },
@@ -66,7 +66,7 @@ test('what Shoal lacks is reported with the reason; what it has already is left 
       container('had', { State: { Running: true } }),
     ],
   };
-  const images = [{ Id: 'sha256:3', RepoTags: ['had:1'], Size: 1 }];
+  const images = [{ Id: 'sha256:3', RepoTags: ['had:1'], Created: 0, Size: 1 }];
   const plan = planImport(docker, { ...NONE, images, containers: [container('had')] });
   t.deepEqual(
     plan.images.map(({ name }) => name),

@@ -1,7 +1,8 @@
 import test from 'ava';
 import { parse } from 'yaml';
 import { type ImportedStack, stackFilesOf } from '#deploy/cli/import-swarm/stack-files.ts';
-import type { ApiService, SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
+import type { SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
 
 const NONE: SwarmObjects = {
   services: [],
@@ -13,12 +14,12 @@ const NONE: SwarmObjects = {
 const OVERLAY = { Driver: 'overlay', Scope: 'swarm' };
 
 /** Creates a service as Docker returns it; `container` and `task` are additional settings. */
-function service(Name: string, { stack = '', container = {}, task = {} } = {}): ApiService {
+function service(Name: string, { stack = '', container = {}, task = {} } = {}): ServiceJson {
   const Labels = stack === '' ? {} : { 'com.docker.stack.namespace': stack };
   const ContainerSpec = { Image: 'web:1', Isolation: 'default', ...container };
   const TaskTemplate: object = { ContainerSpec, ForceUpdate: 0, Runtime: 'container', ...task };
   const Spec = { Name, Labels, TaskTemplate, Mode: { Replicated: { Replicas: 1 } } };
-  return { ID: Name, Spec };
+  return { ID: Name, Spec } as never;
 }
 
 function importOne(objects: Partial<SwarmObjects>, digests = false): ImportedStack & { content: Content } {
@@ -143,8 +144,8 @@ test('secrets and configs: data of configs becomes files; the command for each s
         },
       }),
     ],
-    secrets: [{ Spec: { Name: 'a_key', Labels } }, { Spec: { Name: 'unused' } }],
-    configs: [{ Spec: { Name: 'a_conf', Labels, Data: 'aGk=' } }],
+    secrets: [{ Spec: { Name: 'a_key', Labels } }, { Spec: { Name: 'unused' } }] as never,
+    configs: [{ Spec: { Name: 'a_conf', Labels, Data: 'aGk=' } }] as never,
   });
   t.deepEqual(before, ['docker secret create a_key FILE']);
   t.deepEqual(content.secrets, { key: { external: true, name: 'a_key' } });

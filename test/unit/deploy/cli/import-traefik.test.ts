@@ -1,8 +1,9 @@
 import test from 'ava';
 import { parse } from 'yaml';
 import { stackFilesOf } from '#deploy/cli/import-swarm/stack-files.ts';
-import type { ApiService, SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
+import type { SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
 import { parseRule } from '#deploy/cli/import-swarm/traefik/rules.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
 import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import fc from '#test/support/fast-check.ts';
@@ -15,7 +16,7 @@ function service(
   name: string,
   labels: LabelMap,
   more: { container?: object; task?: object; spec?: object } = {},
-): ApiService {
+): ServiceJson {
   const own = Object.entries(labels).map(
     ([key, value]) => [key.startsWith('traefik.') ? key : `traefik.http.${key}`, value] as const,
   );
@@ -25,10 +26,10 @@ function service(
     ...Object.fromEntries(own),
   };
   const TaskTemplate: object = { ContainerSpec: { Image: 'web:1', ...more.container }, ...more.task };
-  return { ID: name, Spec: { Name: `app_${name}`, Labels, TaskTemplate, ...more.spec } };
+  return { ID: name, Spec: { Name: `app_${name}`, Labels, TaskTemplate, ...more.spec } } as never;
 }
 
-function traefik(container: object): ApiService {
+function traefik(container: object): ServiceJson {
   const Ports = [80, 443, 8443].map((port) => ({ Protocol: 'tcp', TargetPort: port, PublishedPort: port }));
   return service(
     'traefik',
@@ -49,7 +50,7 @@ interface StackService {
   readonly deploy: { readonly labels: LabelMap };
 }
 
-function imported(services: readonly ApiService[], more: Partial<SwarmObjects> = {}, keepTraefik = false) {
+function imported(services: readonly ServiceJson[], more: Partial<SwarmObjects> = {}, keepTraefik = false) {
   const swarm = { services, networks: [], secrets: [], configs: [], addressPools: [], ...more };
   const [stack] = stackFilesOf(swarm, { digests: false, keepTraefik });
   if (stack === undefined) throw new Error('expected a stack');
@@ -239,7 +240,9 @@ test('entry points: their middlewares apply, and a private one gives no route', 
   const Data = btoa('entryPoints:\n  main:\n    address: ":443"\n    http: { tls: {}, middlewares: [m] }\n');
   const File = { Name: '/etc/traefik/traefik.yml', UID: '0', GID: '0', Mode: 292 };
   const byFile = traefik({ Configs: [{ ConfigID: 'c1', ConfigName: 'static', File }] });
-  const { routes } = imported([web('main'), byFile], { configs: [{ Spec: { Name: 'static', Data } }] });
+  const { routes } = imported([web('main'), byFile], {
+    configs: [{ Spec: { Name: 'static', Data } }] as never,
+  });
   t.deepEqual(routes(), { host: 'shop.test', allow: '10.0.0.0/8' });
 });
 

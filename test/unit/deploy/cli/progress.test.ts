@@ -1,7 +1,7 @@
 import test from 'ava';
-import { ApiError } from '#deploy/cli/engine-client.ts';
 import { followProgress, followVolumeStart } from '#deploy/cli/progress/service.ts';
 import { rolloutView } from '#manager/api/revisions/rollout.ts';
+import { ApiError } from '#proto/api/client.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import {
   deployed,
@@ -14,8 +14,13 @@ type Client = Parameters<typeof followProgress>[0];
 
 /** Answers from a simulated cluster, in which four seconds pass after each request. */
 function clientOf(sim: SimulatedStack): Client {
-  const call = async (_method: string, _path: string, { query }: { query: Record<string, string> }) => {
-    const seen = rolloutView(sim.view, sim.get(sim.idOf('web')), new URLSearchParams(query), sim.nowMs);
+  const call = async (_method: string, path: string) => {
+    const seen = rolloutView(
+      sim.view,
+      sim.get(sim.idOf('web')),
+      new URLSearchParams(path.split('?')[1]),
+      sim.nowMs,
+    );
     sim.advance(4_000);
     return seen;
   };

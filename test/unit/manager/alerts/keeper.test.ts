@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { StatusView } from '#manager/status/replies.ts';
+import type { StatusView } from '#proto/api/observing.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { sized } from '#test/support/suite.ts';
 import { node, web } from '../api/lab.ts';

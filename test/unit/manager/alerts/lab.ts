@@ -1,6 +1,6 @@
 import type { CallFailure, CallReceiver, ReceiverCall } from '#manager/alerts/delivery/call.ts';
 import { keepAlerts } from '#manager/alerts/keeper.ts';
-import type { ListedAlertView, WebhookBody } from '#manager/alerts/replies.ts';
+import type { ListedAlertView, WebhookBody } from '#proto/api/alerts.ts';
 import { assert } from '#proto/base/assert.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';

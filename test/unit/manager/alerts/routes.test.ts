@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import { formatLine, formatLineAsJson } from '#deploy/cli/state/raft-lines.ts';
-import type { AddedReceiverView } from '#manager/alerts/replies.ts';
 import { encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
+import type { AddedReceiverView } from '#proto/api/alerts.ts';
 import type { AlertReceiver } from '#proto/types/alert.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';

@@ -1,7 +1,8 @@
 import test from 'ava';
-import { BACKUP_TYPE, type BackupModules, backup, readBackup } from '#manager/api/backup.ts';
+import { type BackupModules, backup, readBackup } from '#manager/api/backup.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
+import { BACKUP_TYPE } from '#proto/api/managers.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
 import { anyDeployment } from '#test/support/arbitrary/deployments.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { explanationLines } from '#deploy/cli/service/explain.ts';
-import type { ServiceExplanation } from '#manager/orchestrator/explain/service.ts';
+import type { ServiceExplanation } from '#proto/api/services.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';

@@ -12,7 +12,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { type AccessCheck, ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
-import { callApi } from '#proto/http/call.ts';
+import { answerCall } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -20,6 +20,7 @@ import type { Cluster, Node, Stored } from '#proto/types/objects.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import { openTestStore, type TestStore } from '#test/support/local-log.ts';
+import { replyFault } from '#test/support/open-api.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 
 /** Node id of the manager in the test store's log. */
@@ -166,7 +167,9 @@ export class ApiLab implements AsyncDisposable {
     const bytes = Buffer.from(body === undefined ? '' : JSON.stringify(body));
     const head = { 'content-type': 'application/json', 'content-length': String(bytes.length), ...headers };
     const call = { method, target, headers: head, body: bytes, caller: this.caller };
-    const { status, body: text } = await callApi(this.api, call, new AbortController().signal);
+    const { status, body: text } = await answerCall(this.api, call, new AbortController().signal);
+    const fault = status < 300 ? replyFault(method, target, text.toString()) : undefined;
+    if (fault !== undefined) throw new Error(fault);
     return { status, body: text.length === 0 ? undefined : parsed(text.toString()) };
   }
 

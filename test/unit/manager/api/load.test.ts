@@ -1,6 +1,6 @@
 import test from 'ava';
 import { loadRow, scalingLines } from '#deploy/cli/service/load.ts';
-import type { ServiceLoadView } from '#manager/api/load.ts';
+import type { ServiceLoadView } from '#proto/api/services.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { ApiLab, node, web } from './lab.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { PlanView } from '#manager/api/plan.ts';
 import { planLines } from '#manager/api/plans/plan-lines.ts';
+import type { PlanView } from '#proto/api/plans.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, membersOf, node, SELF, web } from './lab.ts';

@@ -1,11 +1,12 @@
 import test from 'ava';
 import { footnotes, headlines } from '#deploy/cli/swarm-status.ts';
-import { type RaftView, raftView } from '#manager/api/convert/raft-view.ts';
+import { raftView } from '#manager/api/convert/raft-view.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { quorumOf, quorumText } from '#manager/api/quorum.ts';
 import { collectRaftReport, type RaftStatusModules, raftReportService } from '#manager/api/raft-status.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import type { ConsensusStatus, Member } from '#manager/consensus/consensus.ts';
+import type { RaftView } from '#proto/api/managers.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';

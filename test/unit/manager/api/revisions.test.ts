@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { RevisionView } from '#manager/api/revisions/revisions.ts';
-import type { DeploymentView } from '#manager/api/revisions/stack-history.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import type { DeploymentView } from '#proto/api/stacks.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';

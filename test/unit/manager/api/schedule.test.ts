@@ -1,6 +1,6 @@
 import test from 'ava';
 import { headline, rowOf } from '#deploy/cli/service/schedule.ts';
-import type { ScheduleView } from '#manager/orchestrator/schedules/view.ts';
+import type { ScheduleView } from '#proto/api/services.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { placeTask } from '#test/support/store-changes.ts';
 import { ApiLab, SELF, web } from './lab.ts';

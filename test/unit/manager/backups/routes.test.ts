@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { BackupView } from '#manager/api/volumes/backup-replies.ts';
 import { type RepositoryApiModules, repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
 import type { Change } from '#manager/store/changes.ts';
+import type { BackupView } from '#proto/api/volumes.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { changesOf, type Live, NOTHING_YET, withMessage } from '#manager/console/app/model/live.ts';
 import { Feed } from '#manager/console/feed/feed.ts';
-import type { WatchMessage } from '#manager/console/feed/messages.ts';
 import { Picture } from '#manager/console/feed/picture.ts';
+import type { WatchMessage } from '#proto/api/watch.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';

@@ -3,7 +3,7 @@ import {
   EMPTY_LOG,
   type Log,
   type LogSearch,
-  logsPath,
+  logsQuery,
   olderThan,
   shortTaskName,
   shownLog,
@@ -12,6 +12,7 @@ import {
   unixSeconds,
   withEntries,
 } from '#manager/console/app/model/logs.ts';
+import { prepared } from '#proto/api/client.ts';
 import { type FoundLine, unknownNameWarning } from '#proto/types/log-search.ts';
 
 const NOW_MS = Date.parse('2026-01-31T13:00:00Z');
@@ -29,6 +30,10 @@ function line(text: string, time = '2026-01-31T12:59:58.999999999Z'): FoundLine 
 
 function queryOf(path: string): string[] {
   return [...new URLSearchParams(path.split('?')[1])].map((pair) => pair.join('='));
+}
+
+function logsPath(...args: Parameters<typeof logsQuery>): string {
+  return prepared('GET /shoal/logs', { query: logsQuery(...args) }).path;
 }
 
 test('a log keeps its newest lines, each warning once, and the error', (t) => {

@@ -9,15 +9,16 @@ import {
 import { lossOf } from '#manager/console/app/model/node/loss.ts';
 import {
   isNodeMatch,
-  type NodeJson,
   nodeRows,
   RESOURCES,
   summaryOf,
   usageOf,
 } from '#manager/console/app/model/node/node.ts';
-import { type TaskJson, taskRows } from '#manager/console/app/model/node/tasks.ts';
-import type { ServicePlan } from '#manager/orchestrator/plan-difference.ts';
-import type { ServiceStatusView } from '#manager/status/replies.ts';
+import { taskRows } from '#manager/console/app/model/node/tasks.ts';
+import type { NodeJson, TaskJson } from '#proto/api/docker.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
+import type { ServicePlan } from '#proto/api/plans.ts';
+import type { NodeState } from '#proto/types/states.ts';
 import { commandOf } from '#test/support/shoal-command.ts';
 
 function nodeOf(
@@ -31,9 +32,10 @@ function nodeOf(
     ID,
     Version: { Index: 1 },
     CreatedAt: '',
+    UpdatedAt: '',
     Spec,
     Description: { Hostname, Platform: {}, Engine },
-    Status: { State },
+    Status: { State: State as NodeState },
   };
 }
 
@@ -67,7 +69,7 @@ test('a node has its release and conditions, and is found by them and by its lab
     ['zone=east diskfull', 'down'].map((filter) => isNodeMatch(filter, node)),
     [true, false],
   );
-  const ManagerStatus = { Reachability: 'unreachable', Addr: '' };
+  const ManagerStatus = { Reachability: 'unreachable', Addr: '' } as const;
   t.is(summaryOf({ ...nodeOf('a', 'm2'), ManagerStatus }).state.text, 'unreachable');
 });
 
@@ -85,8 +87,8 @@ test('usage is a share of the machine, and unknown without a measurement', (t) =
 
 test('no task of a node that is down is shown as running', (t) => {
   const taskOf = (Slot: number, State: string, DesiredState: string): TaskJson => ({
-    ...{ ID: `${Slot}`, ServiceID: 's', Slot, DesiredState, Spec: {} },
-    Status: { State, Timestamp: '' },
+    ...({ ID: `${Slot}`, ServiceID: 's', Slot, DesiredState, Spec: {} } as TaskJson),
+    Status: { State, Timestamp: '' } as never,
   });
   const tasks = [
     taskOf(10, 'failed', 'shutdown'),

@@ -9,8 +9,7 @@ import {
   newestVersions,
   tileAt,
 } from '#manager/console/app/model/overview/task-map.ts';
-import type { ServiceStatusView } from '#manager/status/replies.ts';
-import type { ServiceHealth } from '#manager/status/service-health.ts';
+import type { ServiceHealth, ServiceStatusView } from '#proto/api/observing.ts';
 
 function service(Name: string, Health: ServiceHealth, Stack?: string): ServiceStatusView {
   return {

@@ -12,27 +12,31 @@ import {
   unforecastLines,
 } from '#manager/console/app/model/service/edits.ts';
 import { awaitedRun, changeState, tellingTasks } from '#manager/console/app/model/service/progress.ts';
-import type {
-  RequestJson,
-  ServiceJson,
-  SpecJson,
-  TaskJson,
-} from '#manager/console/app/model/service/replies.ts';
 import { changesBetween, outcomeState, revisionRows } from '#manager/console/app/model/service/revisions.ts';
 import { runRange, runsOf } from '#manager/console/app/model/service/runs.ts';
 import { canRollBack, imageText } from '#manager/console/app/model/service/summary.ts';
 import { lastFailed, type TaskRow, taskRows } from '#manager/console/app/model/service/tasks.ts';
 import { requestPaths, sideOf } from '#manager/console/app/model/service/traffic.ts';
+import type { ServiceJson, ServiceSpecJson, TaskJson } from '#proto/api/docker.ts';
+import type { RequestJson } from '#proto/api/ingress.ts';
+import type { UpdateState } from '#proto/types/states.ts';
 import { commandOf } from '#test/support/shoal-command.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;
 const CONTAINER = { Image: `web:1@${DIGEST}`, Env: ['A=1', 'B=2', 'KEY=two\nlines'] };
-const SPEC: SpecJson = {
+const SPEC: ServiceSpecJson = {
   Name: 'web',
   Mode: { Replicated: { Replicas: 2 } },
   TaskTemplate: { ContainerSpec: CONTAINER },
 };
-const SERVICE: ServiceJson = { ID: 's', Version: { Index: 1 }, UpdatedAt: at(0), Spec: SPEC, Endpoint: {} };
+const SERVICE: ServiceJson = {
+  ID: 's',
+  Version: { Index: 1 },
+  CreatedAt: at(0),
+  UpdatedAt: at(0),
+  Spec: SPEC,
+  Endpoint: {},
+};
 
 function at(minute: number): string {
   return new Date(Date.UTC(2026, 0, 31, 13, minute)).toISOString();
@@ -52,9 +56,9 @@ function task(ID: string, State: string, minute: number, more: Partial<TaskJson>
     NodeID: 'n1',
     DesiredState,
     Spec: { ContainerSpec: CONTAINER },
-    Status,
+    Status: Status as TaskJson['Status'],
     ...more,
-  };
+  } as TaskJson;
 }
 
 function rowsOf(tasks: readonly TaskJson[]): TaskRow[] {
@@ -166,14 +170,9 @@ test('revisions: each has its differences from the one before, and a failure is 
     changes: [{ Field: 'Mode.Replicated.Replicas', Removed: ['2'], Added: ['3'] }],
   });
   t.like(oldest, { isCurrent: false, changes: undefined });
-  const outcomes = [
-    'update completed',
-    'update completed, but 1 of 2 tasks failed',
-    'rollback completed, but 1 of 2 tasks failed',
-    'update in progress',
-  ];
+  const results = ['succeeded', 'failed', 'rolled-back', 'replaced'] as const;
   t.deepEqual(
-    outcomes.map((Outcome) => outcomeState({ ...first, Outcome })?.text),
+    results.map((Result) => outcomeState({ ...first, Outcome: '', Result })?.text),
     ['completed', 'failed', 'failed', undefined],
   );
 });
@@ -186,7 +185,7 @@ test('header: a digest is shown only without a tag, and a rollback is not rolled
   const after = (State: string): ServiceJson => ({
     ...SERVICE,
     PreviousSpec: SPEC,
-    UpdateStatus: { State, StartedAt: at(0), Message: '' },
+    UpdateStatus: { State: State as UpdateState, StartedAt: at(0), Message: '' },
   });
   t.deepEqual([SERVICE, after('paused'), after('rollback_completed')].map(canRollBack), [false, true, false]);
 });
@@ -215,7 +214,9 @@ test('charts: only measured values get one, gaps stay, and errors become a rate'
   const Actor = { Attributes: { 'node.name': 'w1', oomKilled: 'true' } };
   const events = ['fail', 'complete'].map((Action) => ({ Action, Actor, time: 1 }));
   t.deepEqual(
-    marksOf([{ Revision: 2, CreatedAt: at(0), Author: 'ann', Spec: {} }], events).map(({ label }) => label),
+    marksOf([{ Revision: 2, CreatedAt: at(0), Author: 'ann', Spec: {} }], events as never).map(
+      ({ label }) => label,
+    ),
     ['a task failed on w1: out of memory', 'revision 2 by ann'],
   );
 });
@@ -270,7 +271,7 @@ test('edits: a rollback is refused after another one, which has made the bad spe
 });
 
 test('edits: a plan tells of canaries, and whether a scheduled job runs', (t) => {
-  const linesOf = (label: string, apply: (spec: SpecJson) => SpecJson): string => {
+  const linesOf = (label: string, apply: (spec: ServiceSpecJson) => ServiceSpecJson): string => {
     const spec = { ...SPEC, Labels: { [label]: '1' } };
     return unforecastLines(spec, apply(spec)).join();
   };
@@ -284,7 +285,10 @@ test('edits: a plan tells of canaries, and whether a scheduled job runs', (t) =>
 
 test('progress: old tasks and earlier runs are not the success of a change', (t) => {
   const stateIn = (State: string): string =>
-    changeState({ ...SERVICE, UpdateStatus: { State, StartedAt: at(0), Message: '' } }, 'running').text;
+    changeState(
+      { ...SERVICE, UpdateStatus: { State: State as UpdateState, StartedAt: at(0), Message: '' } },
+      'running',
+    ).text;
   t.deepEqual(['updating', 'paused', 'completed'].map(stateIn), ['updating', 'paused', 'running']);
   const failed = 'f'.repeat(25);
   const rows = rowsOf([

@@ -1,7 +1,4 @@
 import test from 'ava';
-import type { DeploymentStatusView } from '#manager/api/deployments/json.ts';
-import type { RouteView } from '#manager/api/ingress/json.ts';
-import type { VolumeView } from '#manager/api/volumes/replies.ts';
 import { commandLine } from '#manager/console/app/model/format.ts';
 import { revisionChanges } from '#manager/console/app/model/stack/changes.ts';
 import { abortCommand, rollBackCommand } from '#manager/console/app/model/stack/commands.ts';
@@ -14,9 +11,13 @@ import {
   titleOf,
   tookText,
 } from '#manager/console/app/model/stack/deployments.ts';
-import { graphOf, type ServiceJson } from '#manager/console/app/model/stack/graph.ts';
+import { graphOf } from '#manager/console/app/model/stack/graph.ts';
 import { type Edge, layOut, pathText } from '#manager/console/app/model/stack/layout.ts';
-import type { ProblemView, ServiceStatusView } from '#manager/status/replies.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
+import type { ProblemView, ServiceStatusView } from '#proto/api/observing.ts';
+import type { DeploymentStatusView } from '#proto/api/stacks.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import fc from '#test/support/fast-check.ts';
@@ -78,7 +79,7 @@ function serviceOf(name: string, dependsOn?: string): ServiceJson {
     [STACK_LABEL]: 'shop',
     ...(dependsOn && { [SERVICE_SETTINGS.dependsOn.label]: dependsOn }),
   };
-  return { Spec: { Name: `shop_${name}`, Labels, TaskTemplate: {} } };
+  return { Spec: { Name: `shop_${name}`, Labels, TaskTemplate: { ContainerSpec: { Image: '' } } } } as never;
 }
 
 function stateOf(Name: string, Health: ServiceStatusView['Health'] = 'running'): ServiceStatusView {
@@ -108,7 +109,12 @@ test('graph: routes, ports, dependencies inside and outside the stack, and volum
       serviceOf('web', 'db:healthy,auth,gone'),
       {
         ...serviceOf('db'),
-        Endpoint: { Ports: [{ PublishedPort: 5432, Protocol: 'tcp' }, { Protocol: 'udp' }] },
+        Endpoint: {
+          Ports: [
+            { PublishedPort: 5432, TargetPort: 1, Protocol: 'tcp' },
+            { TargetPort: 1, Protocol: 'udp' },
+          ],
+        },
       },
       serviceOf('job'),
     ],

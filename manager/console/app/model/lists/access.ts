@@ -1,7 +1,8 @@
+import type { CodeView, CredentialView, IdentityView, RightsView } from '#proto/api/access.ts';
+import { prepared } from '#proto/api/client.ts';
+import type { ProjectView } from '#proto/api/projects.ts';
 import { ALL_PROJECTS, hasRole, ROLES, type Role } from '#proto/types/access/rights.ts';
 import { rolesText } from '../../../../access/login/roles-text.ts';
-import type { CodeView, CredentialView, IdentityView, RightsView } from '../../../../access/login/views.ts';
-import type { ProjectView } from '../../../../access/projects/view.ts';
 import { bytesText, commandLine, numberText } from '../format.ts';
 import { type Change, secondsOf, shoalCommand } from './changes.ts';
 
@@ -34,7 +35,10 @@ function rightsOf({ role, project }: GrantValues): RightsView {
     : { Administrator: false, Grants: [{ Project: project, Role: role }] };
 }
 
-export function creationChange(kind: 'user' | 'token', values: GrantValues): Change {
+export function creationChange(
+  kind: 'user' | 'token',
+  values: GrantValues,
+): Change<'POST /shoal/access/users'> {
   const { name, role, project, expires } = values;
   return {
     command: shoalCommand([kind, 'create', name], {
@@ -42,9 +46,9 @@ export function creationChange(kind: 'user' | 'token', values: GrantValues): Cha
       project: role === 'administrator' ? '' : project,
       expires,
     }),
-    method: 'POST',
-    path: `/shoal/access/${kind}s`,
-    body: { Name: name, ...rightsOf(values), LifetimeSeconds: secondsOf(expires) },
+    ...prepared(`POST /shoal/access/${kind}s`, {
+      body: { Name: name, ...rightsOf(values), LifetimeSeconds: secondsOf(expires) },
+    }),
   };
 }
 
@@ -60,12 +64,13 @@ export function creationLines(kind: 'user' | 'token', values: GrantValues): stri
   ];
 }
 
-export function invitationChange(name: string, resets: boolean): Change {
+export function invitationChange(
+  name: string,
+  resets: boolean,
+): Change<'POST /shoal/access/users/{name}/invite'> {
   return {
     command: shoalCommand(['user', 'invite', name, ...(resets ? ['--reset'] : [])]),
-    method: 'POST',
-    path: `/shoal/access/users/${encodeURIComponent(name)}/invite`,
-    body: { Reset: resets },
+    ...prepared('POST /shoal/access/users/{name}/invite', { name, body: { Reset: resets } }),
   };
 }
 
@@ -80,11 +85,13 @@ export function invitationTexts(
   };
 }
 
-export function revocationChange({ ID, Kind }: Pick<CredentialView, 'ID' | 'Kind'>): Change {
+export function revocationChange({
+  ID,
+  Kind,
+}: Pick<CredentialView, 'ID' | 'Kind'>): Change<'DELETE /shoal/access/credentials/{id}'> {
   return {
     command: shoalCommand([Kind === 'token' ? 'token' : 'credential', 'rm', ID]),
-    method: 'DELETE',
-    path: `/shoal/access/credentials/${encodeURIComponent(ID)}`,
+    ...prepared('DELETE /shoal/access/credentials/{id}', { id: ID }),
   };
 }
 

@@ -1,4 +1,5 @@
-import type { ListedAlertView, SilenceView } from '../../../../alerts/replies.ts';
+import type { ListedAlertView, SilenceView } from '#proto/api/alerts.ts';
+import { prepared } from '#proto/api/client.ts';
 import { hrefOf, objectHref } from '../address.ts';
 import { counted } from '../format.ts';
 import { type Change, secondsOf, shoalCommand } from './changes.ts';
@@ -30,16 +31,22 @@ export function silenceScopeText({
     .join(' ');
 }
 
-export function silenceChange({ name, project, kind, length, comment }: SilenceValues): Change {
+export function silenceChange({
+  name,
+  project,
+  kind,
+  length,
+  comment,
+}: SilenceValues): Change<'POST /shoal/alert-silences'> {
   const subject = name !== '' ? [name] : project === '' && kind === '' ? ['--all'] : [];
   const given = Object.entries({ Name: name, Project: project, Kind: kind, Comment: comment }).filter(
     ([, text]) => text !== '',
   );
   return {
     command: shoalCommand(['alert', 'silence', ...subject], { project, kind, for: length, comment }),
-    method: 'POST',
-    path: '/shoal/alert-silences',
-    body: { ...Object.fromEntries(given), Seconds: secondsOf(length) },
+    ...prepared('POST /shoal/alert-silences', {
+      body: { ...Object.fromEntries(given), Seconds: secondsOf(length) },
+    }),
   };
 }
 
@@ -61,10 +68,9 @@ export function silenceLines(
   ];
 }
 
-export function unsilenceChange(id: string): Change {
+export function unsilenceChange(id: string): Change<'DELETE /shoal/alert-silences/{id}'> {
   return {
     command: shoalCommand(['alert', 'unsilence', id]),
-    method: 'DELETE',
-    path: `/shoal/alert-silences/${encodeURIComponent(id)}`,
+    ...prepared('DELETE /shoal/alert-silences/{id}', { id }),
   };
 }

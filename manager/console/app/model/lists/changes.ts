@@ -1,12 +1,10 @@
+import type { Line, Prepared, ReplyOf } from '#proto/api/client.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { commandLine } from '../format.ts';
 
 /** A change in its two forms: the command that a dialog shows, and the request that it sends. */
-export interface Change {
+export interface Change<Of extends Line = Line> extends Prepared<ReplyOf<Of>> {
   readonly command: string;
-  readonly method: 'POST' | 'DELETE';
-  readonly path: string;
-  readonly body?: unknown;
 }
 
 /** Returns a command of `shoal`. Options with an empty value are left out. */

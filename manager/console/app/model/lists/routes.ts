@@ -1,5 +1,5 @@
-import type { CertificateView } from '../../../../api/certificates/view.ts';
-import type { RouteHostView, RouteState, RouteView } from '../../../../api/ingress/json.ts';
+import { prepared } from '#proto/api/client.ts';
+import type { CertificateView, RouteHostView, RouteState, RouteView } from '#proto/api/ingress.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
 
@@ -66,10 +66,9 @@ export function isOpenable({ Address }: RouteHostView): boolean {
   return /^https?:\/\/[^*]+$/.test(Address);
 }
 
-export function renewalChange(host: string): Change {
+export function renewalChange(host: string): Change<'POST /shoal/certificates/{name}/renew'> {
   return {
     command: shoalCommand(['certificate', 'renew', host]),
-    method: 'POST',
-    path: `/shoal/certificates/${encodeURIComponent(host)}/renew`,
+    ...prepared('POST /shoal/certificates/{name}/renew', { name: host }),
   };
 }

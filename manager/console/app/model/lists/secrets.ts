@@ -1,13 +1,12 @@
+import { prepared } from '#proto/api/client.ts';
 import { type Change, shoalCommand } from './changes.ts';
 
 /** The command reads the value from a file, so that no shell's history gets it. */
-export function rotationChange(name: string, value: string): Change {
+export function rotationChange(name: string, value: string): Change<'POST /secrets/{id}/rotate'> {
   const bytes = Array.from(new TextEncoder().encode(value), (byte) => String.fromCharCode(byte));
   return {
     command: shoalCommand(['secret', 'rotate', name, 'FILE']),
-    method: 'POST',
-    path: `/secrets/${encodeURIComponent(name)}/rotate`,
-    body: { Data: btoa(bytes.join('')) },
+    ...prepared('POST /secrets/{id}/rotate', { id: name, body: { Data: btoa(bytes.join('')) } }),
   };
 }
 

@@ -1,8 +1,7 @@
+import { prepared } from '#proto/api/client.ts';
+import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { humanSize } from '#proto/base/bytes.ts';
-import type { BackupView } from '../../../../api/volumes/backup-replies.ts';
-import type { OutcomeView, VolumeStateWord, VolumeView } from '../../../../api/volumes/replies.ts';
 import { isGone, isLost } from '../../../../api/volumes/text.ts';
-import { queryText } from '../address.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
 
@@ -68,30 +67,29 @@ export const ON_NODE_LOSS = {
   empty: 'tasks start empty on another node',
 };
 
-function operationPath(
-  name: string,
-  operation: string,
-  query: Readonly<Record<string, string>> = {},
-): string {
-  return `/shoal/volumes/${encodeURIComponent(name)}/${operation}${queryText(query)}`;
-}
-
 /** Without a node, the managers choose one. */
 export type MoveValues = Readonly<Record<'node' | 'rate', string>>;
 
-export function moveChange(name: string, { node, rate }: MoveValues): Change {
+export function moveChange(
+  name: string,
+  { node, rate }: MoveValues,
+): Change<'POST /shoal/volumes/{name}/move'> {
   return {
     command: shoalCommand(['volume', 'move', name, ...(node === '' ? [] : [node])], { rate }),
-    method: 'POST',
-    path: operationPath(name, 'move', { node, rate }),
+    ...prepared('POST /shoal/volumes/{name}/move', {
+      name,
+      query: { node: node || undefined, rate: rate || undefined },
+    }),
   };
 }
 
-export function operationChange(name: string, operation: 'backup' | 'cancel'): Change {
+export function operationChange(
+  name: string,
+  operation: 'backup' | 'cancel',
+): Change<'POST /shoal/volumes/{name}/backup'> {
   return {
     command: shoalCommand(['volume', operation, name]),
-    method: 'POST',
-    path: operationPath(name, operation),
+    ...prepared(`POST /shoal/volumes/{name}/${operation}`, { name }),
   };
 }
 
@@ -107,11 +105,17 @@ export function restoreLack({ replaces, newName }: RestoreValues): string | unde
   return !replaces && newName === '' ? 'Enter the name of the new volume.' : undefined;
 }
 
-export function restoreChange(name: string, { ID }: Pick<BackupView, 'ID'>, values: RestoreValues): Change {
+export function restoreChange(
+  name: string,
+  { ID }: Pick<BackupView, 'ID'>,
+  values: RestoreValues,
+): Change<'POST /shoal/volumes/{name}/restore'> {
   const options = { backup: ID, node: values.node, as: values.replaces ? '' : values.newName };
   return {
     command: shoalCommand(['volume', 'restore', name], options),
-    method: 'POST',
-    path: operationPath(name, 'restore', options),
+    ...prepared('POST /shoal/volumes/{name}/restore', {
+      name,
+      query: { backup: ID, node: options.node || undefined, as: options.as || undefined },
+    }),
   };
 }

@@ -1,7 +1,5 @@
-import type { PlanView } from '../../../../api/plan.ts';
+import type { PlanView, TaskPlan, VolumePlan } from '#proto/api/plans.ts';
 import { INCOMPLETE, volumeLine } from '../../../../api/plans/plan-lines.ts';
-import type { TaskPlan } from '../../../../orchestrator/plan-difference.ts';
-import type { VolumePlan } from '../../../../orchestrator/volumes/difference.ts';
 import { objectHref } from '../address.ts';
 import { counted } from '../format.ts';
 import type { State } from '../tones.ts';

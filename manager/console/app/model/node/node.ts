@@ -1,31 +1,11 @@
+import type { NodeJson } from '#proto/api/docker.ts';
+import type { LoadView } from '#proto/api/observing.ts';
 import { conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
-import type { LoadView } from '../../../../history/replies.ts';
 import { objectHref } from '../address.ts';
 import { bytesText, counted, matchesFilter } from '../format.ts';
 import { nodeState, type State } from '../tones.ts';
 
-type Labels = Readonly<Record<string, string>>;
-
 export type Availability = 'active' | 'pause' | 'drain';
-
-/** What the console reads of a node in the Engine API. */
-export interface NodeJson {
-  readonly ID: string;
-  readonly Version: { readonly Index: number };
-  readonly CreatedAt: string;
-  readonly Spec: { readonly Role: string; readonly Availability: Availability; readonly Labels?: Labels };
-  readonly Description: {
-    readonly Hostname?: string;
-    readonly Platform: { readonly OS?: string; readonly Architecture?: string };
-    readonly Engine: { readonly EngineVersion?: string; readonly Labels?: Labels };
-  };
-  readonly Status: { readonly State: string; readonly Addr?: string };
-  readonly ManagerStatus?: {
-    readonly Leader?: boolean;
-    readonly Reachability: string;
-    readonly Addr: string;
-  };
-}
 
 export interface NodeSummary {
   readonly id: string;

@@ -1,15 +1,6 @@
-import type { ServiceStatusView } from '../../../../status/replies.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
 import type { State } from '../tones.ts';
-
-/** What a node's page reads of a task in the Engine API. */
-export interface TaskJson {
-  readonly ID: string;
-  readonly ServiceID: string;
-  readonly Slot?: number;
-  readonly DesiredState: string;
-  readonly Spec: { readonly ContainerSpec?: { readonly Image?: string } };
-  readonly Status: { readonly State: string; readonly Timestamp: string; readonly Err?: string };
-}
 
 export interface TaskRow {
   readonly id: string;

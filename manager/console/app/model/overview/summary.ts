@@ -1,6 +1,10 @@
-import type { ClusterLoadView, LoadView } from '../../../../history/replies.ts';
-import type { ProblemView, ServiceStatusView } from '../../../../status/replies.ts';
-import type { ServiceHealth } from '../../../../status/service-health.ts';
+import type {
+  ClusterLoadView,
+  LoadView,
+  ProblemView,
+  ServiceHealth,
+  ServiceStatusView,
+} from '#proto/api/observing.ts';
 import { hrefOf, objectHref } from '../address.ts';
 import { counted, numberText } from '../format.ts';
 import { type State, serviceState } from '../tones.ts';

@@ -1,4 +1,4 @@
-import type { ServiceStatusView } from '../../../../status/replies.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
 import { numberText } from '../format.ts';
 import type { LiveTask } from '../live.ts';
 

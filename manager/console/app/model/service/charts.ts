@@ -1,8 +1,8 @@
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
-import type { ChartView, LoadView } from '../../../../history/replies.ts';
+import type { EventJson } from '#proto/api/docker.ts';
+import type { ChartView, LoadView } from '#proto/api/observing.ts';
+import type { RevisionView } from '#proto/api/services.ts';
 import { bytesText, numberText } from '../format.ts';
 import type { Tone } from '../tones.ts';
-import type { TaskEventJson } from './replies.ts';
 
 interface ChartKind {
   readonly title: string;
@@ -81,7 +81,7 @@ function shownValue(point: LoadView, field: keyof LoadView): number | null {
 }
 
 /** Returns a mark for each revision and each failed task, in order of time. */
-export function marksOf(revisions: readonly RevisionView[], events: readonly TaskEventJson[]): EventMark[] {
+export function marksOf(revisions: readonly RevisionView[], events: readonly EventJson[]): EventMark[] {
   const deployed = revisions.map(
     ({ Revision, CreatedAt, Author }): EventMark => ({
       atMs: Date.parse(CreatedAt),

@@ -1,8 +1,8 @@
-import type { ContainerJson, ServiceJson, SpecJson } from './replies.ts';
+import type { ContainerSpecJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 
 /** A change of a spec, which can be applied to a newer one than the user has seen. */
 export interface Edit {
-  readonly apply: (spec: SpecJson) => SpecJson;
+  readonly apply: (spec: ServiceSpecJson) => ServiceSpecJson;
   /** Returns why the edit no longer does to this service what the user has seen. */
   readonly conflict?: (current: ServiceJson) => string | undefined;
   /** The words of the command that does the same. */
@@ -49,14 +49,14 @@ export function rollingBack({ Spec: { Name: name }, PreviousSpec }: ServiceJson)
 }
 
 /** A variable with several lines is not in the form, and so stays as it is. */
-export function formOf({ Image, Env = [] }: ContainerJson): ContainerForm {
+export function formOf({ Image, Env = [] }: ContainerSpecJson): ContainerForm {
   return {
     image: Image.replace(/(?<=:[\w.-]+)@sha256:\w+$/, ''),
     env: Env.filter((entry) => !hasLines(entry)).join('\n'),
   };
 }
 
-export function environmentHint({ Env = [] }: ContainerJson): string {
+export function environmentHint({ Env = [] }: ContainerSpecJson): string {
   const hidden = Env.filter(hasLines).map(keyOf).join(', ');
   return `NAME=VALUE on each line.${hidden && ` Values with several lines are not shown, and stay: ${hidden}.`}`;
 }
@@ -99,7 +99,7 @@ export function changing(name: string, before: ContainerForm, after: ContainerFo
   const { added, removed } = differenceOf(before, after);
   const Image = after.image.trim() === before.image ? undefined : after.image.trim();
   const dropped = [...removed, ...added.map(keyOf)];
-  const changed = (container: ContainerJson): ContainerJson => ({
+  const changed = (container: ContainerSpecJson): ContainerSpecJson => ({
     ...container,
     Image: Image ?? container.Image,
     Env: [...(container.Env ?? []).filter((entry) => !dropped.includes(keyOf(entry))), ...added],
@@ -120,7 +120,7 @@ export function changing(name: string, before: ContainerForm, after: ContainerFo
 }
 
 /** Returns the effects of an update that a forecast lacks: it has no schedules, and goes past the wait of canaries. */
-export function unforecastLines({ TaskTemplate: old }: SpecJson, after: SpecJson): string[] {
+export function unforecastLines({ TaskTemplate: old }: ServiceSpecJson, after: ServiceSpecJson): string[] {
   const { Labels = {}, TaskTemplate: now } = after;
   const canaries = Labels['shoal.update.canary'];
   const isForced = (now.ForceUpdate ?? 0) !== (old.ForceUpdate ?? 0);

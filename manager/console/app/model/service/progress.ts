@@ -1,7 +1,7 @@
-import type { RolloutView } from '../../../../api/revisions/rollout.ts';
-import type { ServiceHealth } from '../../../../status/service-health.ts';
+import type { ServiceJson, TaskJson } from '#proto/api/docker.ts';
+import type { ServiceHealth } from '#proto/api/observing.ts';
+import type { RolloutView } from '#proto/api/services.ts';
 import { type State, serviceState } from '../tones.ts';
-import type { ServiceJson, TaskJson } from './replies.ts';
 import { type Run, runsOf } from './runs.ts';
 import { updateState } from './summary.ts';
 import type { TaskRow } from './tasks.ts';

@@ -1,7 +1,7 @@
+import type { RevisionView } from '#proto/api/services.ts';
+import type { FieldChange } from '#proto/api/stacks.ts';
 import { withShortDigests } from '#proto/base/text.ts';
-import type { FieldChange } from '../../../../api/deployments/json.ts';
 import { credentialHider } from '../../../../api/revisions/credentials.ts';
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { specDifference } from '../../../../api/revisions/spec-difference.ts';
 import type { State } from '../tones.ts';
 

@@ -1,7 +1,7 @@
-import type { RunView } from '../../../../orchestrator/schedules/view.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import type { RunView } from '#proto/api/services.ts';
 import type { Query } from '../address.ts';
 import type { State, Tone } from '../tones.ts';
-import type { TaskJson } from './replies.ts';
 import { hasEnded } from './tasks.ts';
 
 export type Run = Omit<RunView, 'Scheduled' | 'Result'> & { readonly Result: string };

@@ -1,7 +1,7 @@
-import type { ProblemView } from '../../../../status/replies.ts';
+import type { ResourcesJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import type { ProblemView } from '#proto/api/observing.ts';
 import { bytesText, numberText } from '../format.ts';
 import type { State, Tone } from '../tones.ts';
-import type { ResourcesJson, ServiceJson, SpecJson } from './replies.ts';
 
 export interface OwnProblem {
   readonly problem: ProblemView;
@@ -18,11 +18,11 @@ export function problemsOf(name: string, problems: readonly ProblemView[]): OwnP
     .filter(({ problem }) => problem.Type === 'service' && problem.Name === name);
 }
 
-export function isJob({ Mode }: SpecJson): boolean {
+export function isJob({ Mode }: ServiceSpecJson): boolean {
   return Mode.ReplicatedJob !== undefined || Mode.GlobalJob !== undefined;
 }
 
-export function modeText({ Mode }: SpecJson): string {
+export function modeText({ Mode }: ServiceSpecJson): string {
   if (Mode.GlobalJob) return 'job on every node';
   if (Mode.ReplicatedJob) return 'job';
   return Mode.Global ? 'one task on every node' : 'replicated';

@@ -1,7 +1,6 @@
-import type { ServiceLoadView, TaskLoadView } from '../../../../api/load.ts';
-import type { ServiceExplanation } from '../../../../orchestrator/explain/service.ts';
+import type { TaskJson } from '#proto/api/docker.ts';
+import type { ServiceExplanation, ServiceLoadView, TaskLoadView } from '#proto/api/services.ts';
 import type { State, Tone } from '../tones.ts';
-import type { TaskJson } from './replies.ts';
 import { imageText } from './summary.ts';
 
 export interface TaskRow {

@@ -1,7 +1,7 @@
-import type { RouteState, RouteView } from '../../../../api/ingress/json.ts';
+import type { PublishedPortJson, ServiceJson } from '#proto/api/docker.ts';
+import type { RequestJson, RouteState, RouteView } from '#proto/api/ingress.ts';
 import { counted } from '../format.ts';
 import type { State, Tone } from '../tones.ts';
-import type { PortJson, RequestJson, ServiceJson } from './replies.ts';
 import type { TaskRow } from './tasks.ts';
 
 /** One of the places that a request passes, side by side with others of its stage. */
@@ -116,7 +116,7 @@ function routePath({
 }
 
 function portPath(
-  { Protocol, PublishedPort, TargetPort, PublishMode }: PortJson,
+  { Protocol, PublishedPort, TargetPort, PublishMode }: PublishedPortJson,
   tasks: readonly Stop[],
 ): RequestPath {
   const isDirect = PublishMode === 'host';

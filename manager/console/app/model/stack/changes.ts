@@ -1,6 +1,6 @@
-import type { FieldChange } from '../../../../api/deployments/json.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import type { FieldChange } from '#proto/api/stacks.ts';
 import { IMAGE_LABEL_FIELD } from '../../../../api/plans/stack-plan-lines.ts';
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
 import { changesBetween } from '../service/revisions.ts';
 
 /** Returns how a revision differs from the one before it; undefined unless both are kept. */

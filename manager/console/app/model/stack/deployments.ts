@@ -1,7 +1,6 @@
+import type { ProblemView, StatusView } from '#proto/api/observing.ts';
+import type { DeploymentStatusView, DeploymentView } from '#proto/api/stacks.ts';
 import type { DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
-import type { DeploymentStatusView } from '../../../../api/deployments/json.ts';
-import type { DeploymentView } from '../../../../api/revisions/stack-history.ts';
-import type { ProblemView, StatusView } from '../../../../status/replies.ts';
 import { counted, durationText } from '../format.ts';
 import { stacksOf } from '../overview/summary.ts';
 import type { State, Tone } from '../tones.ts';

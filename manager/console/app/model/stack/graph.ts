@@ -1,8 +1,9 @@
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { DEPENDENCIES } from '#proto/types/settings/value-types.ts';
-import type { RouteView } from '../../../../api/ingress/json.ts';
-import type { VolumeView } from '../../../../api/volumes/replies.ts';
 import { shortName } from '../../../../control/deployments/problems.ts';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
 import { hrefOf, objectHref } from '../address.ts';
 import { bytesText } from '../format.ts';
 import { routeState } from '../lists/routes.ts';
@@ -10,18 +11,6 @@ import { volumeState } from '../lists/volumes.ts';
 import { tasksText } from '../overview/summary.ts';
 import { type State, serviceState } from '../tones.ts';
 import type { Edge } from './layout.ts';
-
-/** What the stack's page reads of a service in the Engine API. */
-export interface ServiceJson {
-  readonly Spec: {
-    readonly Name: string;
-    readonly Labels?: Readonly<Record<string, string>>;
-    readonly TaskTemplate: { readonly ContainerSpec?: { readonly Image?: string } };
-  };
-  readonly Endpoint?: {
-    readonly Ports?: readonly { readonly PublishedPort?: number; readonly Protocol: string }[];
-  };
-}
 
 export interface StackFacts {
   readonly stack: string;

@@ -1,12 +1,12 @@
 import { h } from 'preact';
+import type { CodeView, RightsView } from '#proto/api/access.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import { checkName } from '../../../../access/login/checks.ts';
-import type { CodeView, RightsView } from '../../../../access/login/views.ts';
+import { send } from '../../client/api.ts';
 import { creationChange, creationLines, type GrantValues, grantableRoles } from '../../model/lists/access.ts';
 import type { Action } from '../../parts/action.ts';
 import { Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { send } from '../../parts/list.ts';
 import { PlanLines } from '../../parts/plan.ts';
 
 interface Creation {
@@ -45,7 +45,7 @@ export function creationAction(creation: Creation): Action<GrantValues> {
         throw new Error(`${kind} ${values.name} already exists: choose another name`);
       return h(PlanLines, { lines: creationLines(kind, values) });
     },
-    run: async (values) => show(await send<CodeView>(creationChange(kind, values))),
+    run: async (values) => show(await send(creationChange(kind, values))),
   };
 }
 

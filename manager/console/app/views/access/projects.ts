@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { ProjectView } from '../../../../access/projects/view.ts';
+import type { ProjectView } from '#proto/api/projects.ts';
 import { useProjects } from '../../client/projects.ts';
 import { counted, matchesFilter } from '../../model/format.ts';
 import { type QuotaRow, quotaRows } from '../../model/lists/access.ts';

@@ -1,6 +1,7 @@
 import { h } from 'preact';
+import type { CodeView, CredentialView } from '#proto/api/access.ts';
 import { rolesText } from '../../../../access/login/roles-text.ts';
-import type { CodeView, CredentialView } from '../../../../access/login/views.ts';
+import { send } from '../../client/api.ts';
 import { useProjects } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { login } from '../../client/user.ts';
@@ -9,7 +10,7 @@ import { type GrantValues, mayCreateTokens, revocationChange } from '../../model
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { List, ListFilter, send, withData, withDetail } from '../../parts/list.ts';
+import { List, ListFilter, withData, withDetail } from '../../parts/list.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
 import { PlanLines } from '../../parts/plan.ts';
 import { Empty, Notice } from '../../parts/states.ts';
@@ -100,7 +101,7 @@ function CreateButton(): Content {
 }
 
 export function Tokens({ query }: ViewProps): Content {
-  const result = useApi<readonly CredentialView[]>('/shoal/access/credentials', { on: ['credential'] });
+  const result = useApi('GET /shoal/access/credentials', { on: ['credential'] });
   const current = TABS.find(({ id }) => id === query.tab) ?? TOKENS;
   const rowsOf = (all: readonly CredentialView[], id: string): CredentialView[] =>
     all.filter((row) => `${nounOf(row)}s` === id).sort((a, b) => b.CreatedAt.localeCompare(a.CreatedAt));

@@ -1,6 +1,7 @@
 import { h } from 'preact';
+import type { CodeView, UserView } from '#proto/api/access.ts';
 import { rolesText } from '../../../../access/login/roles-text.ts';
-import type { CodeView, UserView } from '../../../../access/login/views.ts';
+import { send } from '../../client/api.ts';
 import { useProjects } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf } from '../../model/address.ts';
@@ -10,7 +11,7 @@ import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';
 import { Checkbox } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { List, ListFilter, send, withData } from '../../parts/list.ts';
+import { List, ListFilter, withData } from '../../parts/list.ts';
 import { Page } from '../../parts/page.ts';
 import { PlanLines } from '../../parts/plan.ts';
 import { Empty, Notice } from '../../parts/states.ts';
@@ -77,12 +78,12 @@ function inviteAgain(name: string): Action<InviteValues> {
         lines: [`${name} gets an invitation with which to choose a new password.`],
         warnings: resets ? [`The password, logins and tokens of ${name} stop working at once.`] : [],
       }),
-    run: async ({ resets }) => invitation(await send<CodeView>(invitationChange(name, resets))),
+    run: async ({ resets }) => invitation(await send(invitationChange(name, resets))),
   };
 }
 
 export function Users(): Content {
-  const users = useApi<readonly UserView[]>('/shoal/access/users', { on: ['user'] });
+  const users = useApi('GET /shoal/access/users', { on: ['user'] });
   const projects = useProjects().data?.map(({ Name }) => Name);
   const taken = users.data?.map(({ Name }) => Name);
   const creator = { Administrator: true, Grants: [] };

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { ListedAlertView } from '../../../../alerts/replies.ts';
+import type { ListedAlertView } from '#proto/api/alerts.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { durationText } from '../../model/format.ts';
@@ -83,7 +83,7 @@ function openList(open: Alerts): Content {
 export function Alerts({ query }: ViewProps): Content {
   const isAdministrator = may('administer');
   const { tab = 'open' } = query;
-  const all: Alerts = useApi('/shoal/alerts', { on: ['alert', 'alertSilence'] });
+  const all: Alerts = useApi('GET /shoal/alerts', { on: ['alert', 'alertSilence'] });
   const open = withData(all, openAlerts);
   const ended = withData(all, (alerts) => alerts.filter(({ EndedAt }) => EndedAt !== undefined));
   const tabs = [

@@ -1,6 +1,6 @@
 import { h } from 'preact';
+import type { ReceiverView } from '#proto/api/alerts.ts';
 import { receiverScopeText } from '../../../../alerts/receiver-text.ts';
-import type { ReceiverView } from '../../../../alerts/replies.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';
@@ -25,7 +25,7 @@ const COLUMNS: readonly Column<ReceiverView>[] = [
 
 /** Each read leaves an audit record, so ask only when the reply is shown. */
 export function useReceivers(isWanted: boolean): Loading<readonly ReceiverView[]> {
-  return useApi(isWanted ? '/shoal/alert-receivers' : undefined, { on: ['alertReceiver'] });
+  return useApi('GET /shoal/alert-receivers', { isWanted, on: ['alertReceiver'] });
 }
 
 export function NoReceiver(): Content {

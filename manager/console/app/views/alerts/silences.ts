@@ -1,6 +1,7 @@
 import { h } from 'preact';
+import type { ListedAlertView, SilenceView } from '#proto/api/alerts.ts';
 import { PROBLEM_KINDS } from '#proto/types/problem.ts';
-import type { ListedAlertView, SilenceView } from '../../../../alerts/replies.ts';
+import { send } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import {
   type SilenceValues,
@@ -12,7 +13,7 @@ import {
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { List, send, withDetail } from '../../parts/list.ts';
+import { List, withDetail } from '../../parts/list.ts';
 import { PlanLines } from '../../parts/plan.ts';
 import { Empty } from '../../parts/states.ts';
 import type { Column } from '../../parts/table.ts';
@@ -33,7 +34,7 @@ export function silenceAction(
     command: (values) => silenceChange(values).command,
     plan: (values) => h(PlanLines, { lines: silenceLines(values, open) }),
     async run(values) {
-      const silence = await send<SilenceView>(silenceChange(values));
+      const silence = await send(silenceChange(values));
       return `Silenced for ${values.length}: ${silenceScopeText(silence)}.`;
     },
   };
@@ -87,7 +88,7 @@ const COLUMNS: readonly Column<SilenceView>[] = [
 export function Silences(): Content {
   return h(List<SilenceView>, {
     label: 'Silences',
-    result: useApi<readonly SilenceView[]>('/shoal/alert-silences', { on: ['alertSilence'] }),
+    result: useApi('GET /shoal/alert-silences', { on: ['alertSilence'] }),
     columns: COLUMNS,
     keyOf: ({ ID }) => ID,
     textsOf: (silence) => [silenceScopeText(silence), silence.Author, silence.Comment],

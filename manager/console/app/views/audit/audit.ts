@@ -1,6 +1,6 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { AuditView } from '../../../../access/audit/routes.ts';
+import type { AuditView } from '#proto/api/observing.ts';
 import { address, setQuery } from '../../client/address.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf, type Query, queryText } from '../../model/address.ts';
@@ -88,7 +88,7 @@ function records({ Records, More, Unanswered }: AuditView, filters: AuditFilters
 export function Audit({ query }: ViewProps): Content {
   const filters = auditFilters(query);
   const search = queryText(filters);
-  const result = useApi<AuditView>(`/shoal/audit${search}`, { everyMs: RELOAD_MS });
+  const result = useApi('GET /shoal/audit', { query: filters, everyMs: RELOAD_MS });
   const actions = html`
     ${search !== '' && html`<a class="button quiet" href=${hrefOf(['audit'])}>Clear filters</a>`}
     ${h(Choice, { label: 'Period', options: PERIODS, value: query.since ?? '', onChange: (since) => setQuery({ since, until: undefined }) })}`;

@@ -1,7 +1,6 @@
 import { h } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { LoadView } from '../../../../history/replies.ts';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
+import type { LoadView, ServiceStatusView } from '#proto/api/observing.ts';
 import { useParameter } from '../../client/address.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -22,11 +21,6 @@ import { FirstStack } from '../overview/first-stack.ts';
 interface Row extends ServiceStatusView {
   readonly image: string;
   readonly load: LoadView;
-}
-
-interface ServiceJson {
-  readonly ID: string;
-  readonly Spec: { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } };
 }
 
 const SHOWN = [
@@ -68,7 +62,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 function useRows(): readonly Row[] | undefined {
   const services = useStatus()?.Services;
-  const specs = useApi<readonly ServiceJson[]>('/services', { on: ['service'] }).data;
+  const specs = useApi('GET /services', { on: ['service'] }).data;
   const load = useLoad();
   return useMemo(() => {
     const images = new Map(

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { StackView } from '../../../../api/deployments/json.ts';
+import type { StackView } from '#proto/api/stacks.ts';
 import { useParameter } from '../../client/address.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -62,7 +62,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 export function Stacks(): Content {
   const states = new Map(stacksOf(useStatus()?.Services ?? []).map(({ name, state }) => [name, state]));
-  const stacks = useApi<readonly StackView[]>('/shoal/stacks', { on: ['deployment', 'service', 'task'] });
+  const stacks = useApi('GET /shoal/stacks', { on: ['deployment', 'service', 'task'] });
   const [filter, setFilter] = useParameter('q');
   const list = (all: readonly StackView[]): Content => {
     if (all.length === 0) return h(FirstStack, {});

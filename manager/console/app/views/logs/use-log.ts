@@ -1,15 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { FoundLine } from '#proto/types/log-search.ts';
-import { type ApiError, asApiError, jsonLines } from '../../client/api.ts';
-import {
-  EMPTY_LOG,
-  type Log,
-  type LogEntry,
-  type LogSearch,
-  logsPath,
-  shownLog,
-  withEntries,
-} from '../../model/logs.ts';
+import type { ApiError } from '#proto/api/client.ts';
+import { asApiError, jsonLines } from '../../client/api.ts';
+import { EMPTY_LOG, type Log, type LogSearch, logsQuery, shownLog, withEntries } from '../../model/logs.ts';
 
 /** `log` is absent until the first search has ended. */
 interface LogState {
@@ -55,10 +47,10 @@ async function keepReading(
     const isFirst = known === undefined;
     try {
       let log = known ?? EMPTY_LOG;
-      for await (const entries of jsonLines<LogEntry<FoundLine>>(
-        logsPath(search, Date.now(), known),
+      for await (const entries of jsonLines('GET /shoal/logs', {
+        query: logsQuery(search, Date.now(), known),
         signal,
-      )) {
+      })) {
         log = withEntries(log, entries, search.tail + (search.skip ?? 0));
         if (isFirst) continue;
         known = log;

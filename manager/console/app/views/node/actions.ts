@@ -1,14 +1,16 @@
 import { h } from 'preact';
-import { apiPath, request } from '../../client/api.ts';
+import { type Prepared, prepared } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+import { request, send } from '../../client/api.ts';
 import { commandLine } from '../../model/format.ts';
 import { availabilityCommand, joinCommand, joinTokenCommand } from '../../model/node/commands.ts';
-import { type Availability, type NodeJson, summaryOf } from '../../model/node/node.ts';
+import { type Availability, summaryOf } from '../../model/node/node.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Command } from '../../parts/command.ts';
 import { Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import type { IconName } from '../../parts/icon.ts';
-import { type PlannedRequest, planOf } from '../../parts/plan.ts';
+import { planOf } from '../../parts/plan.ts';
 import { Notice } from '../../parts/states.ts';
 
 interface Change {
@@ -62,18 +64,20 @@ function availabilityAction(node: NodeJson, ref: string, { to, verb, effect, res
     command: () => availabilityCommand(ref, to),
     plan: async (_, signal) => planOf([await updateOf(node.ID, to)], signal, [effect]),
     run: async () => {
-      const { method, path, body } = await updateOf(node.ID, to);
-      await request(method, path, { body });
+      await send(await updateOf(node.ID, to));
       return `${name} ${result}`;
     },
   };
 }
 
 /** Reads the node again: an update needs its newest version, and must keep labels that were set meanwhile. */
-async function updateOf(id: string, Availability: Availability): Promise<PlannedRequest> {
-  const { Spec, Version } = await request<NodeJson>('GET', apiPath`/nodes/${id}`);
-  const path = apiPath`/nodes/${id}/update?version=${Version.Index}`;
-  return { method: 'POST', path, body: { ...Spec, Availability } };
+async function updateOf(id: string, Availability: Availability): Promise<Prepared> {
+  const { Spec, Version } = await request('GET /nodes/{id}', { id });
+  return prepared('POST /nodes/{id}/update', {
+    id,
+    query: { version: Version.Index },
+    body: { ...Spec, Availability },
+  });
 }
 
 interface Join {
@@ -108,10 +112,10 @@ export function joinButton(): Content {
 }
 
 async function joinHint(role: string): Promise<Content> {
-  const filters = JSON.stringify({ role: ['manager'] });
+  const filters = { role: ['manager'] };
   const [{ JoinTokens }, managers] = await Promise.all([
-    request<{ readonly JoinTokens: { readonly Worker: string; readonly Manager: string } }>('GET', '/swarm'),
-    request<readonly NodeJson[]>('GET', apiPath`/nodes?filters=${filters}`),
+    request('GET /swarm'),
+    request('GET /nodes', { query: { filters } }),
   ]);
   const address = managers.find(({ ManagerStatus }) => ManagerStatus?.Leader)?.ManagerStatus?.Addr;
   if (address === undefined) throw new Error('no manager leads, so no node can join now');

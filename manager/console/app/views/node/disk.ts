@@ -1,15 +1,8 @@
 import { h } from 'preact';
-import {
-  type ClusterDisks,
-  DISK_PART_NAMES,
-  DISK_PARTS,
-  type DiskItem,
-  type DiskUsage,
-} from '#proto/types/disk-usage.ts';
-import { apiPath } from '../../client/api.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+import { DISK_PART_NAMES, DISK_PARTS, type DiskItem, type DiskUsage } from '#proto/api/node.ts';
 import { useApi } from '../../client/use-api.ts';
 import { bytesText } from '../../model/format.ts';
-import type { NodeJson } from '../../model/node/node.ts';
 import { Card } from '../../parts/card.ts';
 import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -32,7 +25,7 @@ const COLUMNS: readonly Column<DiskItem>[] = [
 
 /** The node walks through its files for this, so it is asked only once. */
 export function NodeDisk({ node }: { readonly node: NodeJson }): Content {
-  const disks = useApi<ClusterDisks>(apiPath`/shoal/disks?node=${node.ID}`);
+  const disks = useApi('GET /shoal/disks', { query: { node: node.ID } });
   return loaded(disks, ({ Nodes: [disk], Missing: [missing] }) =>
     disk
       ? [partsCard(disk), largestCard(disk)]

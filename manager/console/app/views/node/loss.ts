@@ -1,12 +1,13 @@
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { PlanView } from '../../../../api/plan.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+import type { PlanView } from '#proto/api/plans.ts';
 import { asApiError, request } from '../../client/api.ts';
 import type { Loading } from '../../client/use-api.ts';
 import { commandLine } from '../../model/format.ts';
 import { whatIfCommand } from '../../model/node/commands.ts';
 import { type Fate, lossOf } from '../../model/node/loss.ts';
-import { type NodeJson, summaryOf } from '../../model/node/node.ts';
+import { summaryOf } from '../../model/node/node.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
@@ -36,8 +37,8 @@ function Forecast({ node }: { readonly node: NodeJson }): Content {
   useEffect(() => {
     const ended = new AbortController();
     setPlan({});
-    request<PlanView>('POST', '/shoal/plan', { body: { NodesDown: [node.ID] }, signal: ended.signal }).then(
-      (data) => setPlan({ data }),
+    request('POST /shoal/plan', { body: { NodesDown: [node.ID] }, signal: ended.signal }).then(
+      (data) => setPlan({ data: data as PlanView }),
       (error: unknown) => ended.signal.aborted || setPlan({ error: asApiError(error) }),
     );
     return () => ended.abort();

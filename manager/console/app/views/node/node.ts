@@ -1,9 +1,9 @@
 import { h } from 'preact';
-import { apiPath } from '../../client/api.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf } from '../../model/address.ts';
-import { type NodeJson, summaryOf } from '../../model/node/node.ts';
+import { summaryOf } from '../../model/node/node.ts';
 import { Badge } from '../../parts/badge.ts';
 import type { Content } from '../../parts/html.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
@@ -23,7 +23,7 @@ const TABS = [
 
 /** `name` is a node's name or its id. */
 export function NodePage({ name, query }: ViewProps): Content {
-  const result = useApi<NodeJson>(apiPath`/nodes/${name}`, { on: ['node'] });
+  const result = useApi('GET /nodes/{id}', { id: name, on: ['node'] });
   const summary = result.data && summaryOf(result.data);
   const page = {
     title: summary?.name ?? name,
@@ -42,5 +42,5 @@ export function NodePage({ name, query }: ViewProps): Content {
 }
 
 function NodeCharts({ node }: { readonly node: NodeJson }): Content {
-  return h(LoadCharts, { path: apiPath`/shoal/history/nodes/${node.ID}` });
+  return h(LoadCharts, { kind: 'node', id: node.ID });
 }

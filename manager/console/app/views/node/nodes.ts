@@ -6,7 +6,6 @@ import { useLoad } from '../../client/use-load.ts';
 import { counted } from '../../model/format.ts';
 import {
   isNodeMatch,
-  type NodeJson,
   type NodeRow,
   nodeRows,
   RESOURCES,
@@ -63,7 +62,7 @@ function usageColumn(resource: Resource): Column<NodeRow> {
 
 export function Nodes(): Content {
   const [filter, setFilter] = useParameter('q');
-  const nodes = useApi<readonly NodeJson[]>('/nodes', { on: ['node'] });
+  const nodes = useApi('GET /nodes', { on: ['node'] });
   const load = useLoad();
   const all = useMemo(() => nodeRows(nodes.data ?? [], load?.Nodes ?? []), [nodes.data, load]);
   const states = [...Map.groupBy(all, ({ state }) => state.text)].map(

@@ -1,16 +1,16 @@
 import { h } from 'preact';
-import type { VolumeView } from '../../../../api/volumes/replies.ts';
-import type { LoadView } from '../../../../history/replies.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+import type { LoadView } from '#proto/api/observing.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { useParameter } from '../../client/address.ts';
-import { apiPath } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { useLoad } from '../../client/use-load.ts';
 import { objectHref } from '../../model/address.ts';
 import { bytesText } from '../../model/format.ts';
 import { volumeState } from '../../model/lists/volumes.ts';
-import { type NodeJson, RESOURCES, type Resource, summaryOf, usageOf } from '../../model/node/node.ts';
-import { type TaskJson, type TaskRow, taskRows } from '../../model/node/tasks.ts';
+import { RESOURCES, type Resource, summaryOf, usageOf } from '../../model/node/node.ts';
+import { type TaskRow, taskRows } from '../../model/node/tasks.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Card, Facts } from '../../parts/card.ts';
 import { Choice } from '../../parts/field.ts';
@@ -84,8 +84,8 @@ function factsOf(node: NodeJson): Record<string, Content> {
 function Tasks({ node }: { readonly node: NodeJson }): Content {
   const [shown, setShown] = useParameter('tasks', 'current');
   const services = useStatus()?.Services;
-  const filters = JSON.stringify({ node: [node.ID] });
-  const tasks = useApi<readonly TaskJson[]>(apiPath`/tasks?filters=${filters}`, { on: ['task'] });
+  const filters = { node: [node.ID] };
+  const tasks = useApi('GET /tasks', { query: { filters }, on: ['task'] });
   const table = loaded(services ? tasks : {}, (all) =>
     h(Table<TaskRow>, {
       label: 'Tasks',
@@ -108,7 +108,7 @@ function Tasks({ node }: { readonly node: NodeJson }): Content {
 
 function Volumes({ node }: { readonly node: NodeJson }): Content {
   const { name } = summaryOf(node);
-  const volumes = useApi<readonly VolumeView[]>('/shoal/volumes', { on: ['volume', 'node'] });
+  const volumes = useApi('GET /shoal/volumes', { on: ['volume', 'node'] });
   const itemsOf = (volume: VolumeView): Content[] => {
     const item = (mark: Content, bytes: number | undefined): Content => html`
       <li class="row">

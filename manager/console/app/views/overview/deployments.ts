@@ -1,7 +1,5 @@
 import { h } from 'preact';
-import type { DeploymentStatusView as Progress } from '../../../../api/deployments/json.ts';
-import type { DeploymentStatusView } from '../../../../status/replies.ts';
-import { apiPath } from '../../client/api.ts';
+import type { DeploymentSummaryView } from '#proto/api/observing.ts';
 import { useApi } from '../../client/use-api.ts';
 import { objectHref } from '../../model/address.ts';
 import { deploymentState } from '../../model/tones.ts';
@@ -16,7 +14,7 @@ const SHOWN_MAX = 4;
 export function Deployments({
   deployments,
 }: {
-  readonly deployments: readonly DeploymentStatusView[];
+  readonly deployments: readonly DeploymentSummaryView[];
 }): Content {
   const items = deployments
     .slice(0, SHOWN_MAX)
@@ -29,8 +27,10 @@ export function Deployments({
   );
 }
 
-function Deployment({ Stack, Number: number, Stage }: DeploymentStatusView): Content {
-  const { data } = useApi<Progress>(apiPath`/shoal/stacks/${Stack}/deployments/${number}`, {
+function Deployment({ Stack, Number: number, Stage }: DeploymentSummaryView): Content {
+  const { data } = useApi('GET /shoal/stacks/{name}/deployments/{number}', {
+    name: Stack,
+    number,
     on: ['deployment', 'task'],
   });
   const sum = (key: 'Ready' | 'Desired'): number =>

@@ -1,6 +1,5 @@
 import { h } from 'preact';
-import type { ClusterLoadView } from '../../../../history/replies.ts';
-import type { StatusView } from '../../../../status/replies.ts';
+import type { ClusterLoadView, StatusView } from '#proto/api/observing.ts';
 import { bytesText, counted, numberText } from '../../model/format.ts';
 import { capacityOf, type Use } from '../../model/overview/summary.ts';
 import { type Content, html } from '../../parts/html.ts';

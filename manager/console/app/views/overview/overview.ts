@@ -1,5 +1,4 @@
 import { h } from 'preact';
-import type { ClusterLoadView } from '../../../../history/replies.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { clusterState } from '../../model/overview/summary.ts';
@@ -22,7 +21,7 @@ function loadEveryMs(nodes: number): number {
 export function Overview(): Content {
   const status = useStatus();
   const everyMs = loadEveryMs(status?.Nodes.length ?? 0);
-  const load = useApi<ClusterLoadView>(status && '/shoal/load', { everyMs }).data;
+  const load = useApi('GET /shoal/load', { isWanted: status !== undefined, everyMs }).data;
   if (status === undefined) return h(Page, { title: 'Overview' }, h(Skeleton, {}));
   const { Problems: problems, Deployments: deployments, Services: services } = status;
   const isEmpty = services.length === 0 && deployments.length === 0;

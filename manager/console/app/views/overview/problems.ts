@@ -1,6 +1,6 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ProblemView } from '../../../../status/replies.ts';
+import type { ProblemView } from '#proto/api/observing.ts';
 import { counted } from '../../model/format.ts';
 import { problemHref } from '../../model/overview/summary.ts';
 import { Button } from '../../parts/button.ts';

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { counted } from '../../model/format.ts';
 import { healthRank, type StackSummary, stacksOf, tasksText } from '../../model/overview/summary.ts';

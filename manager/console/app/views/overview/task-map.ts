@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { ClusterLoadView, LoadView } from '../../../../history/replies.ts';
+import type { ClusterLoadView, LoadView } from '#proto/api/observing.ts';
 import { useParameter } from '../../client/address.ts';
 import { useLive } from '../../client/live.ts';
 import { objectHref } from '../../model/address.ts';

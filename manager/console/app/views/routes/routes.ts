@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import type { CertificateView } from '../../../../api/certificates/view.ts';
-import type { RouteView } from '../../../../api/ingress/json.ts';
+import type { CertificateView, RouteView } from '#proto/api/ingress.ts';
+import { send } from '../../client/api.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { counted } from '../../model/format.ts';
@@ -17,7 +17,7 @@ import { type Action, ActionButton } from '../../parts/action.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { List, ListFilter, muted, objectLinks, send, withData, withDetail } from '../../parts/list.ts';
+import { List, ListFilter, muted, objectLinks, withData, withDetail } from '../../parts/list.ts';
 import { Page } from '../../parts/page.ts';
 import { PlanLines } from '../../parts/plan.ts';
 import { Empty, Notice } from '../../parts/states.ts';
@@ -107,10 +107,7 @@ function problems(rows: readonly RouteRow[]): Content {
 }
 
 export function Routes(): Content {
-  const routes = useApi<readonly RouteView[]>('/shoal/routes', {
-    on: ['service', 'certificate', 'node'],
-    everyMs: RELOAD_MS,
-  });
+  const routes = useApi('GET /shoal/routes', { on: ['service', 'certificate', 'node'], everyMs: RELOAD_MS });
   const result = withData(routes, routeRows);
   const projectOf = useProjectOf('Services');
   const renew = ({ route, host }: RouteRow): Content => {

@@ -1,7 +1,6 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { UseView } from '../../../../api/convert/secret-or-config-use.ts';
-import { apiPath } from '../../client/api.ts';
+import type { UseView } from '#proto/api/services.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { configText } from '../../model/lists/secrets.ts';
@@ -20,7 +19,7 @@ function ConfigData({
   readonly config: UseView;
   readonly onClose: () => void;
 }): Content {
-  const result = useApi<{ readonly Spec: { readonly Data?: string } }>(apiPath`/configs/${config.ID}`);
+  const result = useApi('GET /configs/{id}', { id: config.ID });
   const data = loaded(result, ({ Spec }) => {
     const text = configText(Spec.Data ?? '');
     return text === undefined

@@ -1,11 +1,12 @@
 import { h } from 'preact';
-import type { UseView } from '../../../../api/convert/secret-or-config-use.ts';
+import type { UseView } from '#proto/api/services.ts';
+import { send } from '../../client/api.ts';
 import { counted } from '../../model/format.ts';
 import { rotationChange } from '../../model/lists/secrets.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
 import type { Content } from '../../parts/html.ts';
-import { ListFilter, send } from '../../parts/list.ts';
+import { ListFilter } from '../../parts/list.ts';
 import { Page } from '../../parts/page.ts';
 import { planOf } from '../../parts/plan.ts';
 import { Notice } from '../../parts/states.ts';
@@ -44,7 +45,7 @@ function rotation({ Name, OtherUses }: UseView): Action<Values> {
     command: ({ value }) => rotationChange(Name, value).command,
     plan: ({ value }, signal) => planOf([rotationChange(Name, value)], signal),
     async run({ value }) {
-      const { Services } = await send<{ readonly Services: readonly string[] }>(rotationChange(Name, value));
+      const { Services } = await send(rotationChange(Name, value));
       const updates =
         Services.length === 0 ? '' : ` The update of ${counted(Services.length, 'service')} has begun.`;
       return `${Name} has the new value.${updates}`;

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { UseView } from '../../../../api/convert/secret-or-config-use.ts';
+import type { UseView } from '#proto/api/services.ts';
 import { useApi } from '../../client/use-api.ts';
 import { Command } from '../../parts/command.ts';
 import type { Content } from '../../parts/html.ts';
@@ -39,7 +39,7 @@ interface UsesProps {
 export function Uses({ kind, action }: UsesProps): Content {
   return h(List<UseView>, {
     label: kind === 'secret' ? 'Secrets' : 'Configs',
-    result: useApi<readonly UseView[]>(`/shoal/${kind}s`, { on: [kind, 'service'] }),
+    result: useApi(`GET /shoal/${kind}s`, { on: [kind, 'service'] }),
     columns: [...COLUMNS, { heading: 'Actions', kind: 'actions', cell: action }],
     keyOf: ({ ID }) => ID,
     textsOf: ({ Name, Project, Services }) => [Name, Project, ...Services],

@@ -1,7 +1,8 @@
 import { h } from 'preact';
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
-import { apiPath, request } from '../../client/api.ts';
-import { queryText } from '../../model/address.ts';
+import { type Prepared, prepared, type ReplyOf } from '#proto/api/client.ts';
+import type { ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import { request, send } from '../../client/api.ts';
 import { counted } from '../../model/format.ts';
 import {
   type ContainerForm,
@@ -15,7 +16,6 @@ import {
   scaling,
   unforecastLines,
 } from '../../model/service/edits.ts';
-import type { ServiceJson, SpecJson } from '../../model/service/replies.ts';
 import { changesBetween } from '../../model/service/revisions.ts';
 import { canRollBack, isJob } from '../../model/service/summary.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
@@ -29,8 +29,8 @@ import { Progress } from './progress.ts';
 
 interface Update {
   readonly current: ServiceJson;
-  readonly path: string;
-  readonly body: SpecJson;
+  readonly update: Prepared<ReplyOf<'POST /services/{id}/update'>>;
+  readonly body: ServiceSpecJson;
 }
 
 interface Replicas {
@@ -68,11 +68,12 @@ async function updateOf(
   { ID }: ServiceJson,
   { apply, conflict, query }: Omit<Edit, 'command'>,
 ): Promise<Update> {
-  const current = await request<ServiceJson>('GET', apiPath`/services/${ID}`);
+  const current = await request('GET /services/{id}', { id: ID });
   const refusal = conflict?.(current);
   if (refusal !== undefined) throw new Error(refusal);
-  const parameters = queryText({ version: current.Version.Index, registryAuthFrom: 'spec', ...query });
-  return { current, path: apiPath`/services/${ID}/update` + parameters, body: apply(current.Spec) };
+  const [body, version] = [apply(current.Spec), current.Version.Index];
+  const args = { id: ID, query: { version, registryAuthFrom: 'spec', ...query }, body };
+  return { current, body, update: prepared('POST /services/{id}/update', args) };
 }
 
 async function planUpdate(
@@ -80,12 +81,12 @@ async function planUpdate(
   edit: Omit<Edit, 'command'>,
   signal: AbortSignal,
 ): Promise<Content> {
-  const { current, path, body } = await updateOf(service, edit);
+  const { current, update, body } = await updateOf(service, edit);
   const isRollback = edit.query?.['rollback'] !== undefined;
   const after = isRollback ? current.PreviousSpec : body;
   const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
   const own = isRollback ? [] : unforecastLines(current.Spec, body);
-  const forecast = await planOf([{ method: 'POST', path, body }], signal, own);
+  const forecast = await planOf([update], signal, own);
   return html`<div class="column">${changes.length > 0 && h(Differences, { changes })}${forecast}</div>`;
 }
 
@@ -98,10 +99,7 @@ function editing<Values extends object>(
     command: (values) => editOf(values).command,
     plan: (values, signal) => planUpdate(service, editOf(values), signal),
     run: async (values) => {
-      const { path, body } = await updateOf(service, editOf(values));
-      const { Warnings } = await request<{ readonly Warnings: readonly string[] | null }>('POST', path, {
-        body,
-      });
+      const { Warnings } = await send((await updateOf(service, editOf(values))).update);
       return h(Progress, { id: service.ID, warnings: Warnings ?? [] });
     },
   };
@@ -164,9 +162,9 @@ export function restore(service: ServiceJson, { Revision, Spec }: RevisionView):
   return {
     ...{ title: `Restore revision ${Revision} of ${Name}`, confirm: 'Restore', initial: {} },
     command: () => ['shoal', 'service', 'rollback', Name, `${Revision}`],
-    plan: (_, signal) => planUpdate(service, { apply: () => Spec as SpecJson }, signal),
+    plan: (_, signal) => planUpdate(service, { apply: () => Spec as ServiceSpecJson }, signal),
     run: async () => {
-      await request('POST', apiPath`/shoal/services/${service.ID}/rollback?revision=${Revision}`);
+      await request('POST /shoal/services/{id}/rollback', { id: service.ID, query: { revision: Revision } });
       return h(Progress, { id: service.ID });
     },
   };
@@ -183,7 +181,7 @@ export function promote({ ID, Spec }: ServiceJson, others: number): Action {
     command: () => ['shoal', 'service', 'promote', Spec.Name],
     plan: () => h(PlanLines, { lines }),
     run: async () => {
-      await request('POST', apiPath`/shoal/services/${ID}/promote`);
+      await request('POST /shoal/services/{id}/promote', { id: ID });
       return h(Progress, { id: ID });
     },
   };

@@ -1,6 +1,4 @@
 import { h } from 'preact';
-import type { RouteView } from '../../../../api/ingress/json.ts';
-import { apiPath } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { bytesText, numberText } from '../../model/format.ts';
@@ -57,7 +55,7 @@ export function Canary({
   tasks,
 }: ServiceProps & { readonly tasks: readonly TaskRow[] }): Content {
   const { Name } = service.Spec;
-  const hasRoutes = useApi<readonly RouteView[]>(apiPath`/shoal/routes?service=${Name}`).data?.length;
+  const hasRoutes = useApi('GET /shoal/routes', { query: { service: Name } }).data?.length;
   const log = useRequests(hasRoutes && may('logs', project) ? Name : undefined, REQUESTS_COMPARED).data;
   const startedMs = Date.parse(service.UpdateStatus?.StartedAt ?? '');
   const requests = log?.requests.filter(({ time }) => Date.parse(time) >= startedMs) ?? [];

@@ -1,9 +1,7 @@
-import type { ServiceLoadView } from '../../../../api/load.ts';
-import type { ServiceExplanation } from '../../../../orchestrator/explain/service.ts';
-import { apiPath } from '../../client/api.ts';
+import type { ServiceJson, TaskJson } from '#proto/api/docker.ts';
+import type { ServiceExplanation, ServiceLoadView } from '#proto/api/services.ts';
 import { useStatus } from '../../client/live.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
-import type { ServiceJson, TaskJson } from '../../model/service/replies.ts';
 import { type TaskRow, taskRows } from '../../model/service/tasks.ts';
 
 /** What every tab of a service gets. */
@@ -23,15 +21,15 @@ interface ServiceTasks {
 export const MEASURED_EVERY_MS = 10_000;
 
 export function useTaskList({ ID }: ServiceJson): Loading<readonly TaskJson[]> {
-  return useApi(apiPath`/tasks?filters=${JSON.stringify({ service: [ID] })}`, { on: ['task'] });
+  return useApi('GET /tasks', { query: { filters: { service: [ID] } }, on: ['task'] });
 }
 
 /** Returns the tasks of a service with their reasons and their load. */
 export function useServiceTasks(service: ServiceJson): ServiceTasks {
   const { data, error } = useTaskList(service);
-  const path = apiPath`/shoal/services/${service.ID}`;
-  const explained = useApi<ServiceExplanation>(`${path}/explain`, { on: ['task', 'node', 'service'] });
-  const load = useApi<ServiceLoadView>(`${path}/load`, { everyMs: MEASURED_EVERY_MS }).data;
+  const id = service.ID;
+  const explained = useApi('GET /shoal/services/{id}/explain', { id, on: ['task', 'node', 'service'] });
+  const load = useApi('GET /shoal/services/{id}/load', { id, everyMs: MEASURED_EVERY_MS }).data;
   const nodes = new Map(useStatus()?.Nodes.map(({ ID, Name }) => [ID, Name]));
   const facts = { service: service.Spec.Name, nodes, explanation: explained.data, load };
   const isComplete = data !== undefined && (explained.data ?? explained.error) !== undefined;

@@ -1,8 +1,7 @@
 import { h } from 'preact';
-import type { ChartView } from '../../../../history/replies.ts';
+import type { ChartView } from '#proto/api/observing.ts';
 import { useParameter } from '../../client/address.ts';
 import { useApi } from '../../client/use-api.ts';
-import { queryText } from '../../model/address.ts';
 import { loadCharts } from '../../model/service/charts.ts';
 import { Card } from '../../parts/card.ts';
 import { Chart, type Mark } from '../../parts/chart.ts';
@@ -11,8 +10,8 @@ import { type Content, html } from '../../parts/html.ts';
 import { Empty, loaded, Notice } from '../../parts/states.ts';
 
 interface LoadChartsProps {
-  /** A route below /shoal/history. */
-  readonly path: string;
+  readonly kind: 'service' | 'node';
+  readonly id: string;
   readonly marks?: readonly Mark[];
   /** Tells what the marks mean. */
   readonly legend?: Content;
@@ -24,9 +23,9 @@ const RANGES = ['15m', DEFAULT_RANGE, '6h', '24h', '7d', '30d'];
 const RELOAD_MS = 30_000;
 
 /** The past load of a service or a node, in the time range of the address. */
-export function LoadCharts({ path, marks = [], legend }: LoadChartsProps): Content {
+export function LoadCharts({ kind, id, marks = [], legend }: LoadChartsProps): Content {
   const [since, setSince] = useParameter('since', DEFAULT_RANGE);
-  const result = useApi<ChartView>(path + queryText({ since }), { everyMs: RELOAD_MS });
+  const result = useApi(`GET /shoal/history/${kind}s/{id}`, { id, query: { since }, everyMs: RELOAD_MS });
   return html`
     <div class="row">
       ${legend}<span class="end" />

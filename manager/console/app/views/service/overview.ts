@@ -1,10 +1,10 @@
 import { h } from 'preact';
-import type { ServiceLoadView } from '../../../../api/load.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { ServiceLoadView } from '#proto/api/services.ts';
 import { useStatus } from '../../client/live.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { bytesText, commandLine, numberText } from '../../model/format.ts';
-import type { ServiceJson } from '../../model/service/replies.ts';
 import { modeText, problemsOf, resourcesText, updateState } from '../../model/service/summary.ts';
 import { lastFailed, type TaskRow } from '../../model/service/tasks.ts';
 import { Badge } from '../../parts/badge.ts';

@@ -1,11 +1,9 @@
 import { h } from 'preact';
-import type { RolloutView } from '../../../../api/revisions/rollout.ts';
-import { apiPath } from '../../client/api.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { counted } from '../../model/format.ts';
 import { awaitedRun, changeState, tellingTasks } from '../../model/service/progress.ts';
-import type { ServiceJson } from '../../model/service/replies.ts';
 import { runState } from '../../model/service/runs.ts';
 import { isJob, updateState } from '../../model/service/summary.ts';
 import { Badge } from '../../parts/badge.ts';
@@ -21,7 +19,7 @@ interface ProgressProps {
 
 /** The manager answers when it has stored a change. This shows what then comes of it. */
 export function Progress({ id, warnings = [] }: ProgressProps): Content {
-  const result = useApi<ServiceJson>(apiPath`/services/${id}`, { on: ['service'] });
+  const result = useApi('GET /services/{id}', { id, on: ['service'] });
   return html`
     <p>The change is stored. The cluster carries it out, also if you close this.</p>
     ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
@@ -33,9 +31,7 @@ function Effects({ service }: { readonly service: ServiceJson }): Content {
   const { tasks = [], rows } = useServiceTasks(service);
   const update = updateState(service);
   const run = isJob(service.Spec) && awaitedRun(service, tasks);
-  const rollout = useApi<RolloutView>(apiPath`/shoal/services/${service.ID}/rollout`, {
-    on: ['service', 'task'],
-  });
+  const rollout = useApi('GET /shoal/services/{id}/rollout', { id: service.ID, on: ['service', 'task'] });
   const reasons = tellingTasks(rollout.data ?? {}, rows.data ?? []).map(
     ({ name, state, reason }) => html`<p>${name} ${h(Badge, state)} <span class="muted">${reason}</span></p>`,
   );

@@ -1,10 +1,8 @@
 import { h } from 'preact';
-import type { RouteView } from '../../../../api/ingress/json.ts';
-import { apiPath } from '../../client/api.ts';
+import type { RequestJson } from '#proto/api/ingress.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { numberText } from '../../model/format.ts';
-import type { RequestJson } from '../../model/service/replies.ts';
 import type { TaskRow } from '../../model/service/tasks.ts';
 import { answerState, type RequestPath, requestPaths, type Stop } from '../../model/service/traffic.ts';
 import { Badge } from '../../parts/badge.ts';
@@ -34,7 +32,8 @@ const COLUMNS: readonly Column<Row>[] = [
 /** The ways on which requests reach the tasks, and the last ones that did. */
 export function RequestsTab({ service, project }: ServiceProps): Content {
   const { Name } = service.Spec;
-  const routes = useApi<readonly RouteView[]>(apiPath`/shoal/routes?service=${Name}`, {
+  const routes = useApi('GET /shoal/routes', {
+    query: { service: Name },
     on: ['service', 'task', 'certificate'],
   });
   const { rows } = useServiceTasks(service);

@@ -1,6 +1,4 @@
 import { h } from 'preact';
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
-import { apiPath } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import { outcomeState, type RevisionRow, revisionRows } from '../../model/service/revisions.ts';
 import { ActionButton } from '../../parts/action.ts';
@@ -15,9 +13,7 @@ import type { ServiceProps } from './context.ts';
 
 /** The specs that the service has had, each with what it has changed. */
 export function RevisionsTab(props: ServiceProps): Content {
-  const result = useApi<readonly RevisionView[]>(apiPath`/shoal/services/${props.service.ID}/revisions`, {
-    on: ['service'],
-  });
+  const result = useApi('GET /shoal/services/{id}/revisions', { id: props.service.ID, on: ['service'] });
   return loaded(result, (revisions) => revisionRows(revisions).map((row) => revisionCard(row, props)));
 }
 

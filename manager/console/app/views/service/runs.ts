@@ -1,6 +1,4 @@
 import { h } from 'preact';
-import type { ScheduleView } from '../../../../orchestrator/schedules/view.ts';
-import { apiPath } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { objectHref } from '../../model/address.ts';
@@ -31,7 +29,8 @@ export function RunsTab(props: ServiceProps): Content {
 }
 
 function ScheduledRuns(props: ServiceProps): Content {
-  const result = useApi<ScheduleView>(apiPath`/shoal/services/${props.service.ID}/schedule`, {
+  const result = useApi('GET /shoal/services/{id}/schedule', {
+    id: props.service.ID,
     on: ['service', 'task'],
   });
   return loaded(result, ({ Schedule, TimeZone, Suspended, Next, Runs }) => {

@@ -1,12 +1,11 @@
 import { type ComponentType, h } from 'preact';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
-import { apiPath } from '../../client/api.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { ServiceStatusView } from '#proto/api/observing.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { counted } from '../../model/format.ts';
-import type { ServiceJson } from '../../model/service/replies.ts';
 import { imageText, isJob } from '../../model/service/summary.ts';
 import { serviceState } from '../../model/tones.ts';
 import { Badge } from '../../parts/badge.ts';
@@ -46,7 +45,7 @@ const TABS: readonly Tab[] = [
 const SERVICES = { label: 'Services', href: hrefOf(['services']) };
 
 export function Service({ name, query }: ViewProps): Content {
-  const result = useApi<ServiceJson>(apiPath`/services/${name}`, { on: ['service'] });
+  const result = useApi('GET /services/{id}', { id: name, on: ['service'] });
   const status = useStatus()?.Services.find(({ ID }) => ID === result.data?.ID);
   if (result.error?.status === 404) return h(Removed, { name, query });
   if (result.data !== undefined && status !== undefined) return existing(result.data, status, query['tab']);

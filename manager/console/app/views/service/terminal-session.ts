@@ -1,6 +1,7 @@
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
-import { apiPath, asApiError, request } from '../../client/api.ts';
+import { prepared } from '#proto/api/client.ts';
+import { asApiError, request } from '../../client/api.ts';
 import { socketUrl } from '../../client/session.ts';
 
 interface TerminalOpts {
@@ -27,11 +28,8 @@ export async function runInTerminal(
     ...{ Cmd: words, Env: ['TERM=xterm-256color'], Tty: true, ConsoleSize: [terminal.rows, terminal.cols] },
     ...{ AttachStdin: true, AttachStdout: true, AttachStderr: true },
   };
-  const { Id } = await request<{ readonly Id: string }>('POST', apiPath`/containers/${taskId}/exec`, {
-    body,
-    signal,
-  });
-  const socket = new WebSocket(socketUrl(apiPath`/shoal/exec/${Id}/ws`));
+  const { Id } = await request('POST /containers/{id}/exec', { id: taskId, body, signal });
+  const socket = new WebSocket(socketUrl(prepared('GET /shoal/exec/{id}/ws', { id: Id }).path));
   signal.addEventListener('abort', () => socket.close());
   showOutput(socket, terminal);
   socket.addEventListener('open', () => {
@@ -49,9 +47,7 @@ export async function runInTerminal(
 async function exitCodeOf(id: string, signal: AbortSignal): Promise<number> {
   const lost = (cause: string): Error =>
     new Error(`The connection was lost (${cause}). Close this terminal, and open another.`);
-  const { ExitCode } = await request<{ readonly ExitCode: number | null }>('GET', apiPath`/exec/${id}/json`, {
-    signal,
-  }).catch((error: unknown) => {
+  const { ExitCode } = await request('GET /exec/{id}/json', { id, signal }).catch((error: unknown) => {
     throw lost(asApiError(error).message);
   });
   if (ExitCode === null) throw lost('the command had not ended');
@@ -109,7 +105,7 @@ function sendInput(terminal: Terminal, socket: WebSocket): void {
 function sendSizes(terminal: Terminal, id: string): void {
   let sent: Promise<unknown> = Promise.resolve();
   const send = (): Promise<unknown> =>
-    request('POST', apiPath`/exec/${id}/resize?h=${terminal.rows}&w=${terminal.cols}`);
+    request('POST /exec/{id}/resize', { id, query: { h: terminal.rows, w: terminal.cols } });
   terminal.onResize(() => {
     sent = sent.then(send).catch(() => undefined);
   });

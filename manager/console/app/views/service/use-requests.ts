@@ -1,8 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
-import { apiPath, asApiError, jsonLines } from '../../client/api.ts';
+import type { RequestJson } from '#proto/api/ingress.ts';
+import { asApiError, jsonLines } from '../../client/api.ts';
 import type { Loading } from '../../client/use-api.ts';
-import type { LogEntry } from '../../model/logs.ts';
-import type { RequestJson } from '../../model/service/replies.ts';
 import { MEASURED_EVERY_MS } from './context.ts';
 
 interface Requests {
@@ -20,7 +19,7 @@ export function useRequests(name: string | undefined, count: number): Loading<Re
     const ended = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     const load = async (): Promise<void> => {
-      const result = await read(apiPath`/shoal/access-log?name=${name}&tail=${count}`, ended.signal);
+      const result = await read({ name, tail: count }, ended.signal);
       if (ended.signal.aborted) return;
       setState(result);
       timer = setTimeout(load, MEASURED_EVERY_MS);
@@ -34,9 +33,9 @@ export function useRequests(name: string | undefined, count: number): Loading<Re
   return state;
 }
 
-async function read(path: string, signal: AbortSignal): Promise<Loading<Requests>> {
+async function read(query: { name: string; tail: number }, signal: AbortSignal): Promise<Loading<Requests>> {
   try {
-    const entries = (await Array.fromAsync(jsonLines<LogEntry<RequestJson>>(path, signal))).flat();
+    const entries = (await Array.fromAsync(jsonLines('GET /shoal/access-log', { query, signal }))).flat();
     const warnings = entries.flatMap((entry) =>
       'time' in entry ? [] : 'error' in entry ? entry.error : entry.warning,
     );

@@ -1,10 +1,8 @@
 import { h } from 'preact';
-import type { AbortedView, DeploymentStatusView } from '../../../../api/deployments/json.ts';
+import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import { changeLines } from '../../../../api/plans/stack-plan-lines.ts';
-import type { RollbackPlanView, StackRollbackView } from '../../../../api/revisions/stack-history.ts';
 import { formatProblem } from '../../../../control/deployments/problems.ts';
-import { apiPath, request } from '../../client/api.ts';
-import { queryText } from '../../model/address.ts';
+import { request } from '../../client/api.ts';
 import { counted } from '../../model/format.ts';
 import { abortCommand, rollBackCommand } from '../../model/stack/commands.ts';
 import { abortLines } from '../../model/stack/deployments.ts';
@@ -31,7 +29,7 @@ export function abortButton(stack: string, project: string | undefined, numbers:
 }
 
 function rollBack(stack: string, number: number | undefined): Action {
-  const path = apiPath`/shoal/stacks/${stack}/rollback`;
+  const line = 'POST /shoal/stacks/{name}/rollback';
   // What the plan has shown is restored, and only once, also if the request is repeated after a lost reply.
   const query = { deployment: number, 'request-id': crypto.randomUUID() };
   return {
@@ -40,8 +38,8 @@ function rollBack(stack: string, number: number | undefined): Action {
     initial: {},
     command: () => rollBackCommand(stack, number),
     plan: async (_, signal) => {
-      const dryRun = queryText({ deployment: number, 'dry-run': 1 });
-      const plan = await request<RollbackPlanView>('POST', path + dryRun, { signal });
+      const dryRun = { deployment: number, 'dry-run': true };
+      const plan = (await request(line, { name: stack, query: dryRun, signal })) as RollbackPlanView;
       if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('; '));
       if (plan.Unchanged) throw new Error(`${stack} already runs as after deployment ${plan.Restores}`);
       query.deployment = plan.Restores;
@@ -50,7 +48,7 @@ function rollBack(stack: string, number: number | undefined): Action {
         <p>The services get the settings of deployment ${plan.Restores}. The data in volumes stays as it is.</p>
         ${h(PlanLines, { lines: changeLines(plan), warnings })}`;
     },
-    run: async () => rollBackText(await request('POST', path + queryText(query))),
+    run: async () => rollBackText((await request(line, { name: stack, query })) as StackRollbackView),
   };
 }
 
@@ -63,7 +61,6 @@ function rollBackText({ Deployment, Restores, Services, Warnings }: StackRollbac
 }
 
 function abort(stack: string, numbers: readonly number[]): Action {
-  const path = apiPath`/shoal/stacks/${stack}`;
   return {
     title: `Abort the deployment of ${stack}`,
     confirm: 'Abort',
@@ -72,14 +69,14 @@ function abort(stack: string, numbers: readonly number[]): Action {
     command: () => abortCommand(stack),
     plan: async (_, signal) => {
       const progresses = numbers.map((number) =>
-        request<DeploymentStatusView>('GET', `${path}/deployments/${number}`, { signal }),
+        request('GET /shoal/stacks/{name}/deployments/{number}', { name: stack, number, signal }),
       );
       const running = (await Promise.all(progresses)).filter(({ Result }) => Result === undefined);
       if (running.length === 0) throw new Error(`the deployment of ${stack} has ended meanwhile`);
       return h(PlanLines, { lines: running.flatMap(abortLines) });
     },
     run: async () => {
-      const { Deployments } = await request<AbortedView>('POST', `${path}/abort`);
+      const { Deployments } = await request('POST /shoal/stacks/{name}/abort', { name: stack });
       return `Deployment ${Deployments.join(', ')} is aborted, and its services are going back.`;
     },
   };

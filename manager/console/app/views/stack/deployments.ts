@@ -1,10 +1,8 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
-import type { DeploymentStatusView } from '../../../../api/deployments/json.ts';
-import type { RevisionView } from '../../../../api/revisions/revisions.ts';
-import type { DeploymentView } from '../../../../api/revisions/stack-history.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import type { DeploymentStatusView, DeploymentView } from '#proto/api/stacks.ts';
 import { useParameter } from '../../client/address.ts';
-import { apiPath } from '../../client/api.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { objectHref } from '../../model/address.ts';
@@ -95,9 +93,11 @@ function Cause({
   progress,
 }: DetailProps & { readonly progress: DeploymentStatusView | undefined }): Content {
   const { Service, Task, Node } = progress?.Failure ?? {};
-  const path = apiPath`/shoal/stacks/${stack}/deployments/${deployment.Deployment}/log`;
   const isReadable = Task !== undefined && may('logs', project);
-  const log = useApi<{ readonly Lines: readonly string[] }>(isReadable ? path : undefined, {
+  const log = useApi('GET /shoal/stacks/{name}/deployments/{number}/log', {
+    name: stack,
+    number: deployment.Deployment,
+    isWanted: isReadable,
     on: ['deployment'],
   });
   const node = Node && html` on <a href=${objectHref('node', Node)}>${Node}</a>`;
@@ -136,8 +136,10 @@ function Change({
   isFirst,
 }: DeploymentView['Changed'][number] & { readonly isFirst: boolean }): Content {
   const [isOpen, setOpen] = useState(isFirst);
-  const path = apiPath`/shoal/services/${Service}/revisions`;
-  const revisions = useApi<readonly RevisionView[]>(isOpen && Revision > 1 ? path : undefined);
+  const revisions = useApi('GET /shoal/services/{id}/revisions', {
+    id: Service,
+    isWanted: isOpen && Revision > 1,
+  });
   if (Revision === 1) return html`<p class="change"><b>${Service}</b> <span class="tag">new</span></p>`;
   const show = (all: readonly RevisionView[]): Content => {
     const changes = revisionChanges(all, Revision);

@@ -1,6 +1,5 @@
 import { h } from 'preact';
-import type { DeploymentStatusView, ServiceProgressView } from '../../../../api/deployments/json.ts';
-import { apiPath } from '../../client/api.ts';
+import type { DeploymentStatusView, ServiceProgressView } from '#proto/api/stacks.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { objectHref } from '../../model/address.ts';
 import { STEP_STATES, stagesOf } from '../../model/stack/deployments.ts';
@@ -17,8 +16,11 @@ export function useProgress(
   number: number,
   isRunning: boolean,
 ): Loading<DeploymentStatusView> {
-  const path = apiPath`/shoal/stacks/${stack}/deployments/${number}`;
-  return useApi(path, { on: isRunning ? ['deployment', 'service', 'task'] : [] });
+  return useApi('GET /shoal/stacks/{name}/deployments/{number}', {
+    name: stack,
+    number,
+    on: isRunning ? ['deployment', 'service', 'task'] : [],
+  });
 }
 
 export function RunningDeployment({

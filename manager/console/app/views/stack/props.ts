@@ -1,4 +1,4 @@
-import type { DeploymentView } from '../../../../api/revisions/stack-history.ts';
+import type { DeploymentView } from '#proto/api/stacks.ts';
 
 /** What every tab of a stack gets. */
 export interface StackProps {

@@ -1,10 +1,6 @@
 import { h } from 'preact';
+import type { LoadView, ServiceStatusView } from '#proto/api/observing.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import type { RouteView } from '../../../../api/ingress/json.ts';
-import type { VolumeView } from '../../../../api/volumes/replies.ts';
-import type { LoadView } from '../../../../history/replies.ts';
-import type { ServiceStatusView } from '../../../../status/replies.ts';
-import { apiPath } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { useLoad } from '../../client/use-load.ts';
@@ -12,7 +8,7 @@ import { objectHref } from '../../model/address.ts';
 import { bytesText, numberText } from '../../model/format.ts';
 import { tasksText } from '../../model/overview/summary.ts';
 import { problemsOf } from '../../model/stack/deployments.ts';
-import { graphOf, type ServiceJson } from '../../model/stack/graph.ts';
+import { graphOf } from '../../model/stack/graph.ts';
 import { serviceState } from '../../model/tones.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Card } from '../../parts/card.ts';
@@ -55,13 +51,14 @@ function loadColumn(heading: string, field: keyof LoadView, format: (value: numb
 /** What is wrong, what is being deployed, and what the stack consists of. */
 export function Services({ stack }: StackProps): Content {
   const status = useStatus();
-  const filters = JSON.stringify({ label: [`${STACK_LABEL}=${stack}`] });
-  const services = useApi<readonly ServiceJson[]>(apiPath`/services?filters=${filters}`, { on: ['service'] });
-  const routes = useApi<readonly RouteView[]>(apiPath`/shoal/routes?stack=${stack}`, {
+  const filters = { label: [`${STACK_LABEL}=${stack}`] };
+  const services = useApi('GET /services', { query: { filters }, on: ['service'] });
+  const routes = useApi('GET /shoal/routes', {
+    query: { stack },
     on: ['service', 'node'],
     everyMs: ROUTES_EVERY_MS,
   });
-  const volumes = useApi<readonly VolumeView[]>('/shoal/volumes', { on: ['volume', 'service', 'node'] });
+  const volumes = useApi('GET /shoal/volumes', { on: ['volume', 'service', 'node'] });
   const load = useLoad();
   if (status === undefined || [routes, volumes].some(({ data, error }) => !data && !error))
     return h(Skeleton, {});

@@ -1,6 +1,4 @@
 import { h } from 'preact';
-import type { DeploymentView } from '../../../../api/revisions/stack-history.ts';
-import { apiPath } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
@@ -19,9 +17,7 @@ import { Services } from './services.ts';
 
 export function Stack({ name, query }: ViewProps): Content {
   const status = useStatus();
-  const history = useApi<readonly DeploymentView[]>(apiPath`/shoal/stacks/${name}/deployments`, {
-    on: ['deployment', 'service'],
-  });
+  const history = useApi('GET /shoal/stacks/{name}/deployments', { name, on: ['deployment', 'service'] });
   const services = status?.Services.filter(({ Stack }) => Stack === name) ?? [];
   const project = services[0]?.Project;
   const state = status && stackState(name, status);

@@ -1,9 +1,9 @@
 import { h } from 'preact';
-import type { BackupView } from '../../../../api/volumes/backup-replies.ts';
-import type { StartedView, VolumeView } from '../../../../api/volumes/replies.ts';
+import type { Prepared } from '#proto/api/client.ts';
+import type { BackupView, StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { send } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { relativeText } from '../../model/format.ts';
-import type { Change } from '../../model/lists/changes.ts';
 import {
   type MoveValues,
   moveChange,
@@ -16,7 +16,6 @@ import {
 import type { Action } from '../../parts/action.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
-import { send } from '../../parts/list.ts';
 import { PlanLines, planOf } from '../../parts/plan.ts';
 import { Notice } from '../../parts/states.ts';
 import { Followed } from './progress.ts';
@@ -46,8 +45,8 @@ function NodeField({ except, ...input }: NodeFieldProps): Content {
   });
 }
 
-async function begin(change: Change): Promise<Content> {
-  return h(Followed, { started: await send<StartedView>(change) });
+async function begin(change: Prepared<StartedView>): Promise<Content> {
+  return h(Followed, { started: await send(change) });
 }
 
 export function moveAction({ Name, Node }: VolumeView): Action<MoveValues> {

@@ -1,7 +1,5 @@
 import { h } from 'preact';
-import type { BackupView } from '../../../../api/volumes/backup-replies.ts';
-import type { VolumeView } from '../../../../api/volumes/replies.ts';
-import { apiPath } from '../../client/api.ts';
+import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
 import { useApi } from '../../client/use-api.ts';
 import { type RestoreValues, repositoryOf, sizeText } from '../../model/lists/volumes.ts';
 import { ActionButton } from '../../parts/action.ts';
@@ -32,7 +30,10 @@ export function Backups({
   readonly project: string;
 }): Content {
   const repository = repositoryOf(volume);
-  const result = useApi<readonly BackupView[]>(repository && apiPath`/shoal/volumes/${volume.Name}/backups`);
+  const result = useApi('GET /shoal/volumes/{name}/backups', {
+    name: volume.Name,
+    isWanted: Boolean(repository),
+  });
   const restore = (backup: BackupView): Content =>
     volume.Operation === undefined &&
     h(ActionButton<RestoreValues>, {

@@ -1,7 +1,6 @@
 import { h } from 'preact';
-import type { OperationView, StartedView, VolumeView } from '../../../../api/volumes/replies.ts';
+import type { OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { operationText } from '../../../../api/volumes/text.ts';
-import { apiPath } from '../../client/api.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
@@ -17,7 +16,7 @@ const DONE = {
 };
 
 export function useVolume(name: string): Loading<VolumeView> {
-  return useApi(apiPath`/shoal/volumes/${name}`, { on: ['volume', 'node', 'cluster'] });
+  return useApi('GET /shoal/volumes/{name}', { name, on: ['volume', 'node', 'cluster'] });
 }
 
 export function Progress({ operation }: { readonly operation: OperationView }): Content {

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { CopyView, OutcomeView, VolumeView } from '../../../../api/volumes/replies.ts';
+import type { CopyView, OutcomeView, VolumeView } from '#proto/api/volumes.ts';
 import { isLost } from '../../../../api/volumes/text.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { hrefOf } from '../../model/address.ts';

@@ -1,5 +1,5 @@
 import { h } from 'preact';
-import type { VolumeView } from '../../../../api/volumes/replies.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
 import { operationText } from '../../../../api/volumes/text.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hasFailedBackup, listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
@@ -42,7 +42,7 @@ function lastBackup(volume: VolumeView): Content {
 }
 
 export function Volumes(): Content {
-  const result = useApi<readonly VolumeView[]>('/shoal/volumes', { on: ['volume', 'node'] });
+  const result = useApi('GET /shoal/volumes', { on: ['volume', 'node'] });
   return h(
     Page,
     {

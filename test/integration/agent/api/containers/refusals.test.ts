@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import type { HostConfig } from '#agent/core/containers/container-types.ts';
-import type { ApiError } from '#deploy/cli/engine-client.ts';
+import type { ApiError } from '#proto/api/client.ts';
 import { leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { ContainerApiLab } from './api-lab.ts';
 

@@ -6,13 +6,14 @@ import test, { type ExecutionContext } from 'ava';
 import { projectPathOf, spellingsOf } from '#deploy/cli/compose/folders/binds.ts';
 import { findPlaces } from '#deploy/cli/compose/folders/find-places.ts';
 import { volumeRootsOf } from '#deploy/cli/compose/folders/layout.ts';
-import { NEW_STACK, type RunningMount, type StackState } from '#deploy/cli/compose/folders/places.ts';
+import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.ts';
 import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
-import { ApiError } from '#deploy/cli/engine-client.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/archive.ts';
 import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
-import type { StackJson } from '#manager/api/deployments/json.ts';
 import { normalTaskOf } from '#manager/orchestrator/deployments/normal-spec.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { MountJson } from '#proto/api/docker.ts';
+import type { StackJson } from '#proto/api/stacks.ts';
 import { translatedService } from './translated.ts';
 
 function checkout(t: ExecutionContext, files: Record<string, string> = {}): string {
@@ -51,7 +52,7 @@ async function deployed(directory: string, items: Record<string, object>, runnin
 /** Returns the state of a cluster that runs the stack, and has measured its volumes. */
 function stateOf({ Services }: StackJson, sizeBytes = 1): StackState {
   const { TaskTemplate } = Services[0] as unknown as {
-    TaskTemplate: { ContainerSpec: { Mounts: RunningMount[] } };
+    TaskTemplate: { ContainerSpec: { Mounts: MountJson[] } };
   };
   const mounts = TaskTemplate.ContainerSpec.Mounts;
   const volumes = mounts.map(
@@ -184,7 +185,7 @@ test('folders: what a stack of 0.4.0 runs as a bind or as configs stays so', asy
   const { spec, said } = await deployed(
     directory,
     { pg: {}, 'acme.json': {}, conf: { read_only: true } },
-    running,
+    running as never,
   );
   const { container } = spec.task;
   const released = [

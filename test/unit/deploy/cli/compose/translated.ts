@@ -2,9 +2,9 @@ import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
 import { parseModel } from '#deploy/cli/compose/parse-output.ts';
 import type { LocalFile, Project } from '#deploy/cli/compose/project.ts';
 import { type Translation, translate } from '#deploy/cli/compose/translate.ts';
-import { decodeBody } from '#manager/api/convert/fields.ts';
-import { serviceSpec } from '#manager/api/convert/service-spec.ts';
-import type { Problem, StackJson } from '#manager/api/deployments/json.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import type { StackJson, StackProblem } from '#proto/api/stacks.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 
 /** Translates a model in Compose's long form as the project `shop` in /srv/shop. */
@@ -42,7 +42,7 @@ export function specOf({ Services }: StackJson, name: string): ServiceSpec {
   );
 }
 
-export function placesOf(problems: readonly Problem[]): string[] {
+export function placesOf(problems: readonly StackProblem[]): string[] {
   return problems.map(({ Service, Key }) => [Service, Key].filter(Boolean).join(' '));
 }
 

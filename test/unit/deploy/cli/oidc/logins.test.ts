@@ -10,15 +10,14 @@ import { freePort } from '#test/support/free-port.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 function answering(...answers: object[]): LoginCall {
-  return <T>() => Promise.resolve(answers.shift() as T);
+  return () => Promise.resolve(answers.shift() as never);
 }
 
 test('code flow: passes on only the redirect with its own state, and names a port that is taken', async (t) => {
   process.env['BROWSER'] = 'true';
   const RedirectUri = `http://127.0.0.1:${await freePort()}/callback`;
   const flow = { Url: 'https://id.example.com/', RedirectUri, Checks: { State: 'own' } };
-  const echoing: LoginCall = <T>(step: string, body: object) =>
-    Promise.resolve((step === 'sso/start' ? flow : body) as T);
+  const echoing: LoginCall = (step, body) => Promise.resolve((step === 'sso/start' ? flow : body) as never);
   const statusOf = async (query: string): Promise<number> => (await fetch(RedirectUri + query)).status;
   const login = browserLogin(echoing);
   await waitFor(

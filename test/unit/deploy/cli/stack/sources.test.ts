@@ -4,15 +4,15 @@ import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { StackBuild } from '#deploy/cli/compose/builds.ts';
 import type { ComposeBuild } from '#deploy/cli/compose/model.ts';
-import { ApiError, type CallOpts } from '#deploy/cli/engine-client.ts';
+import type { CallOpts } from '#deploy/cli/engine-client.ts';
 import { planBuilds } from '#deploy/cli/stack/build/build-plan.ts';
 import type { Recipe } from '#deploy/cli/stack/build/recipe.ts';
 import { imageMountsOf, imageOf } from '#deploy/cli/stack/build/run-builds.ts';
 import { type Sources, sourcesReader } from '#deploy/cli/stack/build/sources.ts';
 import { StackImages } from '#deploy/cli/stack/build/stack-images.ts';
-import type { BuildsRequest, BuildsView } from '#manager/api/deployments/builds.ts';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
-import { type BuiltService, SOURCES_LABEL } from '#manager/control/stacks/built-images.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { BuildsRequest, BuildsView, NamedJson } from '#proto/api/stacks.ts';
+import { type BuiltService, SOURCES_LABEL } from '#proto/api/stacks.ts';
 
 type Files = Readonly<Record<string, string>>;
 
@@ -161,8 +161,7 @@ class Shop {
     await images.compare(
       { Services },
       {
-        ask: async <T>(_method: string, _path: string, { body }: CallOpts = {}) =>
-          this.#answer(body as BuildsRequest) as T,
+        ask: async (_line: string, { body }: CallOpts = {}) => this.#answer(body as BuildsRequest) as never,
       },
     );
     images.distrust({ NewContainers: replaced });

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { ApiError } from '#deploy/cli/engine-client.ts';
 import { openBoard } from '#deploy/cli/stack/board.ts';
 import { harmless } from '#deploy/cli/stack/terminal.ts';
 import { type Outcome, submitChange, watchDeployment } from '#deploy/cli/stack/watch.ts';
-import type { DeploymentStatusView, ServiceProgressView } from '#manager/api/deployments/json.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { DeploymentStatusView, ServiceProgressView } from '#proto/api/stacks.ts';
 import fc from '#test/support/fast-check.ts';
 import { fakeTerminal, type ScriptedDaemon, scriptedDaemon } from './fakes.ts';
 
@@ -55,7 +55,7 @@ test('watch: continues while the daemon restarts and the managers elect a leader
     'Deployment 4 of shop succeeded in 2.0s.',
     '',
   ]);
-  t.deepEqual(daemon.requests.at(-1)?.query, { after: 'updating' });
+  t.regex(daemon.requests.at(-1)?.path ?? '', /\?after=updating$/);
 });
 
 test('watch: a failure shows the task, its lines, what went back and the jobs that ran', async (t) => {
@@ -116,7 +116,12 @@ test('watch: a log that cannot be read does not change the exit status', async (
 
 function submit(daemon: ScriptedDaemon): Promise<unknown> {
   return submitChange(
-    (wait) => daemon.stack.submit('deployments', { body: { RequestID: 'a' } }, wait),
+    (wait) =>
+      daemon.stack.submit(
+        'POST /shoal/stacks/{name}/deployments',
+        { body: { RequestID: 'a' } as never },
+        wait,
+      ),
     daemon,
     new AbortController().signal,
   );

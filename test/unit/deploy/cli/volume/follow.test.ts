@@ -1,9 +1,9 @@
 import test from 'ava';
-import { ApiError } from '#deploy/cli/engine-client.ts';
 import { followDrain } from '#deploy/cli/volume/drain.ts';
 import { followOperation, followRemoval } from '#deploy/cli/volume/follow.ts';
 import { chooseBackup } from '#deploy/cli/volume/restore.ts';
-import type { BackupView } from '#manager/api/volumes/backup-replies.ts';
+import { ApiError } from '#proto/api/client.ts';
+import type { BackupView } from '#proto/api/volumes.ts';
 import { AT, outcome, replying, volumeView } from './support.ts';
 
 const STARTED = { Volume: 'data', OperationID: 7, Together: [] };

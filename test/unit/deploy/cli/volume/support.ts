@@ -1,6 +1,6 @@
-import type { ApiService } from '#deploy/cli/service-spec.ts';
 import type { Client } from '#deploy/cli/volume/requests.ts';
-import type { OutcomeView, VolumeView } from '#manager/api/volumes/replies.ts';
+import type { ServiceJson } from '#proto/api/docker.ts';
+import type { OutcomeView, VolumeView } from '#proto/api/volumes.ts';
 
 export const AT = '2026-01-01T00:00:00.000Z';
 
@@ -36,12 +36,16 @@ export function outcome(Kind: OutcomeView['Kind'], error?: string): OutcomeView 
   };
 }
 
-export function serviceWith(Mode: ApiService['Spec']['Mode'], ...Mounts: object[]): ApiService {
+export function serviceWith(Mode: ServiceJson['Spec']['Mode'], ...Mounts: object[]): ServiceJson {
   const ContainerSpec = {
     Image: 'db',
     Mounts: Mounts.map((mount) => ({ Type: 'volume', Target: '/data', ...mount })),
   };
-  return { ID: 'db', Version: { Index: 1 }, Spec: { Name: 'db', Mode, TaskTemplate: { ContainerSpec } } };
+  return {
+    ID: 'db',
+    Version: { Index: 1 },
+    Spec: { Name: 'db', Mode, TaskTemplate: { ContainerSpec } },
+  } as never;
 }
 
 /** Returns a client that gives these replies in turn, and then the last one. It throws those that are errors. */

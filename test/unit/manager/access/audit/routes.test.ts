@@ -2,12 +2,13 @@ import test from 'ava';
 import { matcherOf } from '#agent/audit/matches.ts';
 import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
-import { type AuditView, auditRoutes } from '#manager/access/audit/routes.ts';
+import { auditRoutes } from '#manager/access/audit/routes.ts';
+import type { AuditView } from '#proto/api/observing.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AuditQuery } from '#proto/gen/shoal.ts';
 import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
-import { callApi } from '#proto/http/call.ts';
+import { answerCall } from '#proto/http/call.ts';
 import { decode, encode } from '#proto/rpc/codec.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import { type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
@@ -55,7 +56,11 @@ function askerOf(lab: ApiLab, others: Readonly<Record<string, AuditSource>>, clo
       headers: {},
       body: Buffer.alloc(0),
     };
-    const { status, body } = await callApi({ routes, permits: mayTake }, call, new AbortController().signal);
+    const { status, body } = await answerCall(
+      { routes, permits: mayTake },
+      call,
+      new AbortController().signal,
+    );
     const view = JSON.parse(body.toString()) as Partial<AuditView> & { readonly message?: string };
     return {
       ...view,

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { callerOf } from '#manager/access/login/callers.ts';
-import type { CodeView, LoginView } from '#manager/access/login/views.ts';
+import type { CodeView, LoginView } from '#proto/api/access.ts';
 import { ADMINISTRATOR, anonymousAt } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Role } from '#proto/types/access/rights.ts';

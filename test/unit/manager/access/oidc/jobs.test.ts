@@ -3,7 +3,7 @@ import type { RequestListener } from 'node:http';
 import test from 'ava';
 import { decodeJwt, SignJWT, UnsecuredJWT } from 'jose';
 import { ruleClaims } from '#deploy/cli/oidc/rule-claims.ts';
-import type { LoginView } from '#manager/access/login/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Answer } from '../../api/lab.ts';

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { callerOf } from '#manager/access/login/callers.ts';
-import type { LoginView } from '#manager/access/login/views.ts';
+import type { LoginView } from '#proto/api/access.ts';
 import { ADMINISTRATOR, anonymousAt } from '#proto/http/access.ts';
 import type { Rights } from '#proto/types/access/rights.ts';
 import { type IdentityProvider, startIdentityProvider } from '#test/support/servers/identity-provider.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { CodeFlowView, DeviceFlowView } from '#manager/access/oidc/views.ts';
+import type { CodeFlowView, DeviceFlowView } from '#proto/api/single-sign-on.ts';
 import { anonymousAt } from '#proto/http/access.ts';
 import { CLIENT } from '#test/support/servers/identity-provider.ts';
 import type { Answer } from '../../api/lab.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { ProjectView } from '#manager/access/projects/view.ts';
+import type { ProjectView } from '#proto/api/projects.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import { callerOf } from '#test/support/routes.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { UseView } from '#manager/api/convert/secret-or-config-use.ts';
+import type { UseView } from '#proto/api/services.ts';
 import { ApiLab } from '../lab.ts';
 
 test('secrets are listed with their users and earlier versions; a planned rotation changes nothing', async (t) => {

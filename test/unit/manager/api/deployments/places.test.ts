@@ -1,12 +1,12 @@
 import test from 'ava';
-import type { DeploymentRequest, NamedJson } from '#manager/api/deployments/json.ts';
 import { decodeStackRequest } from '#manager/api/deployments/request.ts';
-import type { PlanView } from '#manager/api/plan.ts';
 import { planLines } from '#manager/api/plans/plan-lines.ts';
 import type { NodeSurvey } from '#manager/control/deployments/places/survey.ts';
 import type { PreparedStack } from '#manager/control/deployments/prepare.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
+import type { PlanView } from '#proto/api/plans.ts';
+import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { DeploymentRequest } from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
+import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { configReference, file, StackLab, secretReference, service } from './stack-lab.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { DeploymentStatusView } from '#manager/api/deployments/json.ts';
+import type { DeploymentStatusView } from '#proto/api/stacks.ts';
 import fc from '#test/support/fast-check.ts';
 import { DIGEST } from '../lab.ts';
 import { file, StackLab, secretReference, service } from './stack-lab.ts';

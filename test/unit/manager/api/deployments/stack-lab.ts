@@ -1,12 +1,7 @@
-import type {
-  DeploymentRequest,
-  NamedJson,
-  StackPlanView,
-  SubmittedView,
-} from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { forecast } from '#manager/leader/forecast.ts';
 import type { StoreCopy, StoreView } from '#manager/store/view.ts';
+import type { DeploymentRequest, NamedJson, StackPlanView, SubmittedView } from '#proto/api/stacks.ts';
 import { assert } from '#proto/base/assert.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';

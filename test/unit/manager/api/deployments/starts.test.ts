@@ -1,7 +1,7 @@
 import test from 'ava';
-import type { DeploymentRequest } from '#manager/api/deployments/json.ts';
 import { formatProblem } from '#manager/control/deployments/problems.ts';
 import { oneOffOf } from '#manager/orchestrator/one-offs/spec.ts';
+import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { file, StackLab, secretReference, service } from './stack-lab.ts';
 

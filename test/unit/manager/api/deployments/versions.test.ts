@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { DeploymentRequest } from '#manager/api/deployments/json.ts';
 import { withNetworksRestored } from '#manager/control/deployments/restored-networks.ts';
+import type { DeploymentRequest } from '#proto/api/stacks.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { configReference, file, StackLab, secretReference, service } from './stack-lab.ts';

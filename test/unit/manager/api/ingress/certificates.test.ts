@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import test from 'ava';
-import type { RootView } from '#manager/api/certificates/routes.ts';
+import type { RootView } from '#proto/api/ingress.ts';
 import { ApiLab, web } from '../lab.ts';
 
 test('root: is created by the first request, and stays', async (t) => {

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { chosenRoutes, nameOf } from '#deploy/cli/route/choose.ts';
 import { detailLines, problemLines, rowsOf } from '#deploy/cli/route/text.ts';
-import type { RouteView } from '#manager/api/ingress/json.ts';
 import { RouteViews } from '#manager/api/ingress/view.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
 import { ConditionKind, type NodeCondition, withConditions } from '#proto/types/conditions.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';

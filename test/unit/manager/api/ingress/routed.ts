@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import type { NamedJson } from '#manager/api/deployments/json.ts';
+import type { NamedJson } from '#proto/api/stacks.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { service } from '../deployments/stack-lab.ts';
 import type { Answer, ApiLab } from '../lab.ts';

@@ -1,10 +1,10 @@
 import test from 'ava';
 import { openMetrics } from '#deploy/node/metrics.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
-import type { StartedView, VolumeView } from '#manager/api/volumes/replies.ts';
 import { observeVolumes } from '#manager/dashboard/volume-metrics.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { callerOf } from '#test/support/routes.ts';

@@ -1,7 +1,4 @@
 import test from 'ava';
-import type { ListedAlertView } from '#manager/alerts/replies.ts';
-import type { CertificateView } from '#manager/api/certificates/view.ts';
-import type { RouteView } from '#manager/api/ingress/json.ts';
 import { grantableRoles, mayCreateTokens, quotaRows } from '#manager/console/app/model/lists/access.ts';
 import {
   alertHref,
@@ -13,6 +10,8 @@ import { auditFilters, resultState } from '#manager/console/app/model/lists/audi
 import { isOpenable, routeProblems, routeRows } from '#manager/console/app/model/lists/routes.ts';
 import { configText } from '#manager/console/app/model/lists/secrets.ts';
 import { hasFailedBackup, listedVolumes, placeOf } from '#manager/console/app/model/lists/volumes.ts';
+import type { ListedAlertView } from '#proto/api/alerts.ts';
+import type { CertificateView, RouteView } from '#proto/api/ingress.ts';
 import { AT, outcome, volumeView } from '../../../deploy/cli/volume/support.ts';
 
 test('volumes: lost ones come first, and removed ones are left out', (t) => {

@@ -1,5 +1,19 @@
-import type { MergeReply } from '#proto/http/data-routes.ts';
-import type { OperationKind, OperationStep } from '#proto/types/volumes/volume.ts';
+import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
+import type { MergeReply } from './node.ts';
+import { operation } from './operation.ts';
+
+/** An item in the reply of GET /shoal/volumes/{name}/backups, which lists the oldest first. */
+export interface BackupView {
+  readonly ID: string;
+  readonly At: string;
+  readonly ClusterID: string;
+  readonly VolumeUID: string;
+  readonly Generation: number;
+  /** Absent if restic before 0.17 has written the backup. */
+  readonly SizeBytes?: number;
+  /** An earlier volume had the same name and was removed. */
+  readonly Origin: 'this volume' | 'earlier volume' | 'other cluster';
+}
 
 /* The replies of the routes below /shoal/volumes. Nodes appear by name, or by id after they have left the swarm. */
 
@@ -138,3 +152,37 @@ export interface MergedView {
   readonly Node: string;
   readonly Merged: readonly (MergeReply & { readonly Node: string })[];
 }
+
+interface OnNode {
+  readonly node?: string;
+}
+
+export const VOLUME_ROUTES = {
+  /** Returns the named local volumes of all nodes, with their nodes, states, users and copies. */
+  'GET /shoal/volumes': operation<{ reply: readonly VolumeView[] }>('view'),
+  /** Returns a volume, with the progress of its operation and the outcomes of earlier ones. */
+  'GET /shoal/volumes/{name}': operation<{ reply: VolumeView }>('view'),
+  /** Lists the backups of a volume in its repository, the oldest first; for a removed volume, in the swarm's. */
+  'GET /shoal/volumes/{name}/backups': operation<{ reply: readonly BackupView[] }>('view'),
+  /** Adds the files that other nodes have under a volume's name to its folder, and sets their folders aside. */
+  'POST /shoal/volumes/{name}/merge': operation<{ reply: MergedView }>('administer'),
+  /** Begins to move a volume, at most at `rate` bytes a second. */
+  'POST /shoal/volumes/{name}/move': operation<{ query: OnNode & { rate?: string }; reply: StartedView }>(
+    'deploy',
+  ),
+  /** Begins a backup of a volume. */
+  'POST /shoal/volumes/{name}/backup': operation<{ reply: StartedView }>('deploy'),
+  /** Begins to restore a backup, by default the newest; with `as`, into a new volume of that name. */
+  'POST /shoal/volumes/{name}/restore': operation<{
+    query: OnNode & { backup?: string; as?: string };
+    reply: StartedView;
+  }>('deploy'),
+  /** Begins to replace a volume's data by an empty folder. */
+  'POST /shoal/volumes/{name}/reset': operation<{ query: OnNode; reply: StartedView }>('deploy'),
+  /** Ends the operation of a volume; the data stays as it was. */
+  'POST /shoal/volumes/{name}/cancel': operation<{ reply: StartedView }>('deploy'),
+  /** Begins to delete a volume's data, or the copies on one node. With `force`, forgets them if their node is down. */
+  'DELETE /shoal/volumes/{name}': operation<{ query: OnNode & { force?: boolean }; reply: StartedView }>(
+    'deploy',
+  ),
+};

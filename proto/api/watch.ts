@@ -1,5 +1,5 @@
-import type { NodeStatusView, StatusView } from '../../status/replies.ts';
-import type { TableName } from '../../store/schema.ts';
+import type { NodeStatusView, StatusView } from './observing.ts';
+import { operation } from './operation.ts';
 
 /* The messages of GET /shoal/watch. docs/live-feed.md describes them for other clients. */
 
@@ -23,7 +23,30 @@ export type WatchedTask = readonly [
 export type WatchedStatus = Omit<StatusView, 'Nodes'>;
 
 /** A revision changes with its service. */
-export type ObjectKind = Exclude<TableName, 'revision'>;
+export type ObjectKind =
+  | 'cluster'
+  | 'node'
+  | 'service'
+  | 'network'
+  | 'task'
+  | 'secret'
+  | 'config'
+  | 'attachment'
+  | 'volume'
+  | 'deployment'
+  | 'certificate'
+  | 'issuer'
+  | 'project'
+  | 'owner'
+  | 'ssoProvider'
+  | 'trustRule'
+  | 'accessPort'
+  | 'user'
+  | 'credential'
+  | 'spentToken'
+  | 'alert'
+  | 'alertReceiver'
+  | 'alertSilence';
 
 /** A message without fields shows that the connection works. */
 export interface WatchMessage {
@@ -39,3 +62,8 @@ export interface WatchMessage {
   readonly Status?: WatchedStatus;
   readonly Changed?: readonly ObjectKind[];
 }
+
+export const WATCH_ROUTES = {
+  /** A WebSocket with nodes, tasks and the status, then their changes, and the kinds of objects that have changed. */
+  'GET /shoal/watch': operation<{ streams: 'websocket' }>('view'),
+};

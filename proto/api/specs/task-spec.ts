@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, ShoalError } from '../../base/errors.ts';
 import type {
   GenericResource,
   NetworkAttachmentConfig,
@@ -10,7 +10,7 @@ import type {
   RestartCondition,
   RestartPolicy,
   TaskSpec,
-} from '#proto/types/specs.ts';
+} from '../../types/specs.ts';
 import { containerSpec } from './container-spec.ts';
 import {
   absentEncodedAs,

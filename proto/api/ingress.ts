@@ -1,6 +1,29 @@
-import type { RouteProtocol } from '#proto/types/ingress/route.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
-import type { CertificateView } from '../certificates/view.ts';
+import type { CertificateSource } from '../types/ingress/certificate.ts';
+import type { RouteProtocol } from '../types/ingress/route.ts';
+import type { LabelMap } from '../types/specs.ts';
+import type { LogEntry, LogRange } from './observing.ts';
+import { operation } from './operation.ts';
+
+/** The reply of GET /shoal/certificates/root. */
+export interface RootView {
+  /** PEM. */
+  readonly Certificate: string;
+}
+
+/** The certificate of a host. `pending`: it will get one without help. Times are in RFC 3339. */
+export interface CertificateView {
+  readonly Host: string;
+  readonly State: 'valid' | 'pending' | 'failed' | 'expired';
+  readonly Source: CertificateSource;
+  readonly Provisional: boolean;
+  readonly Issuer?: string;
+  readonly NotAfter?: string;
+  readonly RenewAt?: string;
+  readonly RetryAt?: string;
+  readonly Message?: string;
+  readonly Note?: string;
+  readonly Wildcard?: string;
+}
 
 /* HTTP routes in the replies of the API. */
 
@@ -60,3 +83,34 @@ export interface RoutePlan {
   /** The service from which the route moves. */
   readonly From?: string;
 }
+
+/** A line of the access log. */
+export interface RequestJson {
+  readonly time: string;
+  readonly node: string;
+  readonly method: string;
+  readonly host: string;
+  readonly path: string;
+  readonly status: number;
+  readonly latencyMs: number;
+  /** Its id; empty if the ingress has answered. */
+  readonly task: string;
+}
+
+export const INGRESS_ROUTES = {
+  /** Lists the HTTP routes with their tasks, certificates and problems. */
+  'GET /shoal/routes': operation<{
+    query: { service?: string; stack?: string };
+    reply: readonly RouteView[];
+  }>('view'),
+  /** Returns the requests that all ingress nodes have served. `name` selects a service or a host. */
+  'GET /shoal/access-log': operation<{ query: LogRange & { name?: string }; lines: LogEntry<RequestJson> }>(
+    'logs',
+  ),
+  /** Lists the hosts of routes with the state of their certificates. */
+  'GET /shoal/certificates': operation<{ reply: readonly CertificateView[] }>('view'),
+  /** Returns the root certificate of the cluster authority, in PEM. */
+  'GET /shoal/certificates/root': operation<{ reply: RootView }>('view'),
+  /** Has the leader get a new certificate for a host now, or try again after a failure. */
+  'POST /shoal/certificates/{name}/renew': operation('deploy'),
+};

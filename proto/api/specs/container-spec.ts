@@ -1,5 +1,5 @@
-import type { SecretOrConfigId } from '#proto/types/ids.ts';
-import { sameValue } from '#proto/types/same-value.ts';
+import type { SecretOrConfigId } from '../../types/ids.ts';
+import { sameValue } from '../../types/same-value.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -8,7 +8,7 @@ import type {
   SecretOrConfigReference,
   SelinuxContext,
   Ulimit,
-} from '#proto/types/specs.ts';
+} from '../../types/specs.ts';
 import {
   absentEncodedAs,
   booleanField,

@@ -1,5 +1,5 @@
-import { invalid } from '#proto/base/errors.ts';
-import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
+import { invalid } from '../../base/errors.ts';
+import { UPDATE_DEFAULTS } from '../../types/defaults.ts';
 import type {
   EndpointMode,
   EndpointSpec,
@@ -9,7 +9,7 @@ import type {
   ServiceSpec,
   UpdateConfig,
   UpdateOrder,
-} from '#proto/types/specs.ts';
+} from '../../types/specs.ts';
 import {
   absentEncodedAs,
   countField,

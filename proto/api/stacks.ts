@@ -1,8 +1,8 @@
-import type { DeploymentResult, DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
-import type { LabelMap, RegistryAuth } from '#proto/types/specs.ts';
-import type { Problem } from '../../control/deployments/problems.ts';
-import type { RoutePlan } from '../ingress/json.ts';
-import type { PlanView } from '../plan.ts';
+import type { DeploymentResult, DeploymentStage, ServiceStep } from '../types/deployment.ts';
+import type { LabelMap, RegistryAuth } from '../types/specs.ts';
+import type { RoutePlan } from './ingress.ts';
+import { operation } from './operation.ts';
+import type { PlanView } from './plans.ts';
 
 /* The requests and replies of the routes below /shoal/stacks. */
 
@@ -65,15 +65,13 @@ export interface DeploymentRequest extends StackJson {
   readonly GitCommit?: string;
 }
 
-export type { Problem };
-
 /** The reply of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
 export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   /** Absent in replies of release 0.4.0. */
   readonly Stack?: string;
   /** The full names of the services that are without a running task for a while. Absent if there is none. */
   readonly Interrupted?: readonly string[];
-  readonly Problems: readonly Problem[];
+  readonly Problems: readonly StackProblem[];
   /** The fields that change, by the full name of the service. */
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;
   /** The full names of the services whose containers would get other settings. Absent if there is none. */
@@ -85,7 +83,7 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   /** A line for each volume or host folder that keeps services on one node, or that they do not share. */
   readonly Places?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
-  readonly Dangers: readonly Problem[];
+  readonly Dangers: readonly StackProblem[];
   /** Whether the stack already runs as requested. */
   readonly Unchanged: boolean;
 }
@@ -175,3 +173,137 @@ export interface StackImagesView {
   /** Empty for an administrator, whose images may have any name. */
   readonly Prefix: string;
 }
+
+/** An image that a build reads. */
+export interface BaseJson {
+  readonly Image: string;
+  /** Whether the build asks the registry although the manager has the image. */
+  readonly Pull: boolean;
+}
+
+/** The body of POST /shoal/stacks/{name}/builds. */
+export interface BuildsRequest {
+  readonly Bases: readonly BaseJson[];
+  /** By the image's name. */
+  readonly RegistryAuth: Readonly<Record<string, RegistryAuth>>;
+}
+
+/** The reply of POST /shoal/stacks/{name}/builds. */
+export interface BuildsView {
+  /** One for each of `Bases`; empty if only a build can tell what it gets from the image. */
+  readonly Digests: readonly string[];
+  /** By the full name of the service. */
+  readonly Services: Readonly<Record<string, BuiltService>>;
+}
+
+/** A reason to refuse a stack, or a warning. Part of the replies of the API. */
+export interface StackProblem {
+  /** The name in the Compose file, without the stack's. */
+  readonly Service?: string;
+  /** The key in the Compose file, such as `ports` or `deploy.placement.constraints`. */
+  readonly Key?: string;
+  readonly Message: string;
+}
+
+/**
+ * The label in which `shoal deploy` records what a service's images were built from. Only the client reads its value. It is no
+ * `shoal.*` label, which a leader of an older release would refuse.
+ */
+export const SOURCES_LABEL = 'internal.shoal.sources';
+
+/** A service that has the label. */
+export interface BuiltService {
+  readonly Sources: string;
+  readonly Image: string;
+  /** The mounted images by their targets. */
+  readonly Mounts: Readonly<Record<string, string>>;
+  /** Those of these images that are named with a digest, as built ones are, and that a node has. */
+  readonly Stored: readonly string[];
+  /** The caller is an administrator, and a member of the project may have chosen images and label. */
+  readonly IsOfMember: boolean;
+}
+
+/** Part of the reply of GET /shoal/stacks/{name}/deployments. */
+export interface DeploymentView {
+  readonly Deployment: number;
+  readonly CreatedAt: string;
+  /** The time of its last change, unless `shoal deploy` or a rollback has stored it and it has ended. */
+  readonly EndedAt: string;
+  /** The callers who have made it: several, if their updates of single services followed each other closely. */
+  readonly Authors?: readonly string[];
+  readonly Changed: readonly { readonly Service: string; readonly Revision: number }[];
+  /** The services that it has removed, if it has succeeded. */
+  readonly Removed?: readonly string[];
+  /** Present until it has a result. */
+  readonly Stage?: DeploymentStage;
+  readonly Result?: DeploymentResult;
+  readonly Failure?: string;
+  readonly Message?: string;
+  readonly GitCommit?: string;
+  /** The deployment that this rollback restores. */
+  readonly Restores?: number;
+}
+
+/** The reply of POST /shoal/stacks/{name}/rollback. Without `Deployment` and `Services`, the stack runs `Restores` already. */
+export interface StackRollbackView {
+  /** The ids of the services that have got another spec. */
+  readonly Services: readonly string[];
+  readonly Restores: number;
+  /** The deployment that carries out the rollback. There is none while a manager runs release 0.3.0. */
+  readonly Deployment?: number;
+  readonly Warnings: readonly string[];
+}
+
+/** The reply of POST /shoal/stacks/{name}/rollback?dry-run=1. */
+export interface RollbackPlanView extends StackPlanView {
+  readonly Restores: number;
+  /** The images that nodes may have to pull with a login, by the name of the service. Absent if there is none. */
+  readonly Pulls?: Readonly<Record<string, string>>;
+}
+
+export interface StackRollbackQuery {
+  /** By default the last good one. */
+  readonly deployment?: number;
+  /** Returns only the plan. */
+  readonly 'dry-run'?: boolean;
+  /** The request has a body. */
+  readonly logins?: boolean;
+  /** A repeated request with this id starts no second rollback. */
+  readonly 'request-id'?: string;
+}
+
+export const STACK_ROUTES = {
+  /** Lists the stacks with their newest deployments. */
+  'GET /shoal/stacks': operation<{ reply: readonly StackView[] }>('view'),
+  /** Returns the `Prefix` of the names that the caller may give to the images of a stack. */
+  'GET /shoal/stacks/{name}/images': operation<{ reply: StackImagesView }>('build'),
+  /** Returns what the services of a stack were built from, and the digests that a build would get for `Bases`; changes nothing. */
+  'POST /shoal/stacks/{name}/builds': operation<{ body: BuildsRequest; reply: BuildsView }>('build'),
+  /** Returns what a deployment would change, and why it would be refused; changes nothing. */
+  'POST /shoal/stacks/{name}/plan': operation<{ body: DeploymentRequest; reply: StackPlanView }>('deploy'),
+  /** Stores a deployment, which the leader carries out. */
+  'POST /shoal/stacks/{name}/deployments': operation<{ body: DeploymentRequest; reply: SubmittedView }>(
+    'deploy',
+  ),
+  /** Returns the deployments of a stack with their results. */
+  'GET /shoal/stacks/{name}/deployments': operation<{ reply: readonly DeploymentView[] }>('view'),
+  /** Returns the progress of a deployment, or of the `last` one. With `?after=TAG`, waits for a change. */
+  'GET /shoal/stacks/{name}/deployments/{number}': operation<{
+    query: { after?: string };
+    reply: DeploymentStatusView;
+  }>('view'),
+  /** Returns the last log lines of the task that has failed a deployment. */
+  'GET /shoal/stacks/{name}/deployments/{number}/log': operation<{ reply: { Lines: readonly string[] } }>(
+    'logs',
+  ),
+  /** Makes the unfinished deployments of a stack go back, or only one. */
+  'POST /shoal/stacks/{name}/abort': operation<{ query: { deployment?: number }; reply: AbortedView }>(
+    'deploy',
+  ),
+  /** Restores an earlier deployment. */
+  'POST /shoal/stacks/{name}/rollback': operation<{
+    query: StackRollbackQuery;
+    body?: Pick<DeploymentRequest, 'RegistryAuth'>;
+    reply: StackRollbackView | RollbackPlanView;
+  }>('deploy'),
+};

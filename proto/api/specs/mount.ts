@@ -1,5 +1,5 @@
-import { invalid } from '#proto/base/errors.ts';
-import type { Mount, MountType } from '#proto/types/specs.ts';
+import { invalid } from '../../base/errors.ts';
+import type { Mount, MountType } from '../../types/specs.ts';
 import {
   booleanField,
   countField,

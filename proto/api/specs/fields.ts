@@ -1,7 +1,7 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { isJsonObject } from '#proto/base/json.ts';
-import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
+import { invalid, ShoalError } from '../../base/errors.ts';
+import { isJsonObject } from '../../base/json.ts';
+import { fieldNames, type JsonObject } from '../../http/json-names.ts';
+import type { LabelMap } from '../../types/specs.ts';
 
 /*
  * Building blocks for converting between the Engine API's JSON and Shoal's types. One definition describes both
@@ -162,9 +162,9 @@ export function mappedField<T, Json>(
 type IsOptional<T, Key extends keyof T> = Record<never, never> extends Pick<T, Key> ? true : false;
 
 /** The API name and the converter of each field. */
-export type FieldConverters<T> = {
+export type FieldConverters<T, Name = string> = {
   readonly [Key in keyof T]-?: readonly [
-    name: string,
+    name: Name,
     field: IsOptional<T, Key> extends true ? Field<Exclude<T[Key], undefined>> : RequiredField<T[Key]>,
   ];
 };
@@ -179,8 +179,11 @@ export interface ObjectOpts {
   readonly constant?: Readonly<Record<string, unknown>>;
 }
 
-/** Converts an object. As in Docker, field names are case-insensitive and unknown fields are ignored. */
-export function objectField<T extends object>(keys: FieldConverters<T>, opts: ObjectOpts = {}): Field<T> {
+/** Converts an object. As in Docker, field names are case-insensitive and unknown fields are ignored. `Json` has the names. */
+export function objectField<T extends object, Json = Bag>(
+  keys: FieldConverters<T, keyof Json>,
+  opts: ObjectOpts = {},
+): Field<T> {
   const fields = Object.entries(keys) as [string, readonly [string, Field<unknown>]][];
   const spelled = fieldNames([...fields.map(([, [name]]) => name), ...Object.keys(opts.refused ?? {})]);
   return {

@@ -1,0 +1,163 @@
+import type { ClusterId, NodeId } from '../types/ids.ts';
+import { operation } from './operation.ts';
+
+/** The response of GET /shoal/raft. Durations are in milliseconds, sizes in bytes. */
+export interface RaftView {
+  readonly ClusterID: string;
+  readonly Epoch: number;
+  /** The answering manager. */
+  readonly NodeID: string;
+  readonly Quorum: {
+    readonly Kept: boolean;
+    readonly Voters: number;
+    readonly Needed: number;
+    readonly Reachable: number;
+    /** Time since which there has been no leader. */
+    readonly LostSince?: string;
+    /** True if other managers have a leader that the answering manager cannot reach. */
+    readonly CutOff?: boolean;
+    /** The problem and how to solve it; empty if there is none. */
+    readonly Message: string;
+  };
+  /** True if there is no leader: `Members` is then the last member list that this manager knew. */
+  readonly Stale: boolean;
+  readonly Members: readonly MemberView[];
+  /** Workers that are promoted automatically if a manager is lost. */
+  readonly Spares: readonly SpareView[];
+  /** True if managers need the unlock key after a restart. */
+  readonly AutoLock: boolean;
+  /** Absent if the swarm has no repository for backups. */
+  readonly Backup?: ManagersBackupView;
+}
+
+export interface SpareView {
+  readonly NodeID: string;
+  readonly Hostname: string;
+  readonly Ready: boolean;
+  /** Time after which an unreachable manager is replaced. */
+  readonly AfterSeconds: number;
+}
+
+export interface MemberView {
+  readonly NodeID: string;
+  readonly Hostname: string;
+  readonly RaftID: number;
+  readonly Addr: string;
+  readonly RaftAddr: string;
+  readonly Voter: boolean;
+  readonly Leader: boolean;
+  readonly Reachable: boolean;
+  /** Why the member's status is unknown. */
+  readonly Error?: string;
+  readonly Term?: number;
+  readonly Commit?: number;
+  readonly Applied?: number;
+  /** Log entries by which the member's commit index is behind the most advanced member. */
+  readonly Lag?: number;
+  readonly SnapshotIndex?: number;
+  readonly DiskBytes?: number;
+  /** True if the disk of the Raft log is full. */
+  readonly DiskFull?: boolean;
+  /** Duration of disk writes in the last minute. */
+  readonly Fsync?: LatencyView;
+  readonly TickLate?: LatencyView;
+}
+
+export interface LatencyView {
+  readonly Count: number;
+  readonly P50Ms: number;
+  readonly P99Ms: number;
+}
+
+export const BACKUP_TYPE = 'application/x-shoal-backup';
+
+/** The first line of a backup. */
+export interface BackupHeader {
+  readonly Format: number;
+  readonly ClusterID: ClusterId;
+  readonly CreatedAt: string;
+  /** The manager that wrote the backup. */
+  readonly NodeID: NodeId;
+  readonly Version: string;
+  /** Index of the last log entry in the backup, and the Raft term at that time. */
+  readonly Index: number;
+  readonly Term: number;
+  /** Greater than all Raft ids used in the original group. */
+  readonly NextRaftID: number;
+  readonly Counts: Readonly<Record<'Nodes' | 'Services' | 'Networks' | 'Tasks', number>>;
+  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. */
+  readonly Secrets?: 'included' | 'left out';
+}
+
+/** As in the body of `POST /swarm/init`. */
+export type AddressQuery = {
+  readonly [Key in 'ListenAddr' | 'AdvertiseAddr' | 'DataPathAddr' | 'Availability']?: string;
+};
+
+export interface RepositoryJson {
+  readonly Repository?: string;
+  readonly Password: string;
+  readonly Keys?: string;
+  readonly BackupID?: string;
+  readonly DryRun?: boolean;
+}
+
+/** `NodeID` is absent after a dry run. */
+interface RecoveryView {
+  readonly NodeID?: string;
+  readonly Refusals: readonly string[];
+  readonly Steps: readonly string[];
+}
+
+export const MANAGER_ROUTES = {
+  /** Returns the state of the managers, also without a quorum. */
+  'GET /shoal/raft': operation<{ reply: RaftView }>('view'),
+  /** Streams an unencrypted backup: a line of JSON, then the state. `secrets=0` omits secrets. */
+  'GET /shoal/backup': operation<{ query: { secrets?: boolean }; streams: typeof BACKUP_TYPE }>('administer'),
+  /** Restores the managers from a backup. */
+  'POST /shoal/restore': operation<{
+    query: AddressQuery;
+    takes: typeof BACKUP_TYPE;
+    reply: { NodeID: string };
+  }>('administer'),
+  /** Gives this manager a new data key, and answers when it is done. */
+  'POST /shoal/rotate-key': operation<{ reply: { NodeID: string } }>('administer'),
+  /** Continues with this manager alone. */
+  'POST /shoal/recover': operation<{ body: { DryRun?: boolean; Force?: boolean }; reply: RecoveryView }>(
+    'administer',
+  ),
+  /** Returns the state of the managers' backups in the swarm's repository; `null` without a repository. */
+  'GET /shoal/managers-backup': operation<{ reply: ManagersBackupView | null }>('view'),
+  /** Starts a backup of the managers to the swarm's repository; 409 while one runs. */
+  'POST /shoal/managers-backup': operation('administer'),
+  /** Restores the managers from a repository. */
+  'POST /shoal/managers-backup/restore': operation<{
+    query: AddressQuery;
+    body: RepositoryJson;
+    reply: RestoredManagersView;
+  }>('administer'),
+  /** Returns the description of these routes as an OpenAPI document. */
+  'GET /shoal/openapi.json': operation<{ reply: object }>('view'),
+};
+
+/** The state of the managers' own backups. */
+export interface ManagersBackupView {
+  readonly Repository: string;
+  readonly Schedule?: string;
+  readonly Running: boolean;
+  /** The last backup that succeeded in this repository. */
+  readonly LastAt?: string;
+  readonly LastID?: string;
+  /** Why the last backup could not delete older ones. */
+  readonly Warning?: string;
+  /** Why the last attempt failed; absent after a success. */
+  readonly Error?: string;
+}
+
+/** The reply of POST /shoal/managers-backup/restore. */
+export interface RestoredManagersView {
+  readonly BackupID: string;
+  readonly Header: BackupHeader;
+  /** The new manager; absent in a dry run. */
+  readonly NodeID?: string;
+}
