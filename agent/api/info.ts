@@ -1,3 +1,4 @@
+import { type ProxyOpts, withoutPassword } from '#proto/http/outgoing/proxies.ts';
 import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import { ENGINE_VERSION } from '#proto/types/version.ts';
@@ -9,7 +10,6 @@ import { LOG_DRIVERS } from '../core/logs/options.ts';
 import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
 import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';
-import { type ProxyOpts, withoutPassword } from '../core/registry/proxies.ts';
 import type { ListedEngine } from './containers/container-list.ts';
 
 /** Daemon options that are used only for `docker info` and pings. */

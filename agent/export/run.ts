@@ -1,3 +1,4 @@
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
 import type { Origin } from './attributes.ts';
 import { Collector } from './collector.ts';
@@ -6,6 +7,7 @@ import { exportMetrics, type MetricExportModules } from './metrics.ts';
 
 export interface ExportModules extends Omit<LogExportModules & MetricExportModules, 'collector'> {
   readonly origin: () => Origin;
+  readonly sendHttp: SendHttp;
 }
 
 /** Exports with these settings until the signal aborts. */
@@ -14,7 +16,7 @@ export async function runExport(
   given: ExportModules,
   signal: AbortSignal,
 ): Promise<void> {
-  using collector = new Collector(settings, given);
+  const collector = new Collector(settings, given);
   const [origin, modules] = [given.origin(), { ...given, collector }];
   const { logsSinceMs: sinceMs, sendsMetrics } = settings;
   await Promise.all([

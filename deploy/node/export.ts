@@ -7,6 +7,7 @@ import type { Random } from '#proto/base/random.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { dispatchCall } from '#proto/http/call.ts';
 import type { Api } from '#proto/http/dispatch.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
 import type { Machine } from './machine.ts';
@@ -15,6 +16,7 @@ interface OpenExportModules {
   readonly identity: IdentitySource;
   readonly machine: Machine;
   readonly wholeApi: Promise<Api>;
+  readonly sendHttp: SendHttp;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

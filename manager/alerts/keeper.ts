@@ -1,14 +1,11 @@
 import { Mutex } from '#proto/base/mutex.ts';
-import { WakeSignal } from '#proto/base/wake.ts';
+import { type DutyModules, runDuty } from '../leader/duty.ts';
 import { mayWriteTable } from '../store/releases.ts';
-import type { TableName } from '../store/schema.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import type { StoreEvent, StoreView } from '../store/view.ts';
 import { Sender, type SenderModules } from './delivery/sender.ts';
 import { Judge, type JudgeModules } from './judge.ts';
 
-export interface AlertModules extends Omit<SenderModules, 'write'>, Pick<JudgeModules, 'requests'> {
-  readonly store: Pick<Store, 'view' | 'update' | 'subscribe' | 'readBarrier'>;
-}
+export type AlertModules = Omit<SenderModules, 'write'> & Pick<JudgeModules, 'requests'> & DutyModules;
 
 type Modules = AlertModules & Pick<SenderModules, 'write'>;
 
@@ -32,27 +29,17 @@ export async function keepAlerts(given: AlertModules, signal: AbortSignal): Prom
   await Promise.all([keepJudging(modules, signal), keepSenders(modules, signal)]);
 }
 
-async function keepJudging(modules: Modules, signal: AbortSignal): Promise<void> {
-  const { store, clock, log } = modules;
-  const wake = new WakeSignal();
-  using _subscription = onChange(modules, ['alertReceiver', 'alertSilence'], () => wake.up());
+function keepJudging(modules: Modules, signal: AbortSignal): Promise<void> {
+  const { store, clock } = modules;
   let judge: Judge | undefined;
-  while (!signal.aborted) {
-    try {
-      if (!isInUse(store.view())) {
-        judge = undefined;
-        await wake.wait(signal);
-        continue;
-      }
-      // A new leader may not have applied all committed entries yet.
-      if (judge === undefined) await store.readBarrier(signal);
-      judge ??= new Judge(modules);
-      if (mayWriteTable('alert', store.view(), clock.wallMs())) await judge.check();
-    } catch (err) {
-      if (err !== signal.reason) log.warn('cannot judge alerts, retrying', { err });
-    }
-    await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
-  }
+  const step = async (): Promise<number | undefined> => {
+    judge = isInUse(store.view()) ? (judge ?? new Judge(modules)) : undefined;
+    if (mayWriteTable('alert', store.view(), clock.wallMs())) await judge?.check();
+    return judge && CHECK_EVERY_MS;
+  };
+  const concerns = ({ table }: StoreEvent): boolean =>
+    !judge && (table === 'alertReceiver' || table === 'alertSilence');
+  return runDuty({ name: 'alerts', concerns, retryMs: CHECK_EVERY_MS, step }, modules, signal);
 }
 
 function isInUse({ alerts, alertReceivers, alertSilences }: StoreView): boolean {
@@ -62,9 +49,7 @@ function isInUse({ alerts, alertReceivers, alertSilences }: StoreView): boolean 
 /** Runs a sender for each receiver, so that one that hangs delays no other. */
 async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void> {
   const senders = new Map<string, Sender>();
-  const wake = new WakeSignal();
-  using _subscription = onChange(modules, ['alert', 'alertReceiver'], () => wake.up());
-  while (!signal.aborted) {
+  const step = async (): Promise<void> => {
     const { alertReceivers } = modules.store.view();
     for (const [name, sender] of senders) {
       if (alertReceivers.get(name)?.createdAtMs === sender.receiver.createdAtMs) continue;
@@ -76,14 +61,7 @@ async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void>
       if (secret !== undefined && !senders.has(id)) senders.set(id, new Sender(receiver, secret, modules));
       senders.get(id)?.wake();
     }
-    await wake.wait(signal).catch(() => undefined);
-  }
+  };
+  await runDuty({ name: 'alert-senders', tables: ['alert', 'alertReceiver'], step }, modules, signal);
   await Promise.all([...senders.values()].map((sender) => sender[Symbol.asyncDispose]()));
-}
-
-function onChange({ store }: Modules, tables: readonly TableName[], changed: () => void): Disposable {
-  const unsubscribe = store.subscribe(({ events }) => {
-    if (events.some(({ table }) => tables.includes(table))) changed();
-  });
-  return { [Symbol.dispose]: unsubscribe };
 }

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { Agent, request as httpsRequest } from 'node:https';
 import { connect } from 'node:tls';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
 import { rootDigest } from '#proto/rpc/join-token.ts';
 import type { TlsIdentity } from '#proto/rpc/types.ts';
 import type { Cluster, RootCa } from '#proto/types/objects.ts';
@@ -110,23 +110,20 @@ async function isReachable(url: string, opts: TlsOpts): Promise<boolean> {
   }
 }
 
-async function post(url: string, body: string, opts: TlsOpts): Promise<string> {
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const agent = new Agent({ keepAlive: false });
-  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
-  const request = httpsRequest(url, { ...opts, agent, method: 'POST', headers, signal });
-  request.end(body);
-  const [response] = (await once(request, 'response')) as [AsyncIterable<Buffer> & { statusCode: number }];
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response) {
-    bytes += chunk.length;
-    if (bytes > REPLY_BYTES_MAX) throw new Error(`the reply is larger than ${REPLY_BYTES_MAX} bytes`);
-    chunks.push(chunk);
-  }
-  const text = Buffer.concat(chunks).toString();
-  if (response.statusCode === 200) return text;
-  throw new Error(`unexpected status code in CSR response: ${response.statusCode} - ${text.slice(0, 200)}`);
+/** As in Docker, without a proxy: the authority is part of the cluster. */
+async function post(url: string, body: string, { ca: roots, ...client }: TlsOpts): Promise<string> {
+  const limits = { roots, client, msMax: TIMEOUT_MS, bytesMax: REPLY_BYTES_MAX };
+  if (!url.startsWith('https:')) throw new Error('expected an address with https');
+  const reply = await httpSender()({
+    method: 'POST',
+    url,
+    headers: { 'content-type': 'application/json' },
+    body,
+    ...limits,
+  });
+  const text = reply.body.toString();
+  if (reply.status === 200) return text;
+  throw new Error(`unexpected status code in CSR response: ${reply.status} - ${text.slice(0, 200)}`);
 }
 
 interface CfsslReply {

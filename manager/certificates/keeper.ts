@@ -1,5 +1,5 @@
-import { codeOf } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { runDuty } from '../leader/duty.ts';
 import { mayWriteTable } from '../store/releases.ts';
 import type { StoreEvent, StoreView } from '../store/view.ts';
 import type { CertificateModules } from './acme/job.ts';
@@ -8,9 +8,6 @@ import { takeLocalSteps } from './local-steps.ts';
 import { endsSoon } from './plan/renewal.ts';
 import { planCertificates } from './plan/steps.ts';
 
-/** Longest pause between two checks, so that a step of the clock and an upgraded manager are noticed. */
-const CHECK_EVERY_MS = 60_000;
-const RETRY_MS = 1_000;
 const WARN_EVERY_MS = 24 * 3_600_000;
 /** The certificates of one transaction. They take about a tenth of a second to issue. */
 const LOCAL_STEPS_MAX = 25;
@@ -25,33 +22,17 @@ const READ_TABLES: readonly StoreEvent['table'][] = [
 
 /** Gets and renews the certificates of routes while this manager leads. Runs until the signal aborts. */
 export async function keepCertificates(modules: CertificateModules, signal: AbortSignal): Promise<void> {
-  const { store, clock, log } = modules;
+  const { store } = modules;
   const wake = new WakeSignal();
-  await using stack = new AsyncDisposableStack();
-  const jobs = stack.use(new AcmeJobs(modules, () => wake.up()));
-  stack.defer(
-    store.subscribe(({ events }) => {
-      if (events.some(concernsCertificates) && hasWork(store.view())) wake.up();
-    }),
-  );
+  await using jobs = new AcmeJobs(modules, () => wake.up());
   const warn = expiryWarner(modules);
-  let isCurrent = false;
-  const check = async (): Promise<number> => {
-    if (!hasWork(store.view())) return CHECK_EVERY_MS;
-    // A new leader may not have applied the last steps of the one before.
-    if (!isCurrent) await store.readBarrier(signal);
-    isCurrent = true;
+  const concerns = (event: StoreEvent): boolean => concernsCertificates(event) && hasWork(store.view());
+  const step = (): Promise<number> | undefined => {
+    if (!hasWork(store.view())) return undefined;
     warn();
-    return await takeSteps(modules, jobs);
+    return takeSteps(modules, jobs);
   };
-  while (!signal.aborted) {
-    const waitMs = await check().catch((err: unknown) => {
-      if (codeOf(err) === 'OUT_OF_SEQUENCE') return 0;
-      if (!signal.aborted) log.warn('cannot store certificates, retrying', { err });
-      return RETRY_MS;
-    });
-    await wake.within(waitMs, clock, signal).catch(() => undefined);
-  }
+  await runDuty({ name: 'certificates', concerns, wake, step }, modules, signal);
 }
 
 function hasWork({ services, certificates, issuers, accessPorts }: StoreView): boolean {
@@ -63,10 +44,10 @@ function hasWork({ services, certificates, issuers, accessPorts }: StoreView): b
 async function takeSteps(modules: CertificateModules, jobs: AcmeJobs): Promise<number> {
   const view = modules.store.view();
   const nowMs = Math.floor(modules.clock.wallMs());
-  if (view.cluster === undefined || !mayWriteTable('certificate', view, nowMs)) return CHECK_EVERY_MS;
+  if (view.cluster === undefined || !mayWriteTable('certificate', view, nowMs)) return Infinity;
   const plan = planCertificates(view, nowMs);
   jobs.follow(view, plan);
-  if (plan.local.length === 0) return Math.min(plan.nextAtMs - nowMs, CHECK_EVERY_MS);
+  if (plan.local.length === 0) return plan.nextAtMs - nowMs;
   await takeLocalSteps(plan.local.slice(0, LOCAL_STEPS_MAX), modules);
   return 0;
 }

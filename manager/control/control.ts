@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import { httpSender, type SendHttp } from '#proto/http/outgoing/send.ts';
 import type { IdentitySource } from '#proto/rpc/types.ts';
 import { Logins } from '../access/login/logins.ts';
 import type { Oidc } from '../access/oidc/oidc.ts';
@@ -34,6 +35,8 @@ export interface ControlModules {
   /** This manager's identity, with which it authenticates to external CAs. */
   readonly identity: Pick<IdentitySource, 'current'>;
   readonly clock: Pick<Clock, 'timer' | 'wallMs' | 'monotonicMs'>;
+  /** Without it, providers of single sign-on are reached without a proxy. */
+  readonly sendHttp?: SendHttp;
   readonly random: Random;
   readonly log: Log;
 }
@@ -109,7 +112,9 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): Contro
 function oidcOnDemand(modules: ControlModules, logins: Logins): Control['oidc'] {
   let oidc: Promise<Oidc> | undefined;
   return () => {
-    oidc ??= import('../access/oidc/oidc.ts').then(({ openOidc }) => openOidc({ ...modules, logins }));
+    oidc ??= import('../access/oidc/oidc.ts').then(({ openOidc }) =>
+      openOidc({ ...modules, logins }, modules.sendHttp ?? httpSender({}, modules.clock)),
+    );
     return oidc;
   };
 }

@@ -1,39 +1,27 @@
-import type { Clock } from '#proto/base/clock.ts';
-import { codeOf } from '#proto/base/errors.ts';
-import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type NetworkEncryption, withRotatedKeys } from '#proto/types/encryption.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { withoutStoredFields } from '../control/unstored.ts';
 import { nodesOnNetwork } from '../orchestrator/network-tasks.ts';
-import type { Store, StoreView } from '../store/view.ts';
+import type { StoreView } from '../store/view.ts';
+import { type DutyModules, runDuty } from './duty.ts';
 
-export interface NetworkKeysModules {
-  readonly store: Pick<Store, 'view' | 'update'>;
+export interface NetworkKeysModules extends DutyModules {
   /** Returns the version of the data plane that each node has applied. */
   readonly appliedVersions: () => ReadonlyMap<NodeId, number>;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
 }
 
 /** Docker Swarm rotates keys at the same interval. */
 export const ROTATION_MS = 12 * 3_600_000;
-const CHECK_EVERY_MS = 60_000;
 
 /** Rotates the keys of encrypted networks while this manager leads. Runs until the signal aborts. */
-export async function rotateNetworkKeys(modules: NetworkKeysModules, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      for (const networks of dueRotations(modules)) await rotate(modules, networks);
-    } catch (error) {
-      if (signal.aborted) return;
-      if (codeOf(error) !== 'OUT_OF_SEQUENCE')
-        modules.log.warn('cannot rotate the keys of encrypted networks, retrying', { err: error });
-    }
-    await modules.clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
-  }
+export function rotateNetworkKeys(modules: NetworkKeysModules, signal: AbortSignal): Promise<void> {
+  const step = async (): Promise<void> => {
+    for (const networks of dueRotations(modules)) await rotate(modules, networks);
+  };
+  return runDuty({ name: 'network-keys', step }, modules, signal);
 }
 
 interface EncryptedNetwork extends Network {

@@ -1,20 +1,15 @@
-import type { Clock } from '#proto/base/clock.ts';
-import type { Log } from '#proto/base/log.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Consensus, MemberStatus, Membership } from '../consensus/consensus.ts';
-import type { Store } from '../store/view.ts';
 import { UnreachableManagers } from './absences.ts';
+import { type DutyModules, runDuty } from './duty.ts';
 import { demotedLastManager, type MembershipChanges, membershipChanges } from './roles.ts';
 import { dueReplacement } from './spares.ts';
 
-export interface RoleKeeperModules {
-  readonly store: Pick<Store, 'view' | 'update' | 'subscribe'>;
+export interface RoleKeeperModules extends DutyModules {
   readonly consensus: Pick<Consensus, 'status' | 'onMembers'>;
   readonly membership: Pick<Membership, 'removeMember' | 'transferLeadership'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Changes of reachability cause no event, so they are polled. */
@@ -27,27 +22,16 @@ const RETRY_MS = 2_000;
  * aborts.
  */
 export async function syncRaftMembership(modules: RoleKeeperModules, signal: AbortSignal): Promise<void> {
-  const { store, consensus, clock, log } = modules;
   const wake = new WakeSignal();
   const absences = new UnreachableManagers();
   using stack = new DisposableStack();
-  stack.defer(consensus.onMembers(() => wake.up()));
-  stack.defer(
-    store.subscribe(({ events }) => {
-      if (events.some(({ table }) => table === 'node')) wake.up();
-    }),
+  stack.defer(modules.consensus.onMembers(() => wake.up()));
+  const step = (): Promise<number> => doDuties(modules, absences).then(() => POLL_EVERY_MS);
+  await runDuty(
+    { name: 'raft-membership', tables: ['node'], wake, retryMs: RETRY_MS, step },
+    modules,
+    signal,
   );
-  while (!signal.aborted) {
-    let waitMs = POLL_EVERY_MS;
-    try {
-      await doDuties(modules, absences);
-    } catch (error) {
-      if (signal.aborted) return;
-      log.warn('cannot reconcile Raft membership with node roles, retrying', { err: error });
-      waitMs = RETRY_MS;
-    }
-    await wake.within(waitMs, clock, signal).catch(() => undefined);
-  }
 }
 
 async function doDuties(modules: RoleKeeperModules, absences: UnreachableManagers): Promise<void> {

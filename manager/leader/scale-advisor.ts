@@ -7,13 +7,14 @@ import { type Recommendation, recommend, stabilised } from '../orchestrator/auto
 import { type Autoscaling, autoscalingOf } from '../orchestrator/autoscale/settings.ts';
 import type { Observations, ScaleAdvice } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
+import type { Duty } from './duty.ts';
 import type { LeaderInput } from './loop.ts';
 
 export interface ScaleAdvisorModules {
   readonly store: Pick<Store, 'view'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   /** Returns the measured load of a task; undefined if there is no measurement. */
   readonly loads: { of(task: Task): TaskLoad | undefined };
-  readonly clock: Pick<Clock, 'sleep' | 'wallMs' | 'monotonicMs'>;
 }
 
 interface DatedRecommendation extends Recommendation {
@@ -31,7 +32,8 @@ type Services = ReadonlySet<ServiceId>;
  * Recommends the number of tasks for each autoscaled service, and keeps the recommendations of the stabilisation window. A
  * new leader counts the present number of tasks as a recommendation, so that it does not scale in too early.
  */
-export class ScaleAdvisor implements LeaderInput {
+export class ScaleAdvisor implements LeaderInput, Duty {
+  readonly name = 'scale-advice';
   readonly #modules: ScaleAdvisorModules;
   readonly #histories = new Map<ServiceId, DatedRecommendation[]>();
   readonly #advice = new Map<ServiceId, ScaleAdvice>();
@@ -51,14 +53,8 @@ export class ScaleAdvisor implements LeaderInput {
     return () => void this.#listeners.delete(changed);
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      this.adviseAll();
-      await this.#modules.clock.sleep(EVERY_MS, signal).catch(() => undefined);
-    }
-  }
-
-  adviseAll(): void {
+  /** Returns the time until the next step. */
+  step(): number {
     const due = new Set<ServiceId>();
     const followed = new Set<ServiceId>();
     for (const service of this.#modules.store.view().services.all()) {
@@ -69,6 +65,7 @@ export class ScaleAdvisor implements LeaderInput {
     }
     for (const id of this.#histories.keys()) if (!followed.has(id)) this.#forget(id);
     if (due.size > 0) for (const changed of [...this.#listeners]) changed(due);
+    return EVERY_MS;
   }
 
   /** Returns whether the service needs another number of tasks. */

@@ -1,8 +1,8 @@
-import { Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
+import type { Agent as HttpAgent } from 'node:http';
 import type { SecureContext } from 'node:tls';
+import { type ProxyOpts, proxyFor } from '#proto/http/outgoing/proxies.ts';
+import { newAgent } from '#proto/http/outgoing/send.ts';
 import type { RegistryCertificates } from './certificates.ts';
-import { type ProxyOpts, proxyFor } from './proxies.ts';
 import type { TrustStore } from './trust-store.ts';
 
 export interface HttpAgentPoolOpts {
@@ -34,28 +34,22 @@ export class HttpAgentPool implements Disposable {
   }
 
   agentFor(url: URL): HttpAgent {
-    const proxy = this.proxyOf(url)?.href;
+    const proxy = this.proxyOf(url);
     const isRegistry = url.host === this.#opts.registry?.host;
     const key = [url.protocol, isRegistry, proxy ?? ''].join(' ');
     const cached = this.#kept.get(key);
     if (cached) return cached;
-    const agent = this.#createAgent(url.protocol === 'https:', isRegistry, proxy);
+    const agent = this.#createAgent(url, isRegistry, proxy);
     this.#kept.set(key, agent);
     return agent;
   }
 
-  #createAgent(isTls: boolean, isRegistry: boolean, proxy: string | undefined): HttpAgent {
+  #createAgent(url: URL, isRegistry: boolean, proxy: URL | undefined): HttpAgent {
     const { insecure, idleMsMax } = this.#opts;
-    const usual = { keepAlive: true, maxSockets: 16, timeout: idleMsMax };
-    // Node's own proxy settings do not support all `NO_PROXY` rules. `proxyFor` has applied them already.
-    const agent = {
-      ...usual,
-      ...(proxy !== undefined && { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } }),
-    };
-    if (!isTls) return new HttpAgent(agent);
-    if (insecure) return new HttpsAgent({ ...agent, rejectUnauthorized: false });
-    const secureContext = this.#secureContext(isRegistry);
-    return new HttpsAgent({ ...agent, ...(secureContext && { secureContext }) });
+    const secureContext =
+      url.protocol === 'https:' && !insecure ? this.#secureContext(isRegistry) : undefined;
+    const tls = insecure ? { rejectUnauthorized: false } : secureContext && { secureContext };
+    return newAgent(url, proxy, { keepAlive: true, maxSockets: 16, timeout: idleMsMax, ...tls });
   }
 
   #secureContext(isRegistry: boolean): SecureContext | undefined {

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { Digest } from '../image/digest.ts';
@@ -12,7 +13,6 @@ import { pullError, RegistryError } from './errors.ts';
 import { HttpClient, type HttpOpts } from './http.ts';
 import { KnownManifests, type StoredBlobs } from './known-manifests.ts';
 import { withMirrors } from './mirrors.ts';
-import type { ProxyOpts } from './proxies.ts';
 import type { RequestModules } from './requests.ts';
 import { type CaLocations, TrustStore } from './trust-store.ts';
 

@@ -1,13 +1,13 @@
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import {
   type ConfinedMount,
   type ConfinedSpec,
   LAUNCH_FAILED,
 } from '../../core/linux/processes/confined/spec.ts';
-import type { ProxyOpts } from '../../core/registry/proxies.ts';
 import { detailOf, failureKindOf, ResticError } from './failures.ts';
 import { type Patience, ResticRun, type RunOpts, type RunResult } from './run.ts';
 

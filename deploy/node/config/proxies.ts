@@ -1,4 +1,4 @@
-import { type ProxyOpts, proxyUrl } from '#agent/core/registry/proxies.ts';
+import { type ProxyOpts, proxyUrl } from '#proto/http/outgoing/proxies.ts';
 
 /**
  * Returns each proxy setting from the flags or the configuration file, else from the environment: HTTP_PROXY before

@@ -4,7 +4,7 @@ import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';
 import { managerOwnership, taskAccessService, taskRelayService } from '#manager/access/tasks/services.ts';
-import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
+import { httpCaller } from '#manager/alerts/delivery/call.ts';
 import { attachmentService } from '#manager/api/attachments.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { imageUsesService } from '#manager/api/images/uses.ts';
@@ -23,6 +23,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import type { Api } from '#proto/http/dispatch.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { TaskRelay } from '#proto/http/task-relay.ts';
@@ -36,7 +37,7 @@ import type { SwarmNode } from './swarm-node.ts';
 export interface ApiModules {
   readonly machine: Machine;
   readonly repositories: Repositories;
-  readonly callReceiver: CallReceiver;
+  readonly sendHttp: SendHttp;
   readonly permits: AccessCheck;
   readonly wholeApi: Promise<Api>;
   readonly audit: AuditSource;
@@ -75,9 +76,17 @@ export class ClusterApi {
 
   /** Connects a started manager to the API, and serves requests that other managers forward to it. */
   readonly onManager = (manager: LocalManager, dialer: RpcDialer): void => {
-    const { machine, random, log, permits } = this.#modules;
+    const { machine, random, log, permits, sendHttp } = this.#modules;
     const { store, consensus, membership, server, nodeId, identity } = manager;
-    const others = { consensus, membership, identity, images: machine.images, clock: store.clock, log };
+    const others = {
+      consensus,
+      membership,
+      identity,
+      images: machine.images,
+      clock: store.clock,
+      log,
+      sendHttp,
+    };
     const controlOf = (of: ControlModules['store'], by: Random): Control =>
       openControl({ pinImages: true }, { store: of, random: by, ...others });
     const clockOff = (): string | undefined => clockOffIn(machine.conditions.list());
@@ -87,7 +96,7 @@ export class ClusterApi {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
         ...{ loads: manager.loads, requests: manager.requests, history: manager.history },
         control: controlOf(store, random),
-        callReceiver: this.#modules.callReceiver,
+        callReceiver: httpCaller(sendHttp),
         clockOff,
         leaderless: () => manager.leadWatch.leaderless(),
         diskFull: () => manager.health.diskFull,

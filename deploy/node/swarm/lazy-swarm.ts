@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNetworks } from '#agent/api/cluster-networks.ts';
 import { withKnownNetworks } from '#agent/api/known-networks.ts';
-import { proxyFor } from '#agent/core/registry/proxies.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
@@ -17,7 +16,7 @@ import type { ClusterApi, ClusterObjects } from './cluster-api.ts';
 import type { SwarmNode, SwarmNodeModules } from './swarm-node.ts';
 
 export interface LazySwarmModules
-  extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories' | 'callReceiver'> {
+  extends Omit<SwarmNodeModules, 'metrics' | 'onManager' | 'repositories' | 'sendHttp'> {
   readonly metrics: () => Promise<MetricsRegistry>;
   readonly permits: AccessCheck;
   readonly audit: AuditSource;
@@ -106,21 +105,18 @@ export class LazySwarm implements AsyncDisposable {
   }
 
   async #loadNow(): Promise<Loaded> {
-    const [{ ClusterApi }, { SwarmNode }, { openRepositories }, { httpCaller }] = await Promise.all([
+    const [{ ClusterApi }, { SwarmNode }, { openRepositories }, { httpSender }] = await Promise.all([
       import('./cluster-api.ts'),
       import('./swarm-node.ts'),
       import('./volumes/repositories.ts'),
-      import('#manager/alerts/delivery/call.ts'),
+      import('#proto/http/outgoing/send.ts'),
     ]);
     const repositories = openRepositories(this.#opts, {
       ...this.#modules,
       nodeId: () => this.node?.info().nodeId,
     });
-    const callReceiver = httpCaller({
-      ...this.#modules,
-      proxyFor: (url) => proxyFor(url, this.#opts.proxies),
-    });
-    const modules = { ...this.#modules, repositories, callReceiver, metrics: await this.#modules.metrics() };
+    const sendHttp = httpSender(this.#opts.proxies, this.#modules.clock);
+    const modules = { ...this.#modules, repositories, sendHttp, metrics: await this.#modules.metrics() };
     const api = new ClusterApi(modules);
     const swarm = await SwarmNode.open(this.#opts, { ...modules, onManager: api.onManager });
     const loaded = {

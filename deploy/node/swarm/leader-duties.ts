@@ -1,10 +1,11 @@
 import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
-import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
+import { httpCaller } from '#manager/alerts/delivery/call.ts';
 import { keepAlerts } from '#manager/alerts/keeper.ts';
 import { keepCertificates } from '#manager/certificates/keeper.ts';
 import type { Consensus, Leadership, Membership } from '#manager/consensus/consensus.ts';
 import type { RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
+import { runDuty } from '#manager/leader/duty.ts';
 import { ImageFetches } from '#manager/leader/images/fetches.ts';
 import { ImageKeeper } from '#manager/leader/images/keeper.ts';
 import { type LeaderInput, LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
@@ -19,6 +20,7 @@ import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 
 export interface LeaderDutyModules {
@@ -34,8 +36,7 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   readonly metrics: Metrics;
   /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
   readonly dialer?: RpcDialer;
-  /** A simulation has no receivers of alerts. */
-  readonly callReceiver?: CallReceiver;
+  readonly sendHttp: SendHttp;
   /** Writes the managers' backups until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
@@ -71,7 +72,7 @@ function dutiesOfTerm(
   const modules = { ...given, clock: store.clock };
   const machines = new SilentMachines({ ...modules, store });
   const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
-  const { dialer, callReceiver } = modules;
+  const { dialer } = modules;
   const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
   const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
   const logs = dialer && new LogBroker({ ...modules, store, dialer });
@@ -93,12 +94,15 @@ function dutiesOfTerm(
   return () =>
     Promise.all([
       loop.run(signal),
-      scaling.run(signal),
+      runDuty(scaling, { ...modules, store }, signal),
       machines.run(signal),
       keeper?.run(signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),
       modules.keepBackedUp?.(signal),
-      callReceiver && keepAlerts({ ...modules, store, callReceiver, requests: dispatcher.requests }, signal),
+      keepAlerts(
+        { ...modules, store, callReceiver: httpCaller(modules.sendHttp), requests: dispatcher.requests },
+        signal,
+      ),
       keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
       removeExpiredCredentials({ ...modules, store }, signal),
       advanceRootRotations({ ...modules, store }, signal),

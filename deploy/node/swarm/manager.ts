@@ -1,4 +1,3 @@
-import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
 import { backupOf } from '#manager/api/backup.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
@@ -28,6 +27,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { machineAnswers } from '#proto/rpc/machine-answers.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#proto/rpc/types.ts';
@@ -70,7 +70,7 @@ export interface ManagerModules {
   readonly identity: IdentitySource;
   readonly dialer: RpcDialer;
   readonly repositories: Repositories;
-  readonly callReceiver: CallReceiver;
+  readonly sendHttp: SendHttp;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;

@@ -9,12 +9,12 @@ import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
-import type { CallReceiver } from '#manager/alerts/delivery/call.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Api } from '#proto/http/dispatch.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { openDialer, type RpcDialerModules } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
@@ -55,7 +55,7 @@ export interface SwarmServicesModules extends Pick<RpcDialerModules, 'redirect'>
   readonly folder: SwarmFolder;
   readonly machine: Machine;
   readonly repositories: Repositories;
-  readonly callReceiver: CallReceiver;
+  readonly sendHttp: SendHttp;
   /** The daemon's whole API. Resolves when the daemon has started. */
   readonly wholeApi: Promise<Api>;
   /** Set to the other nodes, as a source of images, while this node is in a swarm. */

@@ -1,7 +1,4 @@
-import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
-import { getCACertificates } from 'node:tls';
+import type { OutgoingRequest, SendHttp } from '#proto/http/outgoing/send.ts';
 
 /** Discovery documents and key sets have a few kilobytes. */
 const REPLY_BYTES_MAX = 512 * 1024;
@@ -13,43 +10,22 @@ export interface FetchOpts {
   readonly body?: unknown;
 }
 
-/**
- * Like `fetch`, which can neither trust a private authority nor limit the size of a reply. Speaks only HTTPS, and follows
- * no redirect. `ca`: PEM; undefined for the public authorities and those of this machine.
- */
+/** Like `fetch`, which can neither trust a private authority nor limit the size of a reply. Speaks only HTTPS. */
 export async function httpsFetch(
+  sendHttp: SendHttp,
   url: string,
   { method, headers, body }: FetchOpts,
-  { ca, signal }: { readonly ca: string | undefined; readonly signal: AbortSignal },
+  limits: Pick<OutgoingRequest, 'roots' | 'msMax'>,
 ): Promise<Response> {
-  const call = request(url, {
-    method,
+  if (!url.startsWith('https:')) throw new Error(`expected an address with https, found ${url}`);
+  const reply = await sendHttp({
+    ...{ method, url, bytesMax: REPLY_BYTES_MAX, ...limits },
     headers: Object.fromEntries(new Headers(headers)),
-    ca: ca ?? [...getCACertificates(), ...getCACertificates('system')],
-    agent: false,
-    signal,
+    body: body instanceof URLSearchParams ? body.toString() : undefined,
   });
-  // An error after the headers also ends the reading of the body.
-  call.on('error', () => undefined).end(body instanceof URLSearchParams ? body.toString() : undefined);
-  const [reply] = (await once(call, 'response')) as [IncomingMessage];
-  const bytes = await boundedBody(reply);
   const fields = Object.entries(reply.headers).map(([name, value]): [string, string] => [
     name,
     String(value),
   ]);
-  return new Response(bytes.length === 0 ? null : bytes, {
-    status: reply.statusCode ?? 500,
-    headers: fields,
-  });
-}
-
-async function boundedBody(reply: AsyncIterable<Buffer>): Promise<Buffer<ArrayBuffer>> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of reply) {
-    bytes += chunk.length;
-    if (bytes > REPLY_BYTES_MAX) throw new Error(`the reply is larger than ${REPLY_BYTES_MAX} bytes`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+  return new Response(reply.body.length === 0 ? null : reply.body, { status: reply.status, headers: fields });
 }

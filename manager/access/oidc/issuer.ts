@@ -2,6 +2,7 @@ import * as jose from 'jose';
 import * as client from 'openid-client';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { TokenIssuer } from '#proto/types/access/oidc.ts';
 import { type Claims, printable } from './claims.ts';
 import { type FetchOpts, httpsFetch } from './https-fetch.ts';
@@ -32,14 +33,21 @@ interface Discovered {
 export class Issuers {
   readonly #kept = new Map<string, Issuer>();
   readonly #clock: IssuerClock;
+  readonly #sendHttp: SendHttp;
 
-  constructor(clock: IssuerClock) {
+  constructor(clock: IssuerClock, sendHttp: SendHttp) {
     this.#clock = clock;
+    this.#sendHttp = sendHttp;
+  }
+
+  /** Returns an issuer that remembers no earlier answer or failure. */
+  fresh(opts: TokenIssuer): Issuer {
+    return new Issuer(opts, this.#clock, this.#sendHttp);
   }
 
   of(opts: TokenIssuer): Issuer {
     const key = `${opts.issuer} ${opts.ca ?? ''}`;
-    const issuer = this.#kept.get(key) ?? new Issuer(opts, this.#clock);
+    const issuer = this.#kept.get(key) ?? this.fresh(opts);
     this.#kept.delete(key);
     this.#kept.set(key, issuer);
     for (const unused of [...this.#kept.keys()].slice(0, -ISSUERS_KEPT_MAX)) this.#kept.delete(unused);
@@ -51,13 +59,15 @@ export class Issuers {
 export class Issuer {
   readonly #opts: TokenIssuer;
   readonly #clock: IssuerClock;
+  readonly #sendHttp: SendHttp;
   #discovery: { readonly result: Promise<Discovered>; untilMs: number } | undefined;
   #failure: { readonly error: ShoalError; readonly untilMs: number } | undefined;
   #running = 0;
 
-  constructor({ issuer, ca }: TokenIssuer, clock: IssuerClock) {
+  constructor({ issuer, ca }: TokenIssuer, clock: IssuerClock, sendHttp: SendHttp) {
     this.#opts = { issuer, ...(ca !== undefined && { ca }) };
     this.#clock = clock;
+    this.#sendHttp = sendHttp;
   }
 
   async metadata(): Promise<client.ServerMetadata> {
@@ -95,17 +105,17 @@ export class Issuer {
   readonly fetch = async (url: string, opts: FetchOpts): Promise<Response> => {
     if (this.#failure && this.#clock.monotonicMs() < this.#failure.untilMs) throw this.#failure.error;
     if (this.#running >= REQUESTS_AT_ONCE_MAX) throw this.#unavailable('too many logins are waiting for it');
-    const late = new AbortController();
-    const cancel = this.#clock.timer(REQUEST_MS_MAX, () => late.abort());
     this.#running++;
     try {
-      return await httpsFetch(url, opts, { ca: this.#opts.ca, signal: late.signal });
+      return await httpsFetch(this.#sendHttp, url, opts, { roots: this.#opts.ca, msMax: REQUEST_MS_MAX });
     } catch (error) {
-      const reason = late.signal.aborted ? `no answer in ${REQUEST_MS_MAX / 1_000} seconds` : reasonOf(error);
+      const reason =
+        (error as NodeJS.ErrnoException).code === 'LATE'
+          ? `no answer in ${REQUEST_MS_MAX / 1_000} seconds`
+          : reasonOf(error);
       throw this.#pause(this.#unavailable(reason));
     } finally {
       this.#running--;
-      cancel();
     }
   };
 

@@ -1,4 +1,5 @@
 import { Mutex } from '#proto/base/mutex.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { Issuers } from './issuer.ts';
 import { Jobs } from './jobs.ts';
 import type { OidcModules } from './modules.ts';
@@ -16,9 +17,9 @@ export interface Oidc {
   readonly jobs: Jobs;
 }
 
-export function openOidc(given: Omit<OidcModules, 'issuers' | 'mutex'>): Oidc {
+export function openOidc(given: Omit<OidcModules, 'issuers' | 'mutex'>, sendHttp: SendHttp): Oidc {
   const mutex = new Mutex({ callsMax: CHANGES_WAITING_MAX });
-  const modules = { ...given, mutex, issuers: new Issuers(given.clock) };
+  const modules = { ...given, mutex, issuers: new Issuers(given.clock, sendHttp) };
   return {
     provider: new ProviderSettings(modules),
     people: new People(modules),

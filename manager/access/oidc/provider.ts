@@ -5,7 +5,7 @@ import { newId } from '#proto/types/ids.ts';
 import { endOf } from '../login/checks.ts';
 import { changedRights, type RightsChange } from '../login/users.ts';
 import type { ProviderRequest } from './bodies.ts';
-import { ALGORITHMS, Issuer } from './issuer.ts';
+import { ALGORITHMS } from './issuer.ts';
 import type { OidcModules } from './modules.ts';
 import { logoutsOf, requireProvider } from './rows.ts';
 
@@ -73,7 +73,7 @@ export class ProviderSettings {
 
   /** Asks the provider anew: an administrator who has repaired it must not get an earlier failure. */
   async #scopesOf(request: ProviderRequest): Promise<string[]> {
-    const metadata = await new Issuer(request, this.#modules.clock).check();
+    const metadata = await this.#modules.issuers.fresh(request).check();
     const { id_token_signing_alg_values_supported: algorithms, scopes_supported: known } = metadata;
     if (metadata.token_endpoint === undefined)
       throw invalid(

@@ -6,7 +6,6 @@ import { checkName } from '../login/checks.ts';
 import { requirePort } from '../login/rows.ts';
 import { changedRights } from '../login/users.ts';
 import type { RuleRequest } from './bodies.ts';
-import { Issuer } from './issuer.ts';
 import type { OidcModules } from './modules.ts';
 import { logoutsOf } from './rows.ts';
 
@@ -24,9 +23,9 @@ export class Rules {
 
   /** Adds a rule, if its issuer answers, and returns it. */
   async add(request: RuleRequest): Promise<NewRule> {
-    const { store, clock, mutex } = this.#modules;
+    const { store, issuers, mutex } = this.#modules;
     // Checked before the issuer is asked, and again because that takes time.
-    await new Issuer(this.#ruleOf(request), clock).check();
+    await issuers.fresh(this.#ruleOf(request)).check();
     return await mutex.run(async () => {
       const trustRule = this.#ruleOf(request);
       await store.update({ changes: [{ kind: 'putTrustRule', trustRule }] });

@@ -40,7 +40,7 @@ export class Accounts {
 
   async #useOnce(job: AcmeJob, work: (session: Session) => Promise<void>): Promise<void> {
     const { issuer, account } = await this.#mutex.run(() => registered(job).catch(throwAsGeneral));
-    using client = await openClient(job, issuer.key, account.url);
+    const client = await openClient(job, issuer.key, account.url);
     await work({ client, account, thumbprint: issuer.thumbprint ?? '' });
   }
 }
@@ -55,26 +55,19 @@ async function registered(job: AcmeJob): Promise<{ issuer: CertificateIssuer; ac
   const issuer = await ensureKey(job);
   const known = issuer.account;
   if (known?.directory === acme.directory && known.email === acme.email) return { issuer, account: known };
-  using client = await openClient(job, issuer.key);
+  const client = await openClient(job, issuer.key);
   const account = await client.register(acme.email);
   await changeAcmeIssuer(store, (row) => (row.key === issuer.key ? { account } : undefined));
   log.info('registered with the certificate authority', { account: account.url });
   return { issuer, account };
 }
 
-async function openClient(
-  { acme, clock, signal }: AcmeJob,
-  key: string,
-  accountUrl?: string,
-): Promise<AcmeClient> {
+async function openClient(job: AcmeJob, key: string, accountUrl?: string): Promise<AcmeClient> {
+  const { acme } = job;
   try {
     const roots = acme.root && rootsIn(acme.root);
     const externalAccount = acme.eab && externalAccountIn(acme.eab);
-    return await AcmeClient.open(
-      { directory: acme.directory, key, accountUrl, roots, externalAccount },
-      clock,
-      signal,
-    );
+    return await AcmeClient.open({ directory: acme.directory, key, accountUrl, roots, externalAccount }, job);
   } catch (error) {
     throw new AcmeError('unready', messageOf(error), { isGeneral: true });
   }

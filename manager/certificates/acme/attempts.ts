@@ -31,10 +31,7 @@ export async function attemptAccountUpdate(job: AcmeJob, accounts: Accounts): Pr
 export async function askForAdvice(job: AcmeJob, host: string): Promise<void> {
   const { store, clock, random, log, signal } = job;
   const chain = store.view().certificates.get(host)?.issued?.chain ?? '';
-  const ask = async (): ReturnType<AcmeClient['advice']> => {
-    using client = await openAnonymousClient(job);
-    return await client.advice(chain);
-  };
+  const ask = async (): ReturnType<AcmeClient['advice']> => (await openAnonymousClient(job)).advice(chain);
   const advice = await ask().catch((error: unknown) => {
     signal.throwIfAborted();
     log.info('got no advice on the renewal of a certificate', { host, reason: messageOf(error) });

@@ -1,14 +1,12 @@
 import { X509Certificate } from 'node:crypto';
-import { Agent } from 'node:https';
-import { getCACertificates } from 'node:tls';
-import type { Clock } from '#proto/base/clock.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { maybeParseJson } from '#proto/base/json.ts';
+import type { OutgoingError } from '#proto/http/outgoing/send.ts';
 import type { AcmeAccount } from '#proto/types/ingress/certificate.ts';
-import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { loadX509 } from '../../ca/x509.ts';
 import type { Advice } from '../plan/renewal.ts';
 import type { ExternalAccount } from './credentials.ts';
 import { AcmeError, isRefusal, throwAsGeneral } from './errors.ts';
+import type { AcmeJob } from './job.ts';
 import * as replies from './replies.ts';
 
 /* The requests of ACME (RFC 8555). The only file that knows the library acme-client, which is loaded on first use. */
@@ -48,39 +46,23 @@ interface Layers {
 }
 
 /** Every method throws AcmeError, or the signal's reason. No request is repeated, except for a refused nonce. */
-export class AcmeClient implements Disposable {
+export class AcmeClient {
   readonly #opts: AcmeClientOpts;
   readonly #library: Library;
   readonly #layers: Layers;
-  readonly #agent: Agent;
-  readonly #clock: Pick<Clock, 'wallMs'>;
-  readonly #signal: AbortSignal;
+  readonly #clock: AcmeJob['clock'];
+  readonly #job: AcmeJob;
 
-  static async open(
-    opts: AcmeClientOpts,
-    clock: Pick<Clock, 'wallMs'>,
-    signal: AbortSignal,
-  ): Promise<AcmeClient> {
-    const { default: library } = await import('acme-client');
-    // They repeat failed requests after delays that cannot be aborted.
-    library.axios.interceptors.request.clear();
-    library.axios.interceptors.response.clear();
-    return new AcmeClient(opts, library, clock, signal);
+  static async open(opts: AcmeClientOpts, job: AcmeJob): Promise<AcmeClient> {
+    return new AcmeClient(opts, (await import('acme-client')).default, job);
   }
 
-  private constructor(
-    opts: AcmeClientOpts,
-    library: Library,
-    clock: Pick<Clock, 'wallMs'>,
-    signal: AbortSignal,
-  ) {
-    const { directory: directoryUrl, key: accountKey, accountUrl, externalAccount, roots } = opts;
+  private constructor(opts: AcmeClientOpts, library: Library, job: AcmeJob) {
+    const { directory: directoryUrl, key: accountKey, accountUrl, externalAccount } = opts;
     this.#opts = opts;
     this.#library = library;
-    this.#clock = clock;
-    this.#signal = signal;
-    const ca = roots ? [...roots] : [...getCACertificates(), ...getCACertificates('system')];
-    this.#agent = new Agent({ keepAlive: true, ca });
+    this.#clock = job.clock;
+    this.#job = job;
     this.#layers = new library.Client({
       directoryUrl,
       accountKey,
@@ -176,10 +158,6 @@ export class AcmeClient implements Disposable {
     return replies.adviceOf(reply, this.#clock.wallMs());
   }
 
-  [Symbol.dispose](): void {
-    this.#agent.destroy();
-  }
-
   async #directory(): Promise<unknown> {
     const directory = await this.#layers.http.getDirectory().catch(throwAsGeneral);
     if (replies.textIn(directory, 'newOrder') !== '') return directory;
@@ -199,40 +177,30 @@ export class AcmeClient implements Disposable {
   }
 
   /** Replaces the library's function, which has no limits and cannot be aborted. */
-  async #send(url: string, method: string, request: object = {}): Promise<replies.Reply> {
+  async #send(url: string, method: string, { data }: { data?: unknown } = {}): Promise<replies.Reply> {
     if (!url.startsWith('https://'))
       throw new AcmeError(
         'unavailable',
         `the authority has named the address "${url}": expected one with https`,
       );
-    const late = AbortSignal.timeout(REQUEST_MS_MAX);
-    const reply: replies.Reply = await this.#library.axios
-      .request({
-        ...request,
-        url,
-        method,
-        headers: { 'Content-Type': 'application/jose+json', 'User-Agent': `shoal/${SHOAL_VERSION}` },
-        httpsAgent: this.#agent,
-        maxContentLength: REPLY_BYTES_MAX,
-        maxRedirects: 0,
-        validateStatus: null,
-        signal: AbortSignal.any([this.#signal, late]),
-      })
-      .catch((error: unknown) => {
-        this.#signal.throwIfAborted();
-        throw unreachable(
-          url,
-          late.aborted ? `no answer within ${REQUEST_MS_MAX / 1_000} s` : messageOf(error),
-        );
-      });
+    const { sendHttp, signal } = this.#job;
+    const { status, headers, body } = await sendHttp({
+      ...{ url, method, signal, roots: this.#opts.roots?.join('\n'), keepsAlive: true },
+      ...{ msMax: REQUEST_MS_MAX, bytesMax: REPLY_BYTES_MAX, body: JSON.stringify(data) },
+      headers: { 'Content-Type': 'application/jose+json' },
+    }).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw unreachable(url, error as OutgoingError);
+    });
+    const reply = { status, headers, data: maybeParseJson(body.toString()) ?? body.toString() };
     // The library repeats a request whose nonce was refused.
     return replies.textIn(reply.data, 'type').endsWith(':badNonce') ? reply : this.#checked(reply);
   }
 }
 
 /** The library's error is not kept as the cause: it holds the whole request, and would reach the log. */
-function unreachable(url: string, reason: string): AcmeError {
-  const isUntrusted = /self-signed|unable to (verify|get)/.test(reason);
+function unreachable(url: string, { code, message: reason }: OutgoingError): AcmeError {
+  const isUntrusted = /SELF_SIGNED|^UNABLE_TO_(VERIFY|GET)/.test(code ?? '');
   const hint = isUntrusted
     ? ". Put its root into a config, and name that in the swarm's label shoal.acme.root"
     : '';

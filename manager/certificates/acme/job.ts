@@ -1,17 +1,14 @@
-import type { Clock } from '#proto/base/clock.ts';
-import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Store } from '../../store/view.ts';
+import type { DutyModules } from '../../leader/duty.ts';
 import type { AcmeSettings } from '../plan/acme-settings.ts';
 
-export interface CertificateModules {
-  readonly store: Pick<Store, 'view' | 'update' | 'subscribe' | 'readBarrier'>;
+export interface CertificateModules extends DutyModules {
+  readonly sendHttp: SendHttp;
   /** The version of the store that each node has applied. */
   readonly appliedVersions: ReadonlyMap<NodeId, number>;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly log: Log;
 }
 
 /** One step that waits for the authority or the DNS hook. Its progress is in the store, so it may end at any moment. */

@@ -1,6 +1,4 @@
 import { backoffMs } from '#proto/base/backoff.ts';
-import type { Clock } from '#proto/base/clock.ts';
-import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { registryAuth } from '#proto/convert/container-spec.ts';
@@ -17,7 +15,8 @@ import {
 import { type ImageLogin, imageLogins } from '../../orchestrator/images/logins.ts';
 import { takesImageCalls } from '../../orchestrator/images/reachable.ts';
 import { usedImages } from '../../orchestrator/images/uses.ts';
-import type { EventBatch, Store, StoreEvent } from '../../store/view.ts';
+import type { StoreEvent } from '../../store/view.ts';
+import { type DutyModules, runDuty } from '../duty.ts';
 import { NodeCalls, type NodeCallsModules } from './node-calls.ts';
 
 /** Pause between two rounds. It limits the cost of many writes, and the rate at which workers are asked. */
@@ -28,12 +27,7 @@ const COPY_MS_MAX = 60 * 60_000;
 const REPORT_MS = 10 * 60_000;
 const BACKOFF = { firstMs: 2_000, maxMs: REPORT_MS };
 
-export interface ImageKeeperModules extends NodeCallsModules {
-  readonly store: Pick<Store, 'view' | 'subscribe'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-}
+export type ImageKeeperModules = NodeCallsModules & DutyModules & { readonly random: Random };
 
 /**
  * Keeps every image in use on two nodes, unless a registry gives it without a login. Its state is in memory only: the nodes
@@ -56,32 +50,24 @@ export class ImageKeeper {
   }
 
   /** Runs until the signal aborts, which happens when this manager stops leading. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
-    using _ = { [Symbol.dispose]: store.subscribe((batch) => this.#record(batch)) };
-    try {
-      for (;;) {
-        const waitMs = this.#runRound(signal);
-        await clock.sleep(PAUSE_MS, signal);
-        if (waitMs === undefined) await this.#wake.wait(signal);
-        else await this.#wake.within(Math.max(0, waitMs - PAUSE_MS), clock, signal);
-      }
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    }
+  run(signal: AbortSignal): Promise<void> {
+    const duty = {
+      name: 'image-copies',
+      wake: this.#wake,
+      pauseMs: PAUSE_MS,
+      step: () => this.#runRound(signal),
+    };
+    return runDuty({ ...duty, concerns: (event) => this.#record(event) }, this.#modules, signal);
   }
 
-  #record(batch: EventBatch): void {
-    this.#calls.record(batch);
-    for (const event of batch.events) {
-      if (mayChangeUses(event)) {
-        this.#haveUsesChanged = true;
-        this.#wake.up();
-      } else if (event.table === 'node') {
-        if (event.row === undefined || !takesImageCalls(event.row)) this.#reports.delete(event.id as NodeId);
-        if (this.#images.size > 0) this.#wake.up();
-      }
-    }
+  /** Returns whether the event needs a round. */
+  #record(event: StoreEvent): boolean {
+    this.#calls.record({ events: [event] });
+    const changesUses = mayChangeUses(event);
+    this.#haveUsesChanged ||= changesUses;
+    if (changesUses || event.table !== 'node') return changesUses;
+    if (event.row === undefined || !takesImageCalls(event.row)) this.#reports.delete(event.id as NodeId);
+    return this.#images.size > 0;
   }
 
   /** Begins the calls that are due. Returns the time until a report expires or a copy is tried again, if there is one. */

@@ -37,7 +37,7 @@ export class NodeCalls {
   }
 
   /** Ends the calls to nodes that these events have made unreachable. */
-  record({ events }: EventBatch): void {
+  record({ events }: Pick<EventBatch, 'events'>): void {
     if (this.#running.size === 0 || !events.some(({ table }) => table === 'node')) return;
     for (const [call, id] of this.#running) if (this.#addressOf(id) === undefined) call.abort(isDown(id));
   }

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { SignJWT } from 'jose';
 import Provider, { type Configuration } from 'oidc-provider';
 import { httpsFetch } from '#manager/access/oidc/https-fetch.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
 import { selfSigned } from '../e2e/https/self-signed.ts';
 
 export const CLIENT = { id: 'shoal', secret: 'planted-client-secret' };
@@ -110,7 +111,7 @@ async function browse(start: URL, person: string, ca: string): Promise<URL> {
     const cookie = [...cookies].map((pair) => pair.join('=')).join('; ');
     const headers = { cookie, 'content-type': 'application/x-www-form-urlencoded' };
     const request = { method: body ? 'POST' : 'GET', headers, body };
-    const reply = await httpsFetch(url.href, request, { ca, signal: AbortSignal.timeout(30_000) });
+    const reply = await httpsFetch(httpSender(), url.href, request, { roots: ca, msMax: 30_000 });
     for (const [, name = '', value = ''] of (reply.headers.get('set-cookie') ?? '').matchAll(
       /(?:^|,)(_[\w.]+)=([^;]*)/g,
     ))

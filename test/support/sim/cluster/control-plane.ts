@@ -45,7 +45,15 @@ export function startControlPlane(
   const dialer = calls.dialer(process);
   const dispatcher = openDispatcher({ ...shared, nodeId, dialer, metrics: nullMetrics });
   const { dispatcher: Dispatcher, leaderReports: LeaderReports } = dispatcher;
-  leadWhenElected({ ...shared, dispatcher }, { ...shared, answers, metrics: nullMetrics });
+  leadWhenElected(
+    { ...shared, dispatcher },
+    {
+      ...shared,
+      answers,
+      metrics: nullMetrics,
+      sendHttp: () => Promise.reject(new Error('a simulation has no servers')),
+    },
+  );
   const images = { resolve: () => Promise.reject(new ShoalError('UNAVAILABLE', 'there is no registry')) };
   const control = openControl({ pinImages: false }, { ...shared, images, identity: rootsOnlyIdentity('') });
   // Reports of volumes need no logs, loads or copies of the store.

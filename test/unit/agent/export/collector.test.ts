@@ -1,5 +1,6 @@
 import test from 'ava';
 import { Collector } from '#agent/export/collector.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
 import { OtlpReceiver } from '#test/support/servers/otlp-receiver.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
@@ -12,14 +13,11 @@ async function open() {
     headers: { Authorization: 'Bearer a' },
     sendsMetrics: true,
   };
-  const collector = new Collector(settings, { clock });
+  const collector = new Collector(settings, { clock, sendHttp: httpSender({}, clock) });
   return {
     ...{ receiver, clock },
     send: (signal = timeLimit()) => collector.send('logs', { resourceLogs: [] }, signal),
-    [Symbol.dispose]() {
-      collector[Symbol.dispose]();
-      receiver[Symbol.dispose]();
-    },
+    [Symbol.dispose]: () => receiver[Symbol.dispose](),
   };
 }
 

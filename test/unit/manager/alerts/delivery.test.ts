@@ -1,6 +1,7 @@
 import test from 'ava';
-import { type CallModules, httpCaller } from '#manager/alerts/delivery/call.ts';
+import { httpCaller } from '#manager/alerts/delivery/call.ts';
 import { callOf, type Message } from '#manager/alerts/delivery/messages.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
 import { WebhookReceiver } from '#test/support/servers/webhook-receiver.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
@@ -10,8 +11,8 @@ function message(title: string, ...details: string[]): Message {
   return { id: 'msg_1', label: 'ERROR', title, details, body };
 }
 
-function post(url: string, more: Partial<CallModules> = {}) {
-  const call = httpCaller({ proxyFor: () => undefined, clock: new VirtualClock(), ...more });
+function post(url: string, { proxies = {}, clock = new VirtualClock() } = {}) {
+  const call = httpCaller(httpSender(proxies, clock));
   return call({ method: 'POST', url, headers: {}, body: 'text' }, timeLimit());
 }
 
@@ -62,7 +63,6 @@ test('calls: a redirect, a refusal, a wrong protocol and silence are failures th
 
 test("calls: pass the daemon's proxy", async (t) => {
   await using proxy = await WebhookReceiver.listen('127.0.0.1');
-  await using receiver = await WebhookReceiver.listen('127.0.0.1');
-  t.is(await post(receiver.urlOf('/a'), { proxyFor: () => new URL(proxy.urlOf('')) }), undefined);
-  t.deepEqual([proxy.calls.map(({ path }) => path), receiver.calls], [[receiver.urlOf('/a')], []]);
+  t.is(await post('http://hooks.test/a', { proxies: { http: proxy.urlOf('') } }), undefined);
+  t.like(proxy.calls, [{ path: 'http://hooks.test/a' }]);
 });

@@ -5,6 +5,7 @@ import type { Store } from '#manager/store/view.ts';
 import { type Clock, sleepOn, systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import { httpSender } from '#proto/http/outgoing/send.ts';
 import type { NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { HostCertificate, Issued } from '#proto/types/ingress/certificate.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
@@ -83,7 +84,7 @@ export class CertificateLab implements AsyncDisposable {
     };
     const { clock, appliedVersions } = this;
     this.#running = keepCertificates(
-      { store, clock, appliedVersions, random: systemRandom, log: nullLog },
+      { store, clock, appliedVersions, random: systemRandom, log: nullLog, sendHttp: httpSender() },
       this.#term.signal,
     );
   }

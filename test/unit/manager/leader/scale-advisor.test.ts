@@ -40,7 +40,7 @@ class ScaledService {
     const seen = [this.replicas];
     for (let atMs = 0; atMs < ms; atMs += STEP_MS) {
       this.cpus = load(atMs);
-      this.#advisor.adviseAll();
+      this.#advisor.step();
       this.sim.advance(STEP_MS);
       if (this.replicas !== seen.at(-1)) seen.push(this.replicas);
     }

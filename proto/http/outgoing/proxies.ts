@@ -1,5 +1,5 @@
 import { domainToASCII } from 'node:url';
-import { invalid } from '#proto/base/errors.ts';
+import { invalid } from '../../base/errors.ts';
 import { bareHost, isWithin, networksIn } from './networks.ts';
 
 /** The daemon's proxy settings, as URLs or `host:port`. An empty text means no proxy. */

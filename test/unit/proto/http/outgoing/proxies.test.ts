@@ -1,5 +1,5 @@
 import test from 'ava';
-import { proxyFor, withoutPassword } from '#agent/core/registry/proxies.ts';
+import { proxyFor, withoutPassword } from '#proto/http/outgoing/proxies.ts';
 
 const PROXIES = { http: 'http://plain.example:3128', https: 'secure.example:3129' };
 

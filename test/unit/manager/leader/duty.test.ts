@@ -1,0 +1,56 @@
+import test from 'ava';
+import { type Duty, runDuty } from '#manager/leader/duty.ts';
+import { nullLog } from '#proto/base/log.ts';
+import { openTestStoreWith } from '#test/support/local-log.ts';
+import { createOverlay, service } from '#test/support/store-changes.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/** Runs a duty, and records its read barriers and steps. */
+async function start(duty: Omit<Duty, 'name'>) {
+  const opened = await openTestStoreWith([]);
+  const [clock, term, done] = [new VirtualClock(), new AbortController(), [] as string[]];
+  const store = {
+    view: () => opened.store.view(),
+    update: opened.store.update.bind(opened.store),
+    subscribe: opened.store.subscribe.bind(opened.store),
+    readBarrier: async () => void done.push('barrier'),
+  };
+  const step: Duty['step'] = () => {
+    done.push('step');
+    return duty.step();
+  };
+  const running = runDuty({ ...duty, name: 'test', step }, { store, clock, log: nullLog }, term.signal);
+  await clock.advance(0);
+  return {
+    ...{ store, clock, done },
+    async [Symbol.asyncDispose]() {
+      term.abort();
+      await running;
+      await opened[Symbol.asyncDispose]();
+    },
+  };
+}
+
+test('duty: reads behind a barrier once, and steps again when it has asked to', async (t) => {
+  await using lab = await start({ step: () => 5_000 });
+  await lab.clock.advance(4_999);
+  t.deepEqual(lab.done, ['barrier', 'step']);
+  await lab.clock.advance(1);
+  t.deepEqual(lab.done, ['barrier', 'step', 'step']);
+});
+
+test('duty: only a change of its tables causes a step', async (t) => {
+  await using lab = await start({ tables: ['service'], step: () => undefined });
+  await lab.store.update({ changes: [createOverlay('a')] });
+  await lab.clock.advance(0);
+  t.deepEqual(lab.done, ['barrier', 'step']);
+  await lab.store.update({ changes: [service('web')] });
+  await waitFor('the next step', () => lab.done.length === 3);
+});
+
+test('duty: a step that throws is repeated', async (t) => {
+  await using lab = await start({ retryMs: 100, step: () => Promise.reject(new Error('no disk')) });
+  await lab.clock.advance(100);
+  t.deepEqual(lab.done, ['barrier', 'step', 'step']);
+});
