@@ -59,7 +59,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/orchestrator': {
     sees: [
       'manager/orchestrator',
-      'manager/access/policy/service.ts',
+      'manager/orchestrator/policy/service.ts',
       'manager/store',
       'proto/types',
       'proto/api',
@@ -92,7 +92,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/dispatcher/ingress': {
     sees: [
       'manager/dispatcher/ingress',
-      'manager/certificates/served.ts',
+      'manager/orchestrator/certificates/served.ts',
       'manager/orchestrator',
       'manager/store',
       'proto/types',
@@ -144,11 +144,11 @@ const MODULES: Readonly<Record<string, Module>> = {
     pure: true,
   },
   'agent/session/assigned.ts': { sees: ['proto/types', 'proto/api', 'proto/base'], packages: [], pure: true },
-  'manager/access/policy': {
+  'manager/orchestrator/policy': {
     sees: [
       'manager/orchestrator/dependencies',
-      'manager/access/policy',
-      'manager/orchestrator/deployments/versions.ts',
+      'manager/orchestrator/policy',
+      'manager/orchestrator/secret-versions.ts',
       'manager/orchestrator/placement.ts',
       'manager/store',
       'proto/types',
@@ -161,14 +161,14 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/access/login': { sees: ['proto', 'manager'], packages: ['@peculiar/x509'] },
   'manager/access/oidc': { sees: ['proto', 'manager'], packages: ['jose', 'openid-client'] },
   'manager/ca': { sees: ['proto', 'manager'], packages: ['@peculiar/x509', 'reflect-metadata'] },
-  'manager/certificates': {
+  'manager/ingress/certificates': {
     sees: ['proto', 'manager'],
     packages: ['acme-client', '@peculiar/x509', 'reflect-metadata'],
   },
-  'manager/certificates/plan': {
+  'manager/orchestrator/certificates': {
     sees: [
-      'manager/certificates/plan',
-      'manager/certificates/served.ts',
+      'manager/orchestrator/certificates',
+      'manager/orchestrator/certificates/served.ts',
       'manager/store',
       'proto/types',
       'proto/api',
@@ -177,14 +177,14 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
-  'manager/status/problems': {
+  'manager/observe/status/problems': {
     sees: [
-      'manager/status/problems',
-      'manager/status/task-counts.ts',
-      'manager/control/stacks',
-      'manager/api/volumes/state.ts',
-      'manager/certificates/plan',
-      'manager/certificates/status.ts',
+      'manager/observe/status/problems',
+      'manager/orchestrator/explain/task-counts.ts',
+      'manager/deployments/history',
+      'manager/volumes/state.ts',
+      'manager/orchestrator/certificates',
+      'manager/control/certificates/status.ts',
       'manager/orchestrator',
       'manager/store',
       'proto/base/bytes.ts',
@@ -196,11 +196,11 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
-  'manager/alerts/plan': {
+  'manager/observe/alerts/plan': {
     sees: [
-      'manager/alerts/plan',
-      'manager/control/unstored.ts',
-      'manager/status/problems',
+      'manager/observe/alerts/plan',
+      'manager/store/unstored.ts',
+      'manager/observe/status/problems',
       'manager/store',
       'proto/types',
       'proto/api',
@@ -208,13 +208,13 @@ const MODULES: Readonly<Record<string, Module>> = {
     packages: [],
     pure: true,
   },
-  'manager/console/app': {
+  'deploy/console': {
     sees: ['proto', 'manager'],
     packages: ['preact', 'preact/hooks', 'htm', 'uplot', '@xterm/xterm', '@xterm/addon-fit'],
   },
-  'manager/console/app/model': { sees: ['proto', 'manager'], packages: [], pure: true },
-  'manager/console/feed': { sees: ['proto', 'manager'], packages: ['ws'] },
-  'manager/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'preact/hooks'] },
+  'deploy/console/model': { sees: ['proto', 'manager'], packages: [], pure: true },
+  'manager/observe/feed': { sees: ['proto', 'manager'], packages: ['ws'] },
+  'manager/observe/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'preact/hooks'] },
   manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
   'agent/task': { sees: ['agent/task', 'proto/types', 'proto/api', 'proto/base'], packages: [], pure: true },
   'agent/volumes/plan': {

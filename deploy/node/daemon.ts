@@ -195,7 +195,7 @@ async function maybeServeDashboard(
 ): Promise<void> {
   if (opts.metricsAddr === undefined) return;
   const where = hostPortOf(opts.metricsAddr);
-  const { serveDashboard } = await import('#manager/dashboard/server.ts');
+  const { serveDashboard } = await import('./console/live-page.ts');
   const feed = () => swarm.node?.manager?.feed;
   const connections = (serviceId: string) => connectionsOf(machine.engine.modules.net, serviceId);
   const modules = { metrics: scrape, feed, hostname: opts.hostname, connections };

@@ -1,30 +1,36 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
-import { withMissingRight } from '../access/projects/low-role.ts';
-import { managerFor } from '../access/projects/scoped-manager.ts';
-import { scopedView } from '../access/projects/scoped-view.ts';
+import { withMissingRight } from '../projects/low-role.ts';
+import { scopedView } from '../projects/scoped-view.ts';
 import type { StoreView } from '../store/view.ts';
 import { handleOnLeader, LEADER_WAIT_MS } from './forward.ts';
 import { type ClusterApiModules, DISK_FULL, type ManagerApiModules, requireManager } from './manager.ts';
 import { noLeaderError, type QuorumModules, withQuorumReason } from './quorum.ts';
+import { managerFor } from './scoped-manager.ts';
 
 /** Wrappers for the handlers of cluster requests. They give handlers only what the caller may see and change. */
-export interface Handlers {
+export interface Handlers<More = unknown> {
   /**
    * For requests that only read. Any manager answers them, with a view that contains all acknowledged writes. With
    * `?stale=1` it answers from its own state without a quorum and marks the reply as stale.
    */
   reads<Answer extends Reply>(
-    handle: (view: StoreView, request: ApiRequest, manager: ManagerApiModules) => Promise<Answer> | Answer,
+    handle: (
+      view: StoreView,
+      request: ApiRequest,
+      manager: ManagerApiModules & More,
+    ) => Promise<Answer> | Answer,
   ): ApiHandler<Answer>;
   /** For requests that change the cluster. Runs on the leader. */
   writes<Answer extends Reply>(
-    handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Answer>,
+    handle: (manager: ManagerApiModules & More, request: ApiRequest) => Promise<Answer>,
   ): ApiHandler<Answer>;
 }
 
-export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>): Handlers {
+export function handlersOf<More>(
+  modules: Pick<ClusterApiModules<More>, 'manager' | 'clock'>,
+): Handlers<More> {
   return {
     reads: (handle) => async (request) => {
       const manager = requireManager(modules);
@@ -36,7 +42,9 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
       return answer(await freshView(manager, modules.clock, request.signal));
     },
     writes:
-      <Answer extends Reply>(handle: (manager: ManagerApiModules, request: ApiRequest) => Promise<Answer>) =>
+      <Answer extends Reply>(
+        handle: (manager: ManagerApiModules & More, request: ApiRequest) => Promise<Answer>,
+      ) =>
       async (request: ApiRequest) => {
         const manager = requireManager(modules);
         const { clock } = modules;
@@ -55,10 +63,10 @@ export function handlersOf(modules: Pick<ClusterApiModules, 'manager' | 'clock'>
   };
 }
 
-async function asCaller<Answer>(
-  manager: ManagerApiModules,
+async function asCaller<Answer, Manager extends ManagerApiModules>(
+  manager: Manager,
   request: ApiRequest,
-  handle: (scoped: ManagerApiModules) => Promise<Answer> | Answer,
+  handle: (scoped: Manager) => Promise<Answer> | Answer,
 ): Promise<Answer> {
   try {
     return await handle(managerFor(manager, request));

@@ -5,13 +5,10 @@ import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { CallReceiver } from '../alerts/delivery/call.ts';
 import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
-import type { History } from '../history/history.ts';
-import type { LogBroker } from '../logs/broker.ts';
 import type { RouteRequests } from '../orchestrator/controller.ts';
 import type { Store, StoreCopy } from '../store/view.ts';
 import type { SwarmLifecycle } from './lifecycle.ts';
@@ -23,16 +20,12 @@ export interface ManagerApiModules {
   readonly consensus: Pick<Consensus, 'leadership' | 'onLeadership' | 'members' | 'status'>;
   readonly dialer: Pick<RpcDialer, 'client'>;
   readonly control: Control;
-  /** Returns a `Control` that writes to a copy of the store. */
-  readonly controlOf: (copy: StoreCopy, random: Random) => Control;
-  readonly logs: Pick<LogBroker, 'read' | 'readAccessLogs' | 'search'>;
-  readonly callReceiver: CallReceiver;
+  /** Returns a `control` that writes to a copy of the store. */
+  controlOf(copy: StoreCopy, random: Random): this['control'];
   /** The measured resource usage of tasks; available only on the leader. */
   readonly loads: Pick<MeasuredLoads, 'of'>;
   /** The requests of routes; available only on the leader. */
   readonly requests?: RouteRequests;
-  /** The load of services and nodes, now and in the past. A simulation has none. */
-  readonly history?: Pick<History, 'current' | 'frames'>;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
   /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */
@@ -51,9 +44,10 @@ export const DISK_FULL =
  */
 export type NoManager = 'inactive' | 'worker' | 'starting' | 'locked' | 'expired';
 
-export interface ClusterApiModules {
+/** `More` is what a feature needs of the manager besides its core. */
+export interface ClusterApiModules<More = unknown> {
   /** Called for each request, because a node's role can change. */
-  readonly manager: () => ManagerApiModules | NoManager;
+  readonly manager: () => (ManagerApiModules & More) | NoManager;
   readonly lifecycle: SwarmLifecycle;
   readonly permits: AccessCheck;
   readonly clock: Clock;

@@ -4,8 +4,8 @@ import { type ApiRequest, boolQuery, json, type Reply } from '#proto/http/types.
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { findService } from '../control/lookup.ts';
-import { idlenessOf } from '../status/service-health.ts';
-import { taskCounts } from '../status/task-counts.ts';
+import { idlenessOf } from '../orchestrator/explain/service-health.ts';
+import { taskCounts } from '../orchestrator/explain/task-counts.ts';
 import type { StoreView } from '../store/view.ts';
 import { type ServiceViewOpts, serviceView } from './convert/service-view.ts';
 

@@ -2,7 +2,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { retryOutOfSequence } from '../control/retry.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store } from '../store/view.ts';
 import type { IssuedCertificate } from './issue.ts';
 import { certificateRole } from './role.ts';

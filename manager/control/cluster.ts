@@ -10,19 +10,19 @@ import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
-import { withBackupState } from '../backups/state.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
-import { checkAcceptedTerms } from '../certificates/plan/acme-settings.ts';
+import { checkAcceptedTerms } from '../orchestrator/certificates/acme-settings.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import type { Store, StoreView } from '../store/view.ts';
+import { withBackupState } from './backup-state.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { numberWarnings } from './cluster-numbers.ts';
-import { retryOutOfSequence } from './retry.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { checkIngressPorts } from './routes/ports.ts';
-import { withoutStoredFields } from './unstored.ts';
 
 export interface ClusterModules extends CertifyModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -60,7 +60,7 @@ export class ClusterSettings {
   }
 
   /**
-   * Starts a backup of the managers, which manager/backups/keeper.ts performs. Throws CONFLICT while one runs, and
+   * Starts a backup of the managers, which manager/volumes/backups/keeper.ts performs. Throws CONFLICT while one runs, and
    * FAILED_PRECONDITION if the swarm has no usable repository.
    */
   async startBackup(): Promise<void> {

@@ -10,8 +10,8 @@ import {
   splitDeviceRule,
   tmpfsOptionWords,
 } from '#proto/types/container-rules.ts';
+import { parseImageName } from '#proto/types/image-name.ts';
 import type { ContainerSpec, DeviceMapping, Mount, ResourceRequirements } from '#proto/types/specs.ts';
-import { parseImageName } from '../orchestrator/images/image-name.ts';
 
 /** Throws INVALID_ARGUMENT for settings of a service's containers that every node would refuse. */
 export function checkHostSettings(spec: ContainerSpec): void {

@@ -1,135 +1,29 @@
-import type { Clock } from '#proto/base/clock.ts';
-import type { Log } from '#proto/base/log.ts';
-import { Mutex } from '#proto/base/mutex.ts';
-import type { Random } from '#proto/base/random.ts';
-import { httpSender, type SendHttp } from '#proto/http/outgoing/send.ts';
-import type { IdentitySource } from '#proto/rpc/types.ts';
-import { Logins } from '../access/login/logins.ts';
-import type { Oidc } from '../access/oidc/oidc.ts';
-import { checkDeployment, guardedStore, type Requester } from '../access/projects/guard.ts';
-import { Projects } from '../access/projects/projects.ts';
-import { AlertSettings } from '../alerts/settings.ts';
-import { Certificates } from '../certificates/control.ts';
-import type { Change } from '../store/changes.ts';
-import type { Store } from '../store/view.ts';
-import { Attachments } from './attachments.ts';
-import { ClusterSettings } from './cluster.ts';
-import { Deployments } from './deployments/deployments.ts';
-import type { PreparedStack } from './deployments/prepare.ts';
-import type { ImageResolver } from './image-pin.ts';
-import { Networks } from './networks.ts';
-import { Nodes, type NodesModules } from './nodes.ts';
-import { Rollouts } from './rollouts.ts';
-import { SecretsAndConfigs } from './secrets-and-configs.ts';
-import { Services, type ServicesModules, type ServicesOpts } from './services.ts';
-import { BuiltImages } from './stacks/built-images.ts';
-import { DeploymentNumbering } from './stacks/numbering.ts';
-import { StackRollbacks } from './stacks/rollbacks.ts';
-import { Volumes } from './volumes/volumes.ts';
+import type { Action } from '#proto/http/access.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import type { Attachments } from './attachments.ts';
+import type { ClusterSettings } from './cluster.ts';
+import type { Networks } from './networks.ts';
+import type { Nodes } from './nodes.ts';
+import type { Rollouts } from './rollouts.ts';
+import type { SecretsAndConfigs } from './secrets-and-configs.ts';
+import type { Services } from './services.ts';
 
-export interface ControlModules {
-  readonly store: Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>;
-  readonly consensus: NodesModules['consensus'];
-  readonly membership: NodesModules['membership'];
-  readonly images: ImageResolver;
-  /** This manager's identity, with which it authenticates to external CAs. */
-  readonly identity: Pick<IdentitySource, 'current'>;
-  readonly clock: Pick<Clock, 'timer' | 'wallMs' | 'monotonicMs'>;
-  /** Without it, providers of single sign-on are reached without a proxy. */
-  readonly sendHttp?: SendHttp;
-  readonly random: Random;
-  readonly log: Log;
+/** On whose behalf a request uses the store. */
+export interface Requester {
+  readonly caller: Caller;
+  readonly action: Action;
 }
 
-/** Maximum number of changes queued for the mutex. Each waits until all earlier ones are written. */
-const CHANGES_WAITING_MAX = 1_000;
-
-/** All changes that a user can make to a cluster. Works only on the leader; on other managers the store refuses writes. */
+/** The changes of Swarm's objects. Features add theirs. Works only on the leader; on other managers the store refuses writes. */
 export interface Control {
   readonly services: Services;
   readonly rollouts: Rollouts;
-  readonly stackRollbacks: StackRollbacks;
-  readonly deployments: Deployments;
-  readonly builtImages: BuiltImages;
   readonly networks: Networks;
   readonly attachments: Attachments;
-  readonly volumes: Volumes;
   readonly secrets: SecretsAndConfigs;
   readonly configs: SecretsAndConfigs;
-  readonly certificates: Certificates;
   readonly nodes: Nodes;
   readonly cluster: ClusterSettings;
-  readonly logins: Logins;
-  /** Loaded at the first call. */
-  readonly oidc: () => Promise<Oidc>;
-  readonly projects: Projects;
-  readonly alerts: AlertSettings;
-  /** Throws what `deployments.submit` would throw because of its caller. Returns the new owners, which a forecast needs. */
-  checkDeployment(prepared: PreparedStack): readonly Change[];
   /** Returns the control for one request. It finds only the objects that the caller sees, and its writes are guarded. */
-  for(requester: Requester): Control;
-}
-
-export function openControl(opts: ServicesOpts, modules: ControlModules): Control {
-  // Held while an object is checked against other objects and written. A transaction's expectations cover only the objects
-  // they name, so they miss a conflicting object created meanwhile. A local mutex suffices: only the leader writes.
-  const mutex = new Mutex({ callsMax: CHANGES_WAITING_MAX });
-  const shared = {
-    ...modules,
-    mutex,
-    log: modules.log.child('control'),
-    numbering: new DeploymentNumbering(modules),
-  };
-  // Taken while `mutex` is held, never the other way round.
-  const guarded = new Mutex({ callsMax: CHANGES_WAITING_MAX });
-  const { store, clock } = modules;
-  const logins = new Logins(modules);
-  const control: Control = {
-    ...controlOfObjects(opts, shared),
-    builtImages: new BuiltImages(shared),
-    volumes: new Volumes(shared),
-    attachments: new Attachments(shared),
-    nodes: new Nodes(shared),
-    cluster: new ClusterSettings(shared),
-    logins,
-    oidc: oidcOnDemand(modules, logins),
-    projects: new Projects({ store, mutex: guarded }),
-    alerts: new AlertSettings(modules),
-    checkDeployment: () => [],
-    for(requester) {
-      const own = guardedStore(store, requester, guarded);
-      return {
-        ...control,
-        ...controlOfObjects(opts, { ...shared, store: own, numbering: shared.numbering.through(own) }),
-        volumes: control.volumes.through(own),
-        checkDeployment: (prepared) => checkDeployment(store, requester.caller, prepared, clock.wallMs()),
-      };
-    },
-  };
-  return control;
-}
-
-function oidcOnDemand(modules: ControlModules, logins: Logins): Control['oidc'] {
-  let oidc: Promise<Oidc> | undefined;
-  return () => {
-    oidc ??= import('../access/oidc/oidc.ts').then(({ openOidc }) =>
-      openOidc({ ...modules, logins }, modules.sendHttp ?? httpSender({}, modules.clock)),
-    );
-    return oidc;
-  };
-}
-
-/** Returns the parts that change the objects of projects, and keep no state. */
-function controlOfObjects(opts: ServicesOpts, modules: ControlModules & ServicesModules) {
-  const rollouts = new Rollouts(modules);
-  return {
-    services: new Services(opts, modules),
-    rollouts,
-    stackRollbacks: new StackRollbacks({ ...modules, rollouts }),
-    deployments: new Deployments(opts, modules),
-    networks: new Networks(modules),
-    secrets: new SecretsAndConfigs('secret', modules),
-    configs: new SecretsAndConfigs('config', modules),
-    certificates: new Certificates(modules),
-  };
+  for(requester: Requester): this;
 }

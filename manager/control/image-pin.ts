@@ -2,10 +2,10 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { type ImageName, parseImageName, pinnedName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { PinnedImage, Platform, RegistryAuth, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
-import { type ImageName, parseImageName, pinnedName } from '../orchestrator/images/image-name.ts';
 import { withAuth } from './registry-auth.ts';
 
 /** The digest and platforms that an image name currently refers to. */

@@ -8,12 +8,12 @@ import type { ContainerAttachment, Network, Stored } from '#proto/types/objects.
 import { isPredefined, type NetworkSpec, networkIdsOf, PREDEFINED_LABEL } from '#proto/types/specs.ts';
 import { checkAddressing, isOverlay } from '../allocator/networks.ts';
 import { hasTasksOn, networkRemoval } from '../orchestrator/network-tasks.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import { type Store, type StoreView, wholeOf } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 import { checkName } from './names.ts';
 import { encryptionFor } from './network-encryption.ts';
 import { findIngress } from './service-networks.ts';
-import { withoutStoredFields } from './unstored.ts';
 
 export interface NetworksModules {
   readonly store: Pick<Store, 'view' | 'update'>;

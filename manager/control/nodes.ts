@@ -4,9 +4,9 @@ import type { Node } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Consensus, Member, Membership } from '../consensus/consensus.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNode } from './lookup.ts';
-import { retryOutOfSequence } from './retry.ts';
 
 export interface NodesModules {
   readonly store: Pick<Store, 'view' | 'update'>;

@@ -1,6 +1,6 @@
 import type { Caller } from '#proto/types/access/caller.ts';
+import { parseImageName, pinnedName, registryOf } from '#proto/types/image-name.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
-import { parseImageName, pinnedName, registryOf } from '../orchestrator/images/image-name.ts';
 
 /** The source of registry credentials for an update that contains none: the service's current or previous spec. */
 export type AuthSource = 'spec' | 'previous-spec';
@@ -31,4 +31,13 @@ export function keptAuth(
 /** Returns one spelling for all images of a repository. */
 export function repositoryOf(image: string): string {
   return pinnedName({ name: parseImageName(image)?.name ?? image }, '');
+}
+
+/** Returns a spec with the first login that one of `newer` has for its repository. A login may be another person's, so it gets no wider use. */
+export function withLoginOf(spec: ServiceSpec, newer: readonly ServiceSpec[]): ServiceSpec {
+  const repository = repositoryOf(spec.task.container.image);
+  const found = newer
+    .map(({ task }) => task.container)
+    .find(({ image, registryAuth }) => registryAuth !== undefined && repositoryOf(image) === repository);
+  return found === undefined ? spec : withAuth(spec, found.registryAuth);
 }

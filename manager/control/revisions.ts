@@ -3,9 +3,9 @@ import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Verdict } from '#proto/types/verdict.ts';
-import { servicesOfStack } from '../orchestrator/deployments/stack.ts';
 import { type JudgedRevision, judgedRevisionsOf } from '../orchestrator/rollout/verdicts.ts';
 import { currentUpdateOf } from '../orchestrator/service-state.ts';
+import { servicesOfStack } from '../orchestrator/stacks.ts';
 import { keptSpecOf } from '../store/kept-spec.ts';
 import type { StoreView } from '../store/view.ts';
 

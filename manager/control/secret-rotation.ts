@@ -3,7 +3,6 @@ import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { SecretOrConfig, Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec, secretsAndConfigsOf } from '#proto/types/specs.ts';
-import { keptDeployments, stackOf } from '../orchestrator/deployments/stack.ts';
 import {
   asOtherVersion,
   idsForRollbacks,
@@ -11,7 +10,8 @@ import {
   putSecretOrConfig,
   type SecretOrConfigKind,
   versionOf,
-} from '../orchestrator/deployments/versions.ts';
+} from '../orchestrator/secret-versions.ts';
+import { keptDeployments, stackOf } from '../orchestrator/stacks.ts';
 import type { Change, Expectation } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 

@@ -12,17 +12,17 @@ import type {
   SecretOrConfigSpec,
   ServiceSpec,
 } from '#proto/types/specs.ts';
-import { rotationWarnings } from '../certificates/status.ts';
+import { acmeFilesOf, routeFileIdsOf } from '../orchestrator/routes/files.ts';
 import {
   answersToName,
   putSecretOrConfig,
   type SecretOrConfigKind,
   secretAndConfigIdsOf,
-} from '../orchestrator/deployments/versions.ts';
-import { acmeFilesOf, routeFileIdsOf } from '../orchestrator/routes/files.ts';
+} from '../orchestrator/secret-versions.ts';
 import { whyBackupsNeed } from '../orchestrator/volumes/backup-secrets.ts';
 import type { Expectation } from '../store/changes.ts';
 import type { Store, StoreView } from '../store/view.ts';
+import { rotationWarnings } from './certificates/status.ts';
 import { findSecretOrConfig } from './lookup.ts';
 import { checkRoutes } from './routes/checks.ts';
 import { planRotation } from './secret-rotation.ts';

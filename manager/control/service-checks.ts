@@ -2,6 +2,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import { parseImageName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { serviceLabelWarnings } from '#proto/types/settings/check.ts';
 import {
@@ -19,12 +20,11 @@ import {
 } from '#proto/types/specs.ts';
 import { expandTemplates } from '#proto/types/task-template.ts';
 import { parseConstraints, unknownKeyWarnings } from '#scheduler/constraints.ts';
-import { parseImageName } from '../orchestrator/images/image-name.ts';
 import { checkHostSettings, checkMountOptions, checkSwap } from './container-checks.ts';
 import { checkName } from './names.ts';
 import { checkSecretAndConfigReferences } from './secrets-and-configs.ts';
 import { checkServiceLabels } from './service-labels.ts';
-import { checkVolumeLabels } from './volumes/spec-checks.ts';
+import { checkVolumeLabels } from './volume-checks.ts';
 
 const MIB = 1024 * 1024;
 const NANO_CPUS_MIN = 1_000_000;

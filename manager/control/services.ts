@@ -17,9 +17,7 @@ import {
   type ServiceSpec,
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
-import { checkImages } from '../access/images/use.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
-import { certificateWarnings } from '../certificates/status.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
@@ -28,18 +26,20 @@ import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
 import { NOT_UPDATED, resumeChanges } from '../orchestrator/updates/spec-writes.ts';
 import type { Change, Expectation } from '../store/changes.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
+import { certificateWarnings } from './certificates/status.ts';
+import type { DeploymentNumbering } from './deployment-numbering.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
+import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
 import { type AuthSource, keptAuth, withAuth } from './registry-auth.ts';
-import { retryOutOfSequence } from './retry.ts';
 import { checkRoutes, routeProblems } from './routes/checks.ts';
 import { authWarnings } from './routes/forward-auth.ts';
 import { secretAndConfigExpectations } from './secrets-and-configs.ts';
 import { checkReplicas, checkServiceSpec, serviceSpecWarnings } from './service-checks.ts';
 import { checkIngress, withNetworkIds } from './service-networks.ts';
-import type { DeploymentNumbering } from './stacks/numbering.ts';
-import { volumeWarnings } from './volumes/spec-checks.ts';
+import { volumeWarnings } from './volume-checks.ts';
 
 export interface ServicesOpts {
   /**

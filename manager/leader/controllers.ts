@@ -6,7 +6,6 @@ import { taskAllocator } from '../allocator/tasks.ts';
 import { autoscaleController } from '../orchestrator/autoscale/controller.ts';
 import { sleepController } from '../orchestrator/autoscale/sleep.ts';
 import type { Controller } from '../orchestrator/controller.ts';
-import { deploymentController } from '../orchestrator/deployments/controller.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
 import { globalController } from '../orchestrator/global.ts';
 import { handoverController } from '../orchestrator/handover.ts';
@@ -29,11 +28,11 @@ import { backupScheduleController } from '../orchestrator/volumes/operations/bac
 import { volumeController } from '../orchestrator/volumes/records.ts';
 
 /**
- * All controllers, in the order in which they run: the orchestrator's, then the allocator's, then the scheduler. A new task
+ * The core's controllers, in the order in which they run: the orchestrator's, then the allocator's, then the scheduler. A new task
  * gets its addresses and its node in the same round, so most passes need one round to plan and a second to find nothing
- * left. Deployments come last: no controller may act on a spec whose version is not committed.
+ * left.
  */
-export const CONTROLLERS: readonly Controller[] = [
+export const CORE_CONTROLLERS: readonly Controller[] = [
   nodeDownController,
   enforcer,
   volumeOperationController,
@@ -61,5 +60,4 @@ export const CONTROLLERS: readonly Controller[] = [
   taskAllocator,
   attachmentAllocator,
   scheduleController,
-  deploymentController,
 ];

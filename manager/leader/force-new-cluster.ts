@@ -7,9 +7,9 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { mergedSpec } from '../control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import type { SuppliedRoot } from '../control/root.ts';
-import { withoutStoredFields } from '../control/unstored.ts';
 import { isOperating, put, withdrawn } from '../orchestrator/volumes/operations/operation.ts';
 import type { Change } from '../store/changes.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*

@@ -10,14 +10,12 @@ import type { Observations, Scope, Usage } from '../orchestrator/controller.ts';
 import type { Store } from '../store/view.ts';
 import type { ClockSteps } from './clock-steps.ts';
 import { commit, type Planned, volumeExpectations } from './commit.ts';
-import { CONTROLLERS } from './controllers.ts';
-import { deploymentResultRecorder } from './deployment-results.ts';
 import { PassMetrics } from './pass-metrics.ts';
 import { type Affected, PendingWork } from './pending-work.ts';
 import { type ReconcileOpts, type ReconcileResult, reconcile } from './reconcile.ts';
 import { UsageCounters } from './usage-counters.ts';
 
-export const RECONCILE_OPTS: ReconcileOpts = { controllers: CONTROLLERS, tasksMax: 2_000, changesMax: 500 };
+export const PASS_LIMITS = { tasksMax: 2_000, changesMax: 500 };
 
 /** After this long without a pass the whole cluster is reconciled, in case an event was missed. */
 const RESYNC_MS = 60_000;
@@ -87,7 +85,7 @@ export class LeaderLoop {
   }
 
   #subscribe(signal: AbortSignal): Disposable {
-    const { store, inputs, log, metrics } = this.#modules;
+    const { store, inputs } = this.#modules;
     const stack = new DisposableStack();
     const wakeIfDue = (): void => {
       if (signal.aborted || !this.#work.isEmpty) this.#wake();
@@ -99,7 +97,6 @@ export class LeaderLoop {
         wakeIfDue();
       }),
     );
-    stack.defer(store.subscribe(deploymentResultRecorder(log, metrics)));
     stack.defer(this.#metrics.observeQueues(() => this.#work.lengths));
     for (const input of inputs)
       stack.defer(

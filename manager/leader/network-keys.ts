@@ -2,8 +2,8 @@ import type { Random } from '#proto/base/random.ts';
 import { type NetworkEncryption, withRotatedKeys } from '#proto/types/encryption.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
-import { withoutStoredFields } from '../control/unstored.ts';
 import { nodesOnNetwork } from '../orchestrator/network-tasks.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
 import { type DutyModules, runDuty } from './duty.ts';
 

@@ -1,5 +1,5 @@
 import { clusterAfterStep, rotationStep } from '../ca/rotation-step.ts';
-import { withoutStoredFields } from '../control/unstored.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreEvent } from '../store/view.ts';
 import { type DutyModules, runDuty } from './duty.ts';
 

@@ -3,8 +3,8 @@ import type { Node } from '#proto/types/objects.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { MemberStatus } from '../consensus/consensus.ts';
-import { withoutStoredFields } from '../control/unstored.ts';
 import type { Change, Expectation } from '../store/changes.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
 
 /*

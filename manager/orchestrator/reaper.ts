@@ -7,7 +7,6 @@ import { isDead, isOver } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
-import { isBeingDeployed } from './deployments/stack.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { hasTasksOn } from './network-tasks.ts';
 import { rejectionsOf } from './rejections.ts';
@@ -15,6 +14,7 @@ import { isFailure } from './rollout/judge.ts';
 import { updatePolicy } from './rollout/policies.ts';
 import type { ServiceState } from './service-state.ts';
 import { activeOf, newestOf, type Slot } from './slots.ts';
+import { isBeingDeployed } from './stacks.ts';
 
 /** Ended tasks that a slot keeps while its service is being deployed, whatever the swarm's limit. */
 const DEPLOYED_HISTORY_MIN = 3;

@@ -3,7 +3,6 @@ import { hasFailed, type RolloutCause, ranWell, type Verdict } from '#proto/type
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { waitOfUpdate } from './dependencies/waiting.ts';
-import { isBeingDeployed } from './deployments/stack.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isEndOfTask, reasonInStatus } from './rollout/causes.ts';
@@ -20,6 +19,7 @@ import {
   updateConfigOf,
 } from './service-state.ts';
 import { activeOf, isUnplaced, taskNameOf } from './slots.ts';
+import { isBeingDeployed } from './stacks.ts';
 import {
   inFlightUntilMs,
   isReplaceable,

@@ -29,7 +29,7 @@ export interface StoreView extends ReadonlyTables {
   readonly version: number;
   /** The cluster object. Undefined only before the first entry of a new cluster. */
   readonly cluster: Cluster | undefined;
-  /** Present if this view shows only what one caller may see (manager/access/projects). See wholeOf(). */
+  /** Present if this view shows only what one caller may see (manager/projects). See wholeOf(). */
   readonly whole?: StoreView;
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the revisions of a service, the oldest first. */

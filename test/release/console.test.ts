@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { matchedName, parseAddress } from '#manager/console/app/model/address.ts';
-import { VIEWS } from '#manager/console/app/shell/views.ts';
+import { matchedName, parseAddress } from '#deploy/console/model/address.ts';
+import { VIEWS } from '#deploy/console/shell/views.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import {
   accessibilityViolations,

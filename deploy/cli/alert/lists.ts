@@ -1,4 +1,4 @@
-import { receiverScopeText } from '#manager/alerts/receiver-text.ts';
+import { receiverScopeText } from '#manager/observe/alerts/receiver-text.ts';
 import type { ListedAlertView, ReceiverView, SilenceView } from '#proto/api/alerts.ts';
 import type { ListForm } from '../list.ts';
 import { humanAge, minuteOf } from '../output.ts';

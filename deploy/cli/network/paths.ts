@@ -1,4 +1,4 @@
-import { type EndpointPath, type PathFacts, servicePaths } from '#manager/dashboard/service-paths.ts';
+import { type EndpointPath, type PathFacts, servicePaths } from '#manager/observe/dashboard/service-paths.ts';
 import { ApiError, callApi } from '#proto/api/client.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';

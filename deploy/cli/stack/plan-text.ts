@@ -1,5 +1,5 @@
 import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
-import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { StackPlanView } from '#proto/api/stacks.ts';
 import type { Terminal } from './terminal.ts';
 

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import { formatProblem } from '#manager/control/deployments/problems.ts';
+import { formatProblem } from '#manager/deployments/control/problems.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';

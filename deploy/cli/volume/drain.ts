@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLost } from '#manager/api/volumes/text.ts';
+import { isLost } from '#manager/volumes/text.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { ProgressDisplay } from '../progress/display.ts';

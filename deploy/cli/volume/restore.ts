@@ -1,4 +1,4 @@
-import { isLost } from '#manager/api/volumes/text.ts';
+import { isLost } from '#manager/volumes/text.ts';
 import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';

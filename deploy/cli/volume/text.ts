@@ -1,4 +1,4 @@
-import { isLost, operationText } from '#manager/api/volumes/text.ts';
+import { isLost, operationText } from '#manager/volumes/text.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { humanAge, humanSize } from '../output.ts';
 

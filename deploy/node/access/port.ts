@@ -5,9 +5,9 @@ import type { Random } from '#proto/base/random.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import { ENGINE_HEADERS, serveApi } from '#proto/http/server.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
+import { consoleFiles } from '../console/intercept.ts';
 import { AnonymousConnections } from './anonymous-connections.ts';
 import { admitBrowser, BROWSER_HEADERS } from './browsers.ts';
-import { consoleFiles } from './console-files.ts';
 import { Gate, type GateModules } from './gate.ts';
 import { PortCertificates } from './port-certificates.ts';
 

@@ -1,22 +1,19 @@
 import { hostname } from 'node:os';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
-import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';
-import { managerOwnership, taskAccessService, taskRelayService } from '#manager/access/tasks/services.ts';
-import { httpCaller } from '#manager/alerts/delivery/call.ts';
-import { attachmentService } from '#manager/api/attachments.ts';
-import { controlService } from '#manager/api/forward.ts';
-import { imageUsesService } from '#manager/api/images/uses.ts';
+import { managerOwnership } from '#manager/access/tasks/services.ts';
 import { swarmInfo } from '#manager/api/info.ts';
-import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
+import type { ClusterApiModules, NoManager } from '#manager/api/manager.ts';
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
-import { clusterRoutes, leaderRoutes } from '#manager/api/routes.ts';
-import { repositoryRoutes } from '#manager/api/volumes/backup-routes.ts';
-import { volumeService } from '#manager/api/volumes/node-calls.ts';
-import type { Repositories } from '#manager/backups/repositories.ts';
-import { type Control, type ControlModules, openControl } from '#manager/control/control.ts';
+import { type ControlModules, openControl, type WholeControl } from '#manager/features/control.ts';
+import type { WholeManager } from '#manager/features/routes.ts';
+import { clusterRoutes } from '#manager/features/routes.ts';
+import { serveFeatures } from '#manager/features/services.ts';
+import { httpCaller } from '#manager/observe/alerts/delivery/call.ts';
+import type { Repositories } from '#manager/volumes/backups/repositories.ts';
+import { repositoryRoutes } from '#manager/volumes/backups/routes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -58,7 +55,7 @@ const CATCH_UP_MS_MAX = 2_000;
 /** The modules of a running manager that the API uses, for users and for operators. */
 interface OfferedManager {
   readonly of: LocalManager;
-  readonly api: ManagerApiModules;
+  readonly api: WholeManager;
   readonly operator: OperatorModules;
   /** Loaded on demand. */
   relay?: Promise<TaskRelay>;
@@ -76,8 +73,8 @@ export class ClusterApi {
 
   /** Connects a started manager to the API, and serves requests that other managers forward to it. */
   readonly onManager = (manager: LocalManager, dialer: RpcDialer): void => {
-    const { machine, random, log, permits, sendHttp } = this.#modules;
-    const { store, consensus, membership, server, nodeId, identity } = manager;
+    const { machine, random, log, sendHttp } = this.#modules;
+    const { store, consensus, membership, nodeId, identity } = manager;
     const others = {
       consensus,
       membership,
@@ -87,7 +84,7 @@ export class ClusterApi {
       log,
       sendHttp,
     };
-    const controlOf = (of: ControlModules['store'], by: Random): Control =>
+    const controlOf = (of: ControlModules['store'], by: Random): WholeControl =>
       openControl({ pinImages: true }, { store: of, random: by, ...others });
     const clockOff = (): string | undefined => clockOffIn(machine.conditions.list());
     this.#manager = {
@@ -103,16 +100,7 @@ export class ClusterApi {
       },
       operator: { ...manager, dialer, clockOff },
     };
-    const cluster = this.#cluster();
-    server.add('Attachments', 'node', attachmentService(cluster));
-    server.add('ImageUses', 'node', imageUsesService(cluster));
-    server.add('Volumes', 'node', volumeService(cluster));
-    server.add('TaskAccess', 'node', taskAccessService(cluster));
-    server.add('ApiRelay', 'node', taskRelayService(cluster, this.#modules.wholeApi));
-    server.add('Audit', 'manager', auditService(this.#modules.audit));
-    const control = controlService(manager, { routes: leaderRoutes(cluster), permits });
-    server.add('Control', 'manager', control);
-    server.add('MemberControl', 'manager', control);
+    serveFeatures(manager, { ...this.#modules, ...this.#cluster() });
   };
 
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */
@@ -144,7 +132,7 @@ export class ClusterApi {
   taskRelay(): Promise<TaskRelay> | undefined {
     const manager = this.#managerNow();
     if (typeof manager === 'string') return undefined;
-    manager.relay ??= import('#manager/relay/task-relay.ts').then(({ openTaskRelay }) =>
+    manager.relay ??= import('#manager/access/relay/task-relay.ts').then(({ openTaskRelay }) =>
       openTaskRelay({ ...manager.api, clock: this.#modules.clock }),
     );
     return manager.relay;
@@ -161,7 +149,7 @@ export class ClusterApi {
     );
   }
 
-  #cluster(): ClusterApiModules {
+  #cluster(): ClusterApiModules<WholeManager> {
     const { clock, log, permits } = this.#modules;
     const lifecycle = this.#swarm as SwarmNode;
     return { manager: () => this.#offered('api'), lifecycle, clock, log, permits };

@@ -1,8 +1,5 @@
 import { backupOf } from '#manager/api/backup.ts';
-import { type ClusterEvent, ClusterEvents } from '#manager/api/events.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
-import { keepManagersBackedUp } from '#manager/backups/keeper.ts';
-import type { Repositories } from '#manager/backups/repositories.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
@@ -11,18 +8,22 @@ import type { Consensus, Leadership, RaftModules } from '#manager/consensus/cons
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { MembershipService } from '#manager/consensus/peers/membership-service.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
-import { observeCluster } from '#manager/dashboard/cluster-metrics.ts';
-import { Feed } from '#manager/dashboard/feed.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
-import type { SharedEvents } from '#manager/history/copies.ts';
-import { History } from '#manager/history/history.ts';
-import { LogBroker } from '#manager/logs/broker.ts';
-import { observeAsLeader } from '#manager/metrics/leader.ts';
+import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
+import { Feed } from '#manager/observe/dashboard/feed.ts';
+import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events.ts';
+import type { SharedEvents } from '#manager/observe/history/copies.ts';
+import { History } from '#manager/observe/history/history.ts';
+import { LogBroker } from '#manager/observe/logs/broker.ts';
+import { observeCluster } from '#manager/observe/metrics/cluster.ts';
+import { observeAsLeader } from '#manager/observe/metrics/leader.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
 import { ReplicatedStore } from '#manager/store/store.ts';
 import type { StoreView } from '#manager/store/view.ts';
+import { keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
+import type { Repositories } from '#manager/volumes/backups/repositories.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -34,7 +35,6 @@ import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#prot
 import type { NodeId } from '#proto/types/ids.ts';
 import { raiseManagerPriority } from '../manager-priority.ts';
 import { formatHostPort, type HostPort } from './addresses.ts';
-import { type LeaderDutyModules, leadWhenElected } from './leader-duties.ts';
 import { followLeaderGrace } from './leader-grace.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
 

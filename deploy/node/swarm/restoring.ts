@@ -1,12 +1,12 @@
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { readBackup } from '#manager/api/backup.ts';
-import { withAdoptionsEnded, withoutRunningBackup } from '#manager/backups/state.ts';
 import { issueCertificate, nodeIdOf, requestedKey } from '#manager/ca/issue.ts';
 import { signingRoot, trustedRoots } from '#manager/ca/roots.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
 import { DEFAULT_LIMITS } from '#manager/consensus/opts.ts';
 import { dumpSnapshot, dumpState } from '#manager/consensus/tools/dump-state.ts';
 import { seedState } from '#manager/consensus/tools/seed-state.ts';
+import { withAdoptionsEnded, withoutRunningBackup } from '#manager/control/backup-state.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';

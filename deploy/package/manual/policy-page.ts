@@ -1,11 +1,11 @@
-import { NETWORK } from '#manager/access/policy/networks.ts';
-import type { Rule } from '#manager/access/policy/rules.ts';
-import { SECRET_OR_CONFIG } from '#manager/access/policy/secrets.ts';
-import { SERVICE } from '#manager/access/policy/service.ts';
+import { NETWORK } from '#manager/orchestrator/policy/networks.ts';
+import type { Rule } from '#manager/orchestrator/policy/rules.ts';
+import { SECRET_OR_CONFIG } from '#manager/orchestrator/policy/secrets.ts';
+import { SERVICE } from '#manager/orchestrator/policy/service.ts';
 import { EXCEPTION_NAMES, EXCEPTIONS, formOf } from '#proto/types/access/exceptions.ts';
 import { code, table } from './configuration.ts';
 
-const INTRODUCTION = `<!-- Generated from manager/access/policy by \`npm run gen\`. Do not edit. -->
+const INTRODUCTION = `<!-- Generated from manager/orchestrator/policy by \`npm run gen\`. Do not edit. -->
 # What projects may deploy
 
 A member of a project, which is everyone but an administrator, may use only fields that affect the project's own tasks. A refusal names the

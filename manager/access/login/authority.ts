@@ -6,7 +6,7 @@ import { BACKDATED_MS } from '#proto/rpc/certificates.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { createRootCa, type IssuerModules, serialNumber, verifyingKey } from '../../ca/root.ts';
 import { loadX509, signerOf } from '../../ca/x509.ts';
-import { newKey } from '../../certificates/pem.ts';
+import { newKey } from '../../control/certificates/pem.ts';
 
 /*
  * The users' authority is apart from that of the nodes: a user's certificate is never a node's, and a rotation of the nodes'

@@ -7,6 +7,7 @@ import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
 import { noteRoles } from '../audit/roles.ts';
+import type { AccessManager } from '../control.ts';
 import {
   bodyOf,
   creationBody,
@@ -25,9 +26,9 @@ import { credentialsWhere, type Minted } from './rows.ts';
 import { requireUser } from './users.ts';
 import { codeView, credentialView, identityView, userView } from './views.ts';
 
-type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
+type Modules = Pick<ClusterApiModules<AccessManager>, 'manager' | 'clock'>;
 
-/** Like `Handlers`, but with the whole store for every caller: users and credentials belong to no project. */
+/** Like `Handlers<AccessManager>`, but with the whole store for every caller: users and credentials belong to no project. */
 interface AccessHandlers {
   reads<Own extends Reply>(
     handle: (view: StoreView, request: ApiRequest) => Promise<Own> | Own,
@@ -42,7 +43,7 @@ export function loginsOf(modules: Pick<Modules, 'manager'>): Logins {
 }
 
 /** Returns the routes of the HTTPS port, of users and of credentials. */
-export function accessRoutes({ reads, writes }: Handlers, modules: Modules): Route[] {
+export function accessRoutes({ reads, writes }: Handlers<AccessManager>, modules: Modules): Route[] {
   const view = (): StoreView => requireManager(modules).store.view();
   const handlers: AccessHandlers = {
     reads: (handle) => reads((_scoped, request) => handle(view(), request)),

@@ -9,6 +9,7 @@ import { SSO_PROVIDER_ID } from '#proto/types/access/oidc.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
+import type { AccessManager } from '../control.ts';
 import { redirectBody } from '../oidc/bodies.ts';
 import { bodyOf, sessionBody } from './bodies.ts';
 import { BROWSER, type SessionSecrets } from './clients.ts';
@@ -16,10 +17,10 @@ import { loginAddressOf } from './port-status.ts';
 import { logIn, loginsOf } from './routes.ts';
 import { codeView, identityView } from './views.ts';
 
-type Modules = Pick<ClusterApiModules, 'manager'>;
+type Modules = Pick<ClusterApiModules<AccessManager>, 'manager'>;
 
 /** Returns the routes by which browsers log in and out. */
-export function sessionRoutes(handlers: Handlers, modules: Modules): Route[] {
+export function sessionRoutes(handlers: Handlers<AccessManager>, modules: Modules): Route[] {
   const { reads, writes } = handlers;
   const view = (): StoreView => requireManager(modules).store.view();
   return [
@@ -58,7 +59,7 @@ export function sessionRoutes(handlers: Handlers, modules: Modules): Route[] {
 }
 
 /** The page keeps the checks between the steps, which binds the provider's answer to the browser that has asked. */
-function singleSignOnRoutes({ writes }: Handlers): Route[] {
+function singleSignOnRoutes({ writes }: Handlers<AccessManager>): Route[] {
   return [
     implement(
       'POST /shoal/access/session/sso/start',

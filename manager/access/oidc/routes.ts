@@ -4,6 +4,7 @@ import type { Route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { noteRoles } from '../audit/roles.ts';
+import type { AccessManager } from '../control.ts';
 import { bodyOf } from '../login/bodies.ts';
 import { keyHolder } from '../login/clients.ts';
 import { rightsView } from '../login/views.ts';
@@ -12,12 +13,12 @@ import type { Oidc } from './oidc.ts';
 import { requireProvider } from './rows.ts';
 import { providerView, ruleView } from './views.ts';
 
-interface OidcHandlers extends Pick<Handlers, 'reads'> {
+interface OidcHandlers extends Pick<Handlers<AccessManager>, 'reads'> {
   writes<Own extends Reply>(handle: (oidc: Oidc, request: ApiRequest) => Promise<Own>): ApiHandler<Own>;
 }
 
 /** Returns the routes of single sign-on and of trusted CI jobs. */
-export function oidcRoutes({ reads, writes }: Handlers): Route[] {
+export function oidcRoutes({ reads, writes }: Handlers<AccessManager>): Route[] {
   const handlers: OidcHandlers = {
     reads,
     writes: (handle) => writes(async ({ control }, request) => handle(await control.oidc(), request)),

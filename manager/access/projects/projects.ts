@@ -5,13 +5,13 @@ import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Project, Quota } from '#proto/types/access/project.ts';
 import { DEFAULT_PROJECT, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
-import { withoutStoredFields } from '../../control/unstored.ts';
+import { checkProjectPolicy } from '../../orchestrator/policy/grants.ts';
+import { hostsOverlap, parseHost, parsePorts, portsOverlap } from '../../projects/addresses.ts';
+import { type Adopted, adopt } from '../../projects/adoption.ts';
+import { ROW_KINDS } from '../../projects/names.ts';
 import type { Change } from '../../store/changes.ts';
+import { withoutStoredFields } from '../../store/unstored.ts';
 import type { Store, StoreView } from '../../store/view.ts';
-import { checkProjectPolicy } from '../policy/grants.ts';
-import { hostsOverlap, parseHost, parsePorts, portsOverlap } from './addresses.ts';
-import { type Adopted, adopt } from './adoption.ts';
-import { ROW_KINDS } from './names.ts';
 
 export type ProjectSettings = Omit<Project, keyof Stored>;
 

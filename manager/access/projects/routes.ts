@@ -14,8 +14,8 @@ import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { Handlers } from '../../api/handlers.ts';
-import type { ManagerApiModules } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
+import type { AccessManager } from '../control.ts';
 import { type ProjectChange, type ProjectLists, projectNotFound } from './projects.ts';
 import { projectViews, projectWarnings } from './view.ts';
 
@@ -43,7 +43,7 @@ const projectChange = objectField<ProjectChange & { readonly name?: string }, Bo
   },
 );
 
-export function projectRoutes({ reads, writes }: Handlers): Route[] {
+export function projectRoutes({ reads, writes }: Handlers<AccessManager>): Route[] {
   return [
     implement(
       'GET /shoal/projects',
@@ -70,7 +70,7 @@ function inspect(view: StoreView, request: ApiRequest): Answer<'GET /shoal/proje
 }
 
 async function create(
-  { control, store }: ManagerApiModules,
+  { control, store }: AccessManager,
   request: ApiRequest,
 ): Promise<Answer<'POST /shoal/projects'>> {
   const { name = '', ...change } = decodeBody(projectChange, await request.json<unknown>());
@@ -80,7 +80,7 @@ async function create(
 }
 
 async function update(
-  { control, store }: ManagerApiModules,
+  { control, store }: AccessManager,
   request: ApiRequest,
 ): Promise<Answer<'POST /shoal/projects/{name}/update'>> {
   await control.projects.update(request.ref, decodeBody(projectChange, await request.json<unknown>()));

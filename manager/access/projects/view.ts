@@ -3,13 +3,13 @@ import { messageOf } from '#proto/base/errors.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Quota } from '#proto/types/access/project.ts';
+import { projectPolicyWarnings } from '../../orchestrator/policy/grants.ts';
+import { refuseViolations } from '../../orchestrator/policy/violations.ts';
+import { whyReadOnly } from '../../projects/judge.ts';
+import { type RowKind, specsIn, stacksIn } from '../../projects/names.ts';
+import { quotaWarnings, usageOf } from '../../projects/quota.ts';
 import type { StoreView } from '../../store/view.ts';
-import { projectPolicyWarnings } from '../policy/grants.ts';
-import { refuseViolations } from '../policy/violations.ts';
-import { whyReadOnly } from './judge.ts';
-import { type RowKind, specsIn, stacksIn } from './names.ts';
 import { findProject } from './projects.ts';
-import { quotaWarnings, usageOf } from './quota.ts';
 
 export function projectViews(view: StoreView, names: readonly string[]): ProjectView[] {
   const rowsOf = (kind: RowKind) =>

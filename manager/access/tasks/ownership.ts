@@ -6,10 +6,10 @@ import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
+import { entryViolations, refuseViolations } from '../../orchestrator/policy/violations.ts';
+import { whyReadOnly } from '../../projects/judge.ts';
+import { isUnclaimed } from '../../projects/volume-names.ts';
 import type { StoreView } from '../../store/view.ts';
-import { entryViolations, refuseViolations } from '../policy/violations.ts';
-import { whyReadOnly } from '../projects/judge.ts';
-import { isUnclaimed } from '../projects/volume-names.ts';
 
 /* The decisions behind `Ownership`, which the routes of one node ask for. */
 

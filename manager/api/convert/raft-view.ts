@@ -5,7 +5,7 @@ import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
-import { managersBackupView } from '../volumes/backup-replies.ts';
+import { managersBackupView } from './backup-replies.ts';
 import { timestamp } from './time.ts';
 
 export function raftView(report: RaftReport): RaftView {

@@ -1,7 +1,7 @@
 import type { UseView } from '#proto/api/services.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
-import { secretAndConfigIdsOf, versionOf } from '../../orchestrator/deployments/versions.ts';
 import { acmeFilesOf, routeFileIdsOf } from '../../orchestrator/routes/files.ts';
+import { secretAndConfigIdsOf, versionOf } from '../../orchestrator/secret-versions.ts';
 import { whyBackupsNeed } from '../../orchestrator/volumes/backup-secrets.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { SecretOrConfigKind } from './secret-or-config.ts';

@@ -5,9 +5,9 @@ import { endpointSpec, portConfig, serviceSpec } from '#proto/api/specs/service-
 import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
+import type { TaskCounts } from '../../orchestrator/explain/task-counts.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
-import type { TaskCounts } from '../../status/task-counts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { withDefaults } from './defaults.ts';
 import { metaView, timestamp } from './time.ts';

@@ -1,12 +1,12 @@
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import type { SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import type { ByName } from '#proto/types/stacks.ts';
-import { newestVersions } from '../../orchestrator/deployments/objects.ts';
 import {
   asCurrentVersion,
+  newestVersions,
   type SecretOrConfigKind,
   versionOf,
-} from '../../orchestrator/deployments/versions.ts';
+} from '../../orchestrator/secret-versions.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /** A request, as far as it concerns routes. */

@@ -5,10 +5,10 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
-import { checkOwnCertificate } from '../../certificates/own.ts';
-import type { SecretOrConfigKind } from '../../orchestrator/deployments/versions.ts';
 import { filesOfRoute, type RouteFile } from '../../orchestrator/routes/files.ts';
+import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import type { StoreView } from '../../store/view.ts';
+import { checkOwnCertificate } from '../certificates/own.ts';
 import { type Files, filesAfter, type RouteChange } from './change.ts';
 
 /** Checks the secrets and configs that routes name, as they are after a change. */

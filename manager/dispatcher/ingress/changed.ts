@@ -4,7 +4,7 @@ import type { Cluster, Node, Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { servedPemOf } from '../../certificates/served.ts';
+import { servedPemOf } from '../../orchestrator/certificates/served.ts';
 import { hasOpenCanaries } from '../../orchestrator/updates/canaries.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../store/view.ts';

@@ -7,7 +7,7 @@ import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { fullNamesOf } from '#proto/types/stacks.ts';
-import { DEFAULT_HOST, servedPemOf } from '../../certificates/served.ts';
+import { DEFAULT_HOST, servedPemOf } from '../../orchestrator/certificates/served.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
 

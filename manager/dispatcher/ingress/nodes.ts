@@ -3,7 +3,7 @@ import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import { acmeThumbprintOf } from '../../certificates/served.ts';
+import { acmeThumbprintOf } from '../../orchestrator/certificates/served.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /** Returns the settings with which a node serves routes; undefined if it serves none. */

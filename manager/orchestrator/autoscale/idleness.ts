@@ -4,9 +4,9 @@ import type { Service } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { MeasuredSpan, RouteRequests } from '../controller.ts';
-import { stackOf } from '../deployments/stack.ts';
 import { ServiceState } from '../service-state.ts';
 import { isUnconfirmed, nodeNameOf } from '../slots.ts';
+import { stackOf } from '../stacks.ts';
 import { idleMsOf } from './settings.ts';
 
 /** Why a service cannot be idle now, as the end of a sentence. */

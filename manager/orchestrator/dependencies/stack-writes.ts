@@ -1,7 +1,7 @@
 import type { Service } from '#proto/types/objects.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
-import { servicesOfStack } from '../deployments/stack.ts';
+import { servicesOfStack } from '../stacks.ts';
 
 /*
  * `docker stack deploy` writes every service of its file, changed or not, in random order, and does not tell when it has

@@ -12,7 +12,7 @@ import type {
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hostServiceOf } from '../dependencies/joins.ts';
-import { isDerivedVolume } from '../deployments/derived-volumes.ts';
+import { isDerivedVolume } from '../volumes/derived.ts';
 import { hasWriter } from '../volumes/writers.ts';
 
 /* A one-off task is a job of its own, whose spec is derived from that of a service. */

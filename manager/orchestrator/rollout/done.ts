@@ -1,9 +1,9 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { isBeingDeployed, stackOf } from '../deployments/stack.ts';
 import type { ServiceState } from '../service-state.ts';
 import { hasSucceeded, isDone } from '../slots.ts';
+import { isBeingDeployed, stackOf } from '../stacks.ts';
 
 /**
  * Whether a task is done, or is about to be marked so: it has exited with 0 while a deployment that allows this changes its

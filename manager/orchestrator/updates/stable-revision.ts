@@ -4,10 +4,10 @@ import { hasFailed, ranWell } from '#proto/types/verdict.ts';
 import { isOlderEngine, STABLE_REVISIONS } from '#proto/types/version.ts';
 import { keptSpecOf } from '../../store/kept-spec.ts';
 import type { StoreView } from '../../store/view.ts';
-import { isBeingDeployed } from '../deployments/stack.ts';
 import { judgedRevisionsOf } from '../rollout/verdicts.ts';
 import { routesOfOthers } from '../routes/book.ts';
 import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
+import { isBeingDeployed } from '../stacks.ts';
 
 /*
  * Finds the stable revision of a service: the last revision that ran well, to which a failed update rolls back. Each update

@@ -7,9 +7,9 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
-import { stackOf } from '../deployments/stack.ts';
 import { placementCheckOf } from '../placement.ts';
 import { isAccepting } from '../slots.ts';
+import { stackOf } from '../stacks.ts';
 import { sharesVolumes } from './sharing.ts';
 
 /* The services of a deployment that must run on one node, also those that do not exist yet. */

@@ -1,4 +1,5 @@
-import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
+import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
+import { LeaderLoop } from '#manager/leader/loop.ts';
 import type { Controller, Plan, ReconcileContext } from '#manager/orchestrator/controller.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
 import type { Draft } from '#manager/store/view.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { controlService } from '#manager/api/forward.ts';
-import { LogBroker } from '#manager/logs/broker.ts';
+import { LogBroker } from '#manager/observe/logs/broker.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nullLog } from '#proto/base/log.ts';

@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { CallOpts } from '#deploy/cli/engine-client.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { METRICS_PORT } from '#deploy/local/daemon.ts';
-import { clusterRoutes } from '#manager/api/routes.ts';
+import { clusterRoutes } from '#manager/features/routes.ts';
 import type { CodeView } from '#proto/api/access.ts';
 import type { AuditView } from '#proto/api/observing.ts';
 import { type Access, answerOf, enableAccess, type Laptop } from '#test/support/e2e/access.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { runCommand } from '#deploy/local/run.ts';
 import { serialNumber, verifyingKey } from '#manager/ca/root.ts';
 import { loadX509, signerOf } from '#manager/ca/x509.ts';
-import { newKey } from '#manager/certificates/pem.ts';
+import { newKey } from '#manager/control/certificates/pem.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { freePort } from '../free-port.ts';
 import { waitFor } from '../wait-for.ts';

@@ -3,12 +3,12 @@
  * version does is known beforehand, and is the oracle for the exit status, the history and the targets of rollbacks.
  */
 import { rolloutView } from '#manager/api/revisions/rollout.ts';
-import { historyOf } from '#manager/control/stacks/history.ts';
-import { rollbackTargetOf } from '#manager/control/stacks/rollback-target.ts';
+import { historyOf } from '#manager/deployments/history/history.ts';
+import { rollbackTargetOf } from '#manager/deployments/history/rollback-target.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { ControlledStack } from '../../unit/manager/control/stacks/controlled-stack.ts';
+import { ControlledStack } from '../../unit/manager/deployments/history/controlled-stack.ts';
 import { pick } from './cluster/random-specs.ts';
 
 /** `once`: one task of one slot fails. `crash`: every task fails within the monitor period. `bad`: none starts. */

@@ -1,4 +1,4 @@
-import { unsetVariableText } from '#manager/control/deployments/unset-variables.ts';
+import { unsetVariableText } from '#manager/deployments/control/unset-variables.ts';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { type ComposeModel, entryOf } from '../model.ts';

@@ -1,8 +1,8 @@
-import { parseImageName, pinnedName } from '#manager/orchestrator/images/image-name.ts';
 import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
 import { nameBelow } from '#proto/types/access/image-names.ts';
+import { parseImageName, pinnedName } from '#proto/types/image-name.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { MountJson } from '../../compose/project.ts';
 import type { Board, Row } from '../board.ts';

@@ -11,8 +11,8 @@ import {
   startDaemon,
 } from '#deploy/local/daemon.ts';
 import { SwarmFolder } from '#deploy/node/swarm/swarm-settings.ts';
-import { FRAMES_KEPT, Frames, MINUTE_MS, QUARTER } from '#manager/history/frames.ts';
-import type { Entry } from '#manager/history/sample.ts';
+import { FRAMES_KEPT, Frames, MINUTE_MS, QUARTER } from '#manager/observe/history/frames.ts';
+import type { Entry } from '#manager/observe/history/sample.ts';
 import type { ChartView } from '#proto/api/observing.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';

@@ -2,7 +2,7 @@ import test from 'ava';
 import { newPrivateKey, signingRequest } from '#agent/session/keys.ts';
 import { issueCertificate, requestedKey } from '#manager/ca/issue.ts';
 import { crossSign } from '#manager/ca/root.ts';
-import { withoutStoredFields } from '#manager/control/unstored.ts';
+import { withoutStoredFields } from '#manager/store/unstored.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';

@@ -1,16 +1,16 @@
 import test from 'ava';
 import { loadStack } from '#deploy/cli/compose/load.ts';
+import { decodeStackRequest } from '#manager/deployments/api/request.ts';
 import {
   networkViolations,
   secretOrConfigViolations,
   serviceViolations,
-} from '#manager/access/policy/violations.ts';
-import { decodeStackRequest } from '#manager/api/deployments/request.ts';
+} from '#manager/orchestrator/policy/violations.ts';
 import type { StackJson } from '#proto/api/stacks.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { composeProjects, machineVariables } from '#test/support/e2e/compose-projects.ts';
 import { releaseTest } from '#test/support/suite.ts';
-import { ShopCluster } from '../../../unit/manager/access/policy/shop.ts';
+import { ShopCluster } from '../../../unit/manager/orchestrator/policy/shop.ts';
 
 /* test/release/compose-projects.test.ts deploys these projects. */
 

@@ -9,8 +9,8 @@ import { type Route, route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { json } from '#proto/http/types.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { StackLab } from '../../../unit/manager/api/deployments/stack-lab.ts';
 import { DIGEST } from '../../../unit/manager/api/lab.ts';
+import { StackLab } from '../../../unit/manager/deployments/api/stack-lab.ts';
 
 const FILE = `
 services:

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import test from 'ava';
-import { Certificates } from '#manager/certificates/control.ts';
-import { servedPemOf } from '#manager/certificates/served.ts';
+import { Certificates } from '#manager/ingress/certificates/control.ts';
+import { servedPemOf } from '#manager/orchestrator/certificates/served.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -16,7 +16,7 @@ import {
   routed,
   secret,
   swarm,
-} from '../../../unit/manager/certificates/lab.ts';
+} from '../../../unit/manager/ingress/certificates/lab.ts';
 import { type Answer, problem, TestAuthority } from './authority.ts';
 
 const HOUR_MS = 3_600_000;

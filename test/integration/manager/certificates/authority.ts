@@ -8,12 +8,12 @@ import {
 import { Agent, createServer, request } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { acmeThumbprintOf } from '#manager/certificates/served.ts';
+import { acmeThumbprintOf } from '#manager/orchestrator/certificates/served.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { type Pebble, type PebbleOpts, startPebble } from '#test/support/servers/pebble.ts';
-import { CertificateLab, config } from '../../../unit/manager/certificates/lab.ts';
+import { CertificateLab, config } from '../../../unit/manager/ingress/certificates/lab.ts';
 
 export interface Answer {
   readonly status: number;

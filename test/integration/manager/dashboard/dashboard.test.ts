@@ -1,10 +1,10 @@
 import { on, once } from 'node:events';
 import test from 'ava';
 import { WebSocket } from 'ws';
-import type { ClusterSummary } from '#manager/dashboard/cluster-summary.ts';
-import { Feed } from '#manager/dashboard/feed.ts';
-import { serveDashboard } from '#manager/dashboard/server.ts';
-import type { ServicePaths } from '#manager/dashboard/service-paths.ts';
+import { serveDashboard } from '#deploy/node/console/live-page.ts';
+import type { ClusterSummary } from '#manager/observe/dashboard/cluster-summary.ts';
+import { Feed } from '#manager/observe/dashboard/feed.ts';
+import type { ServicePaths } from '#manager/observe/dashboard/service-paths.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { hostAddress, namespaceOf } from '#deploy/local/lan.ts';
-import { formatProblem, shortName } from '#manager/control/deployments/problems.ts';
+import { formatProblem, shortName } from '#manager/deployments/control/problems.ts';
 import type { StackPlanView } from '#proto/api/stacks.ts';
 import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
 import { OpenCluster } from '../../e2e/e2e-cluster.ts';

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import { CONTROLLERS } from '#manager/leader/controllers.ts';
+import { CONTROLLERS } from '#manager/deployments/controllers.ts';
 import type { ReconcileContext } from '#manager/orchestrator/controller.ts';
 import { servicesInScope, stateOf } from '#manager/orchestrator/in-scope.ts';
 import type { Draft } from '#manager/store/view.ts';

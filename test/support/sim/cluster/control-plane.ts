@@ -1,12 +1,12 @@
-import { leadWhenElected } from '#deploy/node/swarm/leader-duties.ts';
 import { controlService } from '#manager/api/forward.ts';
 import { handlersOf } from '#manager/api/handlers.ts';
-import type { ManagerApiModules } from '#manager/api/manager.ts';
-import { volumeCallRoutes, volumeService } from '#manager/api/volumes/node-calls.ts';
 import type { RaftModules } from '#manager/consensus/consensus.ts';
-import { type Control, openControl } from '#manager/control/control.ts';
 import { openDispatcher } from '#manager/dispatcher/open.ts';
+import { openControl, type WholeControl } from '#manager/features/control.ts';
+import { leadWhenElected } from '#manager/features/duties.ts';
+import type { WholeManager } from '#manager/features/routes.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
+import { volumeCallRoutes, volumeService } from '#manager/volumes/node-calls.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
@@ -28,7 +28,7 @@ export interface ControlPlaneModules {
 /** A running manager as its API uses it. */
 export interface ControlPlane {
   readonly store: ReplicatedStore;
-  readonly control: Control;
+  readonly control: WholeControl;
 }
 
 /** Starts everything that a manager runs above its store, as in deploy/node/swarm/manager.ts. It ends with the process. */
@@ -57,9 +57,9 @@ export function startControlPlane(
   const images = { resolve: () => Promise.reject(new ShoalError('UNAVAILABLE', 'there is no registry')) };
   const control = openControl({ pinImages: false }, { ...shared, images, identity: rootsOnlyIdentity('') });
   // Reports of volumes need no logs, loads or copies of the store.
-  const manager = { nodeId, store, consensus, dialer, control } as unknown as ManagerApiModules;
+  const manager = { nodeId, store, consensus, dialer, control } as unknown as WholeManager;
   const api = { manager: () => manager, clock: process.owner.clock, permits: mayTake };
-  const Control = controlService(manager, { ...api, routes: volumeCallRoutes(handlersOf(api)) });
+  const Control = controlService(manager, { ...api, routes: volumeCallRoutes(handlersOf<WholeManager>(api)) });
   calls.serve(addr, process, { Dispatcher, LeaderReports, Control, Volumes: volumeService(api) });
   return { store, control };
 }

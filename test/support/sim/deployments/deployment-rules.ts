@@ -1,4 +1,4 @@
-import { servicesOfStack } from '#manager/orchestrator/deployments/stack.ts';
+import { servicesOfStack } from '#manager/orchestrator/stacks.ts';
 import type { EventBatch, StoreView } from '#manager/store/view.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service, Task } from '#proto/types/objects.ts';

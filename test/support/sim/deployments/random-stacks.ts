@@ -1,4 +1,4 @@
-import type { StackRequest } from '#manager/control/deployments/request.ts';
+import type { StackRequest } from '#manager/deployments/control/request.ts';
 import { type Random, randomInt } from '#proto/base/random.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ContainerSpec, LabelMap, ServiceSpec } from '#proto/types/specs.ts';

@@ -1,5 +1,5 @@
-import { progressOf } from '#manager/orchestrator/deployments/progress.ts';
-import { keptDeployments } from '#manager/orchestrator/deployments/stack.ts';
+import { progressOf } from '#manager/deployments/plan/progress.ts';
+import { keptDeployments } from '#manager/orchestrator/stacks.ts';
 import { codeOf } from '#proto/base/errors.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { DeploymentResult } from '#proto/types/deployment.ts';

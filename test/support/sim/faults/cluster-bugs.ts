@@ -1,6 +1,6 @@
 import { AddressCounters } from '#manager/allocator/address-counters.ts';
+import { CONTROLLERS } from '#manager/deployments/controllers.ts';
 import { ClockSteps } from '#manager/leader/clock-steps.ts';
-import { CONTROLLERS } from '#manager/leader/controllers.ts';
 import type { Controller, Plan } from '#manager/orchestrator/controller.ts';
 import { serviceStates } from '#manager/orchestrator/in-scope.ts';
 import { EMPTY_PLAN } from '#manager/orchestrator/plans.ts';

@@ -3,7 +3,7 @@ import { actionName, isRecorded } from '#agent/audit/actions.ts';
 import { Auditor } from '#agent/audit/auditor.ts';
 import { nodeRoutes } from '#deploy/node/api.ts';
 import { operatorRoutes } from '#manager/api/operator.ts';
-import { clusterRoutes } from '#manager/api/routes.ts';
+import { clusterRoutes } from '#manager/features/routes.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { ADMINISTRATOR, anonymousAt, mayTake, unauthenticated } from '#proto/http/access.ts';
 import { answerCall } from '#proto/http/call.ts';

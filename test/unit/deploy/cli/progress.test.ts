@@ -3,12 +3,7 @@ import { followProgress, followVolumeStart } from '#deploy/cli/progress/service.
 import { rolloutView } from '#manager/api/revisions/rollout.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import {
-  deployed,
-  JOB,
-  SimulatedStack,
-  spec,
-} from '../../manager/orchestrator/deployments/simulated-stack.ts';
+import { deployed, JOB, SimulatedStack, spec } from '../../manager/deployments/plan/simulated-stack.ts';
 
 type Client = Parameters<typeof followProgress>[0];
 

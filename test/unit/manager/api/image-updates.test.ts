@@ -1,6 +1,6 @@
 import test from 'ava';
-import { withoutStoredFields } from '#manager/control/unstored.ts';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
+import { withoutStoredFields } from '#manager/store/unstored.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import { engineVersionOf } from '#proto/types/version.ts';

@@ -1,10 +1,11 @@
 import type { LocalSwarmInfo, SwarmLifecycle } from '#manager/api/lifecycle.ts';
-import type { ClusterApiModules, ManagerApiModules, NoManager } from '#manager/api/manager.ts';
+import type { ClusterApiModules, NoManager } from '#manager/api/manager.ts';
 import { clusterNetworkProvider } from '#manager/api/networks.ts';
-import { leaderRoutes } from '#manager/api/routes.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
-import { type Control, openControl } from '#manager/control/control.ts';
 import type { ImageResolver } from '#manager/control/image-pin.ts';
+import { openControl, type WholeControl } from '#manager/features/control.ts';
+import type { WholeManager } from '#manager/features/routes.ts';
+import { leaderRoutes } from '#manager/features/routes.ts';
 import { initialNetworks } from '#manager/leader/bootstrap.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { Store, StoreView } from '#manager/store/view.ts';
@@ -76,7 +77,7 @@ class FakeLifecycle implements SwarmLifecycle {
 
 /** Parts of a manager that a test replaces. */
 export interface LabModules
-  extends Partial<Pick<ManagerApiModules, 'dialer' | 'callReceiver' | 'logs' | 'loads' | 'history'>> {
+  extends Partial<Pick<WholeManager, 'dialer' | 'callReceiver' | 'logs' | 'loads' | 'history'>> {
   readonly consensus?: Consensus;
   readonly membership?: Pick<Membership, 'removeMember' | 'transferLeadership'>;
 }
@@ -86,9 +87,9 @@ export class ApiLab implements AsyncDisposable {
   readonly opened: TestStore = openTestStore();
   readonly images = new FakeImages();
   readonly lifecycle = new FakeLifecycle();
-  readonly control: Control;
-  readonly manager: ManagerApiModules;
-  readonly modules: ClusterApiModules;
+  readonly control: WholeControl;
+  readonly manager: WholeManager;
+  readonly modules: ClusterApiModules<WholeManager>;
   readonly api: Api;
   caller = ADMINISTRATOR;
   permits: AccessCheck = mayTake;
@@ -100,7 +101,10 @@ export class ApiLab implements AsyncDisposable {
     const identity = rootsOnlyIdentity('');
     const shared = { store, clock, random, identity, log: nullLog, images: this.images };
     const membership = more.membership ?? consensus;
-    const controlOf = (of: Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>, by = random): Control =>
+    const controlOf = (
+      of: Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>,
+      by = random,
+    ): WholeControl =>
       openControl({ pinImages }, { ...shared, store: of, random: by, consensus, membership, ...more });
     this.control = controlOf(store);
     const unused = (): never => {

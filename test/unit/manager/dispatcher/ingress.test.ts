@@ -1,12 +1,12 @@
 import { deepStrictEqual } from 'node:assert';
 import test from 'ava';
 import { ingressStateOf } from '#agent/ingress/plan/assigned-state.ts';
-import { DEFAULT_HOST } from '#manager/certificates/served.ts';
 import { Dispatcher, type DispatcherModules } from '#manager/dispatcher/dispatcher.ts';
 import { LivenessClock } from '#manager/dispatcher/liveness-clock.ts';
 import { Sessions } from '#manager/dispatcher/sessions.ts';
 import { splitDiff } from '#manager/dispatcher/split-diff.ts';
 import { changedRows } from '#manager/dispatcher/touched.ts';
+import { DEFAULT_HOST } from '#manager/orchestrator/certificates/served.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';

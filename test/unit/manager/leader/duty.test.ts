@@ -16,7 +16,7 @@ async function start(duty: Omit<Duty, 'name'>) {
     subscribe: opened.store.subscribe.bind(opened.store),
     readBarrier: async () => void done.push('barrier'),
   };
-  const step: Duty['step'] = () => {
+  const step = (): ReturnType<Duty['step']> => {
     done.push('step');
     return duty.step();
   };
@@ -50,7 +50,10 @@ test('duty: only a change of its tables causes a step', async (t) => {
 });
 
 test('duty: a step that throws is repeated', async (t) => {
-  await using lab = await start({ retryMs: 100, step: () => Promise.reject(new Error('no disk')) });
+  await using lab = await start({
+    retryMs: 100,
+    step: () => Promise.reject<undefined>(new Error('no disk')),
+  });
   await lab.clock.advance(100);
   t.deepEqual(lab.done, ['barrier', 'step', 'step']);
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
+import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import type { Change, ChangeOf } from '#manager/store/changes.ts';
 import { assert } from '#proto/base/assert.ts';

@@ -1,10 +1,6 @@
+import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
 import { initialNetworks } from '#manager/leader/bootstrap.ts';
-import {
-  type LeaderInput,
-  LeaderLoop,
-  type LeaderLoopModules,
-  RECONCILE_OPTS,
-} from '#manager/leader/loop.ts';
+import { type LeaderInput, LeaderLoop, type LeaderLoopModules } from '#manager/leader/loop.ts';
 import type { ReconcileOpts } from '#manager/leader/reconcile.ts';
 import type { Observations } from '#manager/orchestrator/controller.ts';
 import type { Change } from '#manager/store/changes.ts';

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { LeaderLoop, RECONCILE_OPTS } from '#manager/leader/loop.ts';
+import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
+import { LeaderLoop } from '#manager/leader/loop.ts';
 import type { Controller } from '#manager/orchestrator/controller.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';

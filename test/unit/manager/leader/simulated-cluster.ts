@@ -1,6 +1,6 @@
 import { failedStatus, statusInState } from '#agent/task/status.ts';
 import { nextStep } from '#agent/task/step.ts';
-import { RECONCILE_OPTS } from '#manager/leader/loop.ts';
+import { RECONCILE_OPTS } from '#manager/deployments/controllers.ts';
 import { PendingWork, wholeCluster } from '#manager/leader/pending-work.ts';
 import { type ReconcileResult, reconcile } from '#manager/leader/reconcile.ts';
 import { UsageCounters } from '#manager/leader/usage-counters.ts';

@@ -10,7 +10,7 @@ import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.t
 import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/archive.ts';
 import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
-import { normalTaskOf } from '#manager/orchestrator/deployments/normal-spec.ts';
+import { normalTaskOf } from '#manager/deployments/plan/normal-spec.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { MountJson } from '#proto/api/docker.ts';
 import type { StackJson } from '#proto/api/stacks.ts';

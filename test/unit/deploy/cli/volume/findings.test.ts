@@ -1,7 +1,7 @@
 import test from 'ava';
 import { checkVolumes } from '#deploy/cli/doctor/volumes.ts';
 import { followedVolumesOf } from '#deploy/cli/volume/service-volumes.ts';
-import { isGone } from '#manager/api/volumes/text.ts';
+import { isGone } from '#manager/volumes/text.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { AT, outcome, serviceWith, volumeView } from './support.ts';
 

@@ -3,7 +3,7 @@ import test from 'ava';
 import { WebSocket } from 'ws';
 import { admitBrowser } from '#deploy/node/access/browsers.ts';
 import { Gate } from '#deploy/node/access/gate.ts';
-import { clusterRoutes } from '#manager/api/routes.ts';
+import { clusterRoutes } from '#manager/features/routes.ts';
 import type { CredentialView, NewSessionView, SessionView } from '#proto/api/access.ts';
 import type { WatchMessage } from '#proto/api/watch.ts';
 import { nullLog } from '#proto/base/log.ts';

@@ -6,7 +6,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { callerOf } from '#test/support/routes.ts';
-import { ShopCluster, specOf } from '../policy/shop.ts';
+import { ShopCluster, specOf } from '../../orchestrator/policy/shop.ts';
 
 function withWorker(): ShopCluster {
   const cluster = new ShopCluster();

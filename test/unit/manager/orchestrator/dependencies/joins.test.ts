@@ -3,8 +3,8 @@ import { assert } from '#proto/base/assert.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { deployed, JOB, START_FIRST, spec } from '../../deployments/plan/simulated-stack.ts';
 import type { SimulatedCluster } from '../../leader/simulated-cluster.ts';
-import { deployed, JOB, START_FIRST, spec } from '../deployments/simulated-stack.ts';
 import { mount, ReportingCluster } from '../volumes/reporting-cluster.ts';
 
 const labels = { 'shoal.join.service': 'web' };

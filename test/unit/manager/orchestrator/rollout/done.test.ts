@@ -1,7 +1,7 @@
 import test from 'ava';
-import { listStacks } from '#manager/api/deployments/stacks.ts';
+import { listStacks } from '#manager/deployments/api/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { SimulatedStack, START_FIRST, spec } from '../deployments/simulated-stack.ts';
+import { SimulatedStack, START_FIRST, spec } from '../../deployments/plan/simulated-stack.ts';
 
 const MAY_END = { mayEnd: ['shop_setup'] };
 

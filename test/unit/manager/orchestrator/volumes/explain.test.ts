@@ -1,9 +1,9 @@
 import test from 'ava';
 import { explanationLines } from '#deploy/cli/service/explain.ts';
 import { planLines } from '#manager/api/plans/plan-lines.ts';
-import { forecast } from '#manager/leader/forecast.ts';
+import { forecast } from '#manager/deployments/forecast/forecast.ts';
+import { newObstacles } from '#manager/deployments/forecast/volumes.ts';
 import { countedUsage } from '#manager/leader/usage-counters.ts';
-import { newObstacles } from '#manager/leader/volume-forecast.ts';
 import { explainService } from '#manager/orchestrator/explain/service.ts';
 import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
 import { volumeDifferences } from '#manager/orchestrator/volumes/difference.ts';

@@ -1,4 +1,4 @@
-import { volumeReports } from '#manager/leader/volume-forecast.ts';
+import { volumeReports } from '#manager/deployments/forecast/volumes.ts';
 import { mountsOf } from '#manager/orchestrator/volumes/bindings.ts';
 import { rowOf } from '#manager/orchestrator/volumes/records.ts';
 import { assert } from '#proto/base/assert.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { rolloutView } from '#manager/api/revisions/rollout.ts';
-import { volumeViews } from '#manager/api/volumes/view.ts';
 import { beginMove, cancelOperation } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { volumeViews } from '#manager/volumes/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { Outcome } from '../../../leader/simulated-cluster.ts';

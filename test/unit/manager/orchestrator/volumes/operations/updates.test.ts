@@ -1,5 +1,5 @@
 import test from 'ava';
-import { newDeployment } from '#manager/control/deployments/deployments.ts';
+import { newDeployment } from '#manager/deployments/control/deployments.ts';
 import { beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { deriveId, type NodeId, type ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';

@@ -1,0 +1,121 @@
+import { isGone, isLost } from '#manager/volumes/text.ts';
+import { prepared } from '#proto/api/client.ts';
+import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
+import { humanSize } from '#proto/base/bytes.ts';
+import type { State, Tone } from '../tones.ts';
+import { type Change, shoalCommand } from './changes.ts';
+
+const TONES: Readonly<Record<VolumeStateWord, Tone>> = {
+  'per node': 'neutral',
+  new: 'neutral',
+  found: 'busy',
+  ready: 'good',
+  missing: 'error',
+  'node down': 'error',
+  moving: 'busy',
+  'backing up': 'busy',
+  restoring: 'busy',
+  resetting: 'busy',
+  removing: 'busy',
+};
+
+export function volumeState({ State }: VolumeView): State {
+  return { tone: TONES[State], text: State };
+}
+
+/** Returns the volumes that exist: the lost ones first, then those with an operation. */
+export function listedVolumes(volumes: readonly VolumeView[]): VolumeView[] {
+  const rankOf = (volume: VolumeView): number => (isLost(volume) ? 0 : volume.Operation ? 1 : 2);
+  return volumes.filter((volume) => !isGone(volume)).sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Returns the nodes that have the data, and its size. A volume that is not followed has a folder on each of its nodes. */
+export function placeOf(volume: VolumeView): {
+  readonly nodes: string[];
+  readonly bytes: number | undefined;
+} {
+  const folders = volume.Followed ? [volume] : volume.Copies.filter(({ Kind }) => Kind === 'local');
+  const sizes = folders.flatMap(({ SizeBytes }) => SizeBytes ?? []);
+  return {
+    nodes: folders.flatMap(({ Node }) => Node ?? []),
+    bytes: sizes.length === 0 ? undefined : sizes.reduce((sum, bytes) => sum + bytes),
+  };
+}
+
+/** In the units of plans and of the progress of a move. */
+export function sizeText(bytes: number | undefined): string {
+  return bytes === undefined ? '–' : humanSize(bytes);
+}
+
+export function repositoryOf({ Settings }: VolumeView): string | undefined {
+  return Settings['shoal.backup.repository'];
+}
+
+export function hasFailedBackup({ Outcomes }: VolumeView): boolean {
+  return Outcomes.some((outcome) => outcome.Kind === 'backup' && outcome.Error !== undefined);
+}
+
+export function outcomeState(outcome: OutcomeView): State {
+  return outcome.Error === undefined
+    ? { tone: 'done', text: 'completed' }
+    : { tone: 'error', text: 'not completed' };
+}
+
+export const ON_NODE_LOSS = {
+  wait: 'tasks wait for the node',
+  restore: 'the last backup is restored on another node',
+  empty: 'tasks start empty on another node',
+};
+
+/** Without a node, the managers choose one. */
+export type MoveValues = Readonly<Record<'node' | 'rate', string>>;
+
+export function moveChange(
+  name: string,
+  { node, rate }: MoveValues,
+): Change<'POST /shoal/volumes/{name}/move'> {
+  return {
+    command: shoalCommand(['volume', 'move', name, ...(node === '' ? [] : [node])], { rate }),
+    ...prepared('POST /shoal/volumes/{name}/move', {
+      name,
+      query: { node: node || undefined, rate: rate || undefined },
+    }),
+  };
+}
+
+export function operationChange(
+  name: string,
+  operation: 'backup' | 'cancel',
+): Change<'POST /shoal/volumes/{name}/backup'> {
+  return {
+    command: shoalCommand(['volume', operation, name]),
+    ...prepared(`POST /shoal/volumes/{name}/${operation}`, { name }),
+  };
+}
+
+export interface RestoreValues {
+  readonly replaces: boolean;
+  /** The name of the new volume, unless the backup replaces the data. */
+  readonly newName: string;
+  readonly node: string;
+}
+
+/** An empty name must not turn a restore beside the volume into one over its data. */
+export function restoreLack({ replaces, newName }: RestoreValues): string | undefined {
+  return !replaces && newName === '' ? 'Enter the name of the new volume.' : undefined;
+}
+
+export function restoreChange(
+  name: string,
+  { ID }: Pick<BackupView, 'ID'>,
+  values: RestoreValues,
+): Change<'POST /shoal/volumes/{name}/restore'> {
+  const options = { backup: ID, node: values.node, as: values.replaces ? '' : values.newName };
+  return {
+    command: shoalCommand(['volume', 'restore', name], options),
+    ...prepared('POST /shoal/volumes/{name}/restore', {
+      name,
+      query: { backup: ID, node: options.node || undefined, as: options.as || undefined },
+    }),
+  };
+}

@@ -1,0 +1,16 @@
+import { IMAGE_LABEL_FIELD } from '#manager/api/plans/stack-plan-lines.ts';
+import type { RevisionView } from '#proto/api/services.ts';
+import type { FieldChange } from '#proto/api/stacks.ts';
+import { changesBetween } from '../service/revisions.ts';
+
+/** Returns how a revision differs from the one before it; undefined unless both are kept. */
+export function revisionChanges(
+  revisions: readonly RevisionView[],
+  number: number,
+): FieldChange[] | undefined {
+  const [before, after] = [number - 1, number].map((each) =>
+    revisions.find(({ Revision }) => Revision === each),
+  );
+  if (before === undefined || after === undefined) return undefined;
+  return changesBetween(before.Spec, after.Spec).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD);
+}

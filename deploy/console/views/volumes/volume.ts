@@ -1,0 +1,149 @@
+import { h } from 'preact';
+import { isLost } from '#manager/volumes/text.ts';
+import type { CopyView, OutcomeView, VolumeView } from '#proto/api/volumes.ts';
+import { useProjectOf } from '../../client/projects.ts';
+import { hrefOf } from '../../model/address.ts';
+import {
+  type MoveValues,
+  ON_NODE_LOSS,
+  outcomeState,
+  placeOf,
+  repositoryOf,
+  sizeText,
+  volumeState,
+} from '../../model/lists/volumes.ts';
+import { ActionButton } from '../../parts/action.ts';
+import { Badge } from '../../parts/badge.ts';
+import { Card, Facts } from '../../parts/card.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { muted, objectLinks, withDetail } from '../../parts/list.ts';
+import { Page, type ViewProps } from '../../parts/page.ts';
+import { loaded, Notice } from '../../parts/states.ts';
+import { type Column, Table } from '../../parts/table.ts';
+import { Time } from '../../parts/time.ts';
+import { backupAction, cancelAction, moveAction } from './actions.ts';
+import { Backups } from './backups.ts';
+import { Progress, useVolume } from './progress.ts';
+
+const COPY_KINDS = { local: 'the node’s own folder', stray: 'stray: no task gets it', aside: 'set aside' };
+
+const COPY_COLUMNS: readonly Column<CopyView>[] = [
+  { heading: 'Node', cell: ({ Node }) => objectLinks('node', [Node]) },
+  { heading: 'Folder', cell: ({ Kind, Path }) => withDetail(COPY_KINDS[Kind], Path) },
+  { heading: 'Deletion', cell: ({ Until }) => (Until ? h(Time, { at: Until }) : muted('never')) },
+  {
+    heading: 'Size',
+    kind: 'number',
+    cell: ({ SizeBytes }) => sizeText(SizeBytes),
+  },
+];
+
+const OUTCOME_COLUMNS: readonly Column<OutcomeView>[] = [
+  { heading: 'Operation', cell: ({ Kind }) => Kind },
+  { heading: 'Result', cell: (outcome) => withDetail(h(Badge, outcomeState(outcome)), outcome.Error) },
+  { heading: 'Node', cell: ({ Node }) => objectLinks('node', [Node]) },
+  { heading: 'Ended', cell: ({ EndedAt }) => h(Time, { at: EndedAt }) },
+];
+
+export function Volume({ name }: ViewProps): Content {
+  const result = useVolume(name);
+  const project = useProjectOf('Volumes')(name);
+  const { data } = result;
+  return h(
+    Page,
+    {
+      title: name,
+      crumbs: [{ label: 'Volumes', href: hrefOf(['volumes']) }],
+      badge: data && h(Badge, volumeState(data)),
+      actions: data && actions(data, project),
+    },
+    loaded(result, (volume) => [
+      notices(volume),
+      html`<div class="grid">${dataCard(volume, project)}${safetyCard(volume)}</div>`,
+      volume.Followed && h(Backups, { key: `${name} ${volume.LastBackup?.ID}`, volume, project }),
+      tableCard('Last operations', OUTCOME_COLUMNS, volume.Outcomes.toReversed(), ({ Kind }) => Kind),
+      tableCard(
+        volume.Followed ? 'Other copies' : 'Folders',
+        COPY_COLUMNS,
+        volume.Copies,
+        ({ Node, Path }) => `${Node} ${Path}`,
+      ),
+    ]),
+  );
+}
+
+function actions(volume: VolumeView, project: string): Content {
+  const access = { right: 'deploy', project } as const;
+  const kind = volume.Operation?.Kind;
+  if (kind !== undefined)
+    return h(ActionButton, {
+      ...access,
+      label: `End the ${kind}`,
+      icon: 'close',
+      action: () => cancelAction(volume, kind),
+    });
+  if (volume.State !== 'ready') return undefined;
+  return [
+    repositoryOf(volume) &&
+      h(ActionButton, { ...access, label: 'Back up', icon: 'copy', action: () => backupAction(volume) }),
+    h(ActionButton<MoveValues>, {
+      ...access,
+      label: 'Move',
+      icon: 'leave',
+      action: () => moveAction(volume),
+    }),
+  ];
+}
+
+function notices(volume: VolumeView): Content {
+  const { Message, Operation, CannotMove, Users, LastBackup } = volume;
+  const warnings = [
+    CannotMove && `The data cannot leave its node: ${CannotMove}`,
+    LastBackup?.Warning,
+    ...Users.map(({ Warning }) => Warning),
+  ];
+  return [
+    Operation && h(Progress, { operation: Operation }),
+    Message && h(Notice, { tone: isLost(volume) ? 'error' : 'neutral' }, Message),
+    warnings.map((warning) => warning && h(Notice, { tone: 'warning' }, warning)),
+  ];
+}
+
+function dataCard(volume: VolumeView, project: string): Content {
+  const { nodes, bytes } = placeOf(volume);
+  const facts = {
+    'Data on': objectLinks('node', nodes),
+    Size: bytes === undefined ? muted('not measured yet') : sizeText(bytes),
+    'Used by': objectLinks(
+      'service',
+      volume.Users.map(({ Service }) => Service),
+      Number.POSITIVE_INFINITY,
+    ),
+    Project: project || undefined,
+    Created: h(Time, { at: volume.CreatedAt }),
+  };
+  return h(Card, { title: 'Data' }, h(Facts, { facts }));
+}
+
+function safetyCard({ OnNodeLoss, LastBackup, NextBackupAt, Generation, Followed }: VolumeView): Content {
+  const facts = {
+    Tasks: Followed ? 'run where the data is' : 'get the folder of their own node',
+    'If its node is lost': OnNodeLoss && ON_NODE_LOSS[OnNodeLoss],
+    'Last backup': LastBackup ? h(Time, { at: LastBackup.At }) : muted('never'),
+    'Next backup': NextBackupAt ? h(Time, { at: NextBackupAt }) : muted('not scheduled'),
+    Generation,
+  };
+  return h(Card, { title: 'Protection' }, h(Facts, { facts }));
+}
+
+function tableCard<Row>(
+  label: string,
+  columns: readonly Column<Row>[],
+  rows: readonly Row[],
+  keyOf: (row: Row) => string,
+): Content {
+  return (
+    rows.length > 0 &&
+    h(Card, { title: label, isFlush: true }, h(Table<Row>, { label, columns, rows, keyOf }))
+  );
+}

@@ -1,0 +1,66 @@
+import { h } from 'preact';
+import { operationText } from '#manager/volumes/text.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
+import { useApi } from '../../client/use-api.ts';
+import { hasFailedBackup, listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
+import { Badge } from '../../parts/badge.ts';
+import { type Content, html } from '../../parts/html.ts';
+import { List, ListFilter, muted, objectLinks, withData, withDetail } from '../../parts/list.ts';
+import { Page } from '../../parts/page.ts';
+import { Empty } from '../../parts/states.ts';
+import type { Column } from '../../parts/table.ts';
+import { Time } from '../../parts/time.ts';
+
+const servicesOf = ({ Users }: VolumeView): string[] => Users.map(({ Service }) => Service);
+
+const COLUMNS: readonly Column<VolumeView>[] = [
+  { heading: 'Name', cell: ({ Name }) => objectLinks('volume', [Name]), sortBy: ({ Name }) => Name },
+  {
+    heading: 'State',
+    cell: (volume) =>
+      withDetail(h(Badge, volumeState(volume)), volume.Operation && operationText(volume.Operation)),
+    sortBy: ({ State }) => State,
+  },
+  {
+    heading: 'Data on',
+    cell: (volume) => objectLinks('node', placeOf(volume).nodes),
+    sortBy: ({ Node = '' }) => Node,
+  },
+  { heading: 'Used by', cell: (volume) => objectLinks('service', servicesOf(volume)) },
+  { heading: 'Last backup', cell: lastBackup, sortBy: ({ LastBackup }) => LastBackup?.At ?? '' },
+  {
+    heading: 'Size',
+    kind: 'number',
+    cell: (volume) => sizeText(placeOf(volume).bytes),
+    sortBy: (volume) => placeOf(volume).bytes ?? -1,
+  },
+];
+
+function lastBackup(volume: VolumeView): Content {
+  const time = volume.LastBackup ? h(Time, { at: volume.LastBackup.At }) : muted('never');
+  return html`${time} ${hasFailedBackup(volume) && h(Badge, { tone: 'error', text: 'last attempt failed' })}`;
+}
+
+export function Volumes(): Content {
+  const result = useApi('GET /shoal/volumes', { on: ['volume', 'node'] });
+  return h(
+    Page,
+    {
+      title: 'Volumes',
+      subtitle: 'Where the data is, and who uses it.',
+      actions: h(ListFilter, { label: 'Filter volumes' }),
+    },
+    h(List<VolumeView>, {
+      label: 'Volumes',
+      result: withData(result, listedVolumes),
+      columns: COLUMNS,
+      keyOf: ({ Name }) => Name,
+      textsOf: (volume) => [volume.Name, volume.State, ...placeOf(volume).nodes, ...servicesOf(volume)],
+      empty: h(
+        Empty,
+        { icon: 'volume', title: 'No volumes' },
+        html`<p>A volume appears here when a service mounts it by name.</p>`,
+      ),
+    }),
+  );
+}

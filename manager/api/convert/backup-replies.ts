@@ -1,0 +1,48 @@
+import type { ManagersBackupView } from '#proto/api/managers.ts';
+import type { BackupView } from '#proto/api/volumes.ts';
+import type { Cluster } from '#proto/types/objects.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import { timestamp } from './time.ts';
+
+/** `uid` is that of the volume that has the name now. */
+export function volumeBackupViews(
+  backups: readonly StoredBackup[],
+  cluster: BackupSubject,
+  { name, uid }: { readonly name: string; readonly uid: string | undefined },
+): BackupView[] {
+  return backups.flatMap((backup): BackupView[] => {
+    const { id, atMs, clusterId, volume, sizeBytes } = backup;
+    if (volume?.name !== name) return [];
+    const origin = volume.uid === uid ? 'this volume' : 'earlier volume';
+    return [
+      {
+        ID: id,
+        At: timestamp(atMs),
+        ClusterID: clusterId,
+        VolumeUID: volume.uid,
+        Generation: volume.generation,
+        ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+        Origin: isOfCluster(backup, cluster) ? origin : 'other cluster',
+      },
+    ];
+  });
+}
+
+/** Returns undefined if the swarm has no repository. */
+export function managersBackupView(cluster: Cluster | undefined): ManagersBackupView | undefined {
+  const { backupRepository, backupSchedule } = swarmSettingsOf(cluster?.spec);
+  if (backupRepository === undefined) return undefined;
+  const { startedAtMs, last, failure } = cluster?.backup ?? {};
+  return {
+    Repository: backupRepository.location,
+    ...(backupSchedule && backupSchedule !== 'never' && { Schedule: backupSchedule }),
+    Running: startedAtMs !== undefined,
+    ...(last?.repository === backupRepository.location && {
+      LastAt: timestamp(last.atMs),
+      LastID: last.id,
+      ...(last.warning !== undefined && { Warning: last.warning }),
+    }),
+    ...(failure && { Error: failure.error }),
+  };
+}

@@ -1,0 +1,63 @@
+import type { Cluster } from '#proto/types/objects.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
+import { nextTime } from '../orchestrator/schedules/next-time.ts';
+import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import type { Change, Expectation } from '../store/changes.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
+import type { StoreView } from '../store/view.ts';
+
+/* When the managers' backup is due, and how its state is stored. Pure. */
+
+const RETRY_MS = 5 * 60_000;
+/** A stored time that is further ahead comes from a wrong clock. */
+const AHEAD_MS_MAX = 3_600_000;
+
+/** Returns when the next backup should start; undefined without a repository and a schedule. The first is due at once. */
+export function backupDueAtMs({ spec, backup = {} }: Cluster, nowMs: number): number | undefined {
+  const { backupRepository } = swarmSettingsOf(spec);
+  const cron = backupRepository && parseBackupSchedule(spec.labels);
+  if (backupRepository === undefined || cron === undefined) return undefined;
+  const { last, failure } = backup;
+  const triedAtMs = failure?.atMs ?? (last?.repository === backupRepository.location ? last.atMs : undefined);
+  if (triedAtMs === undefined || triedAtMs > nowMs + AHEAD_MS_MAX) return nowMs;
+  const scheduledAtMs = nextTime(cron, 'UTC', triedAtMs);
+  return failure ? Math.min(scheduledAtMs ?? Infinity, triedAtMs + RETRY_MS) : scheduledAtMs;
+}
+
+/** Returns the write that stores `backup`. It does not make a user's update of the swarm fail as out of sequence. */
+export function withBackupState(
+  cluster: Cluster,
+  backup: ManagersBackup,
+): { readonly expects: Expectation[]; readonly changes: Change[] } {
+  const { id, version, settingsVersion = version } = cluster;
+  return {
+    expects: [{ table: 'cluster', id, version }],
+    changes: [{ kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), settingsVersion, backup } }],
+  };
+}
+
+/** Returns a restored cluster without the backup that was running when its state was written. */
+export function withoutRunningBackup(cluster: Cluster): Cluster {
+  if (cluster.backup === undefined) return cluster;
+  const { last } = cluster.backup;
+  return { ...cluster, backup: last ? { last } : {} };
+}
+
+/**
+ * Returns `changes`, followed by those that make the tasks of adopted volumes wait after a restore. They would start empty as
+ * soon as their node is found down, before the operator can restore their data.
+ */
+export function withAdoptionsEnded(
+  { volumes }: Pick<StoreView, 'volumes'>,
+  changes: readonly Change[],
+): Change[] {
+  const changed = changes.flatMap((change) => (change.kind === 'putVolume' ? change.volume : []));
+  const rows = [...Array.from(volumes.all(), withoutStoredFields), ...changed];
+  const ended = [...new Map(rows.map((row) => [row.id, row])).values()].flatMap((volume): Change[] => {
+    if (!volume.data?.isAdopted) return [];
+    const { isAdopted: _isAdopted, ...data } = volume.data;
+    return [{ kind: 'putVolume', volume: { ...volume, data } }];
+  });
+  return [...changes, ...ended];
+}

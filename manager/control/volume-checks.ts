@@ -1,0 +1,109 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import { checkSettings } from '#proto/types/settings/check.ts';
+import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
+import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { mayWriteTable } from '../store/releases.ts';
+import type { StoreView } from '../store/view.ts';
+
+/** Limit on the warnings about volumes in one reply. */
+const WARNINGS_MAX = 20;
+
+const NOT_FOLLOWED = `${VOLUME_SETTINGS.follows.label}=false`;
+
+/** Throws INVALID_ARGUMENT for an invalid setting among a mount's labels. A value with a template differs by task, so it passes. */
+export function checkVolumeLabels({ volume }: Mount): void {
+  const plain = Object.entries(volume?.labels ?? {}).filter(([, value]) => !value.includes('{{'));
+  const labels = Object.fromEntries(plain);
+  checkSettings('volume', labels);
+  parseBackupSchedule(labels);
+}
+
+/** Returns a warning for each volume of a service whose data will not behave as its spec suggests. */
+export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec, nowMs: number): string[] {
+  const mounts = (spec.task.container.mounts ?? []).filter(({ type }) => type === 'volume');
+  if (mounts.length === 0 || isJob(spec.mode)) return [];
+  const service = { id, spec, isReadable: mayWriteTable('volume', view, nowMs) };
+  const warnings = mounts.flatMap((mount) =>
+    isNamedFolder(mount) ? namedWarnings(view, service, mount) : anonymousWarnings(spec, mount),
+  );
+  return [...new Set(warnings)].slice(0, WARNINGS_MAX);
+}
+
+function anonymousWarnings({ name, mode }: ServiceSpec, { source, target, volume = {} }: Mount): string[] {
+  if (source || !volumeSettingsOf(volume).follows) return [];
+  const example = mode.kind === 'replicated' && mode.replicas > 1 ? 'data-{{.Task.Slot}}' : 'data';
+  return [
+    `service ${name}: the volume at ${target} has no name, so every update or restart replaces it by an empty one. To keep its data, give it a name, such as ${example}; for scratch files, give it the label ${NOT_FOLLOWED}`,
+  ];
+}
+
+interface CheckedService {
+  readonly id: ServiceId;
+  readonly spec: ServiceSpec;
+  /** Every manager can read the rows of volumes. */
+  readonly isReadable: boolean;
+}
+
+function namedWarnings(
+  view: StoreView,
+  { id, spec, isReadable }: CheckedService,
+  mount: NamedMount,
+): string[] {
+  const [first, second] = [1, 2].map((slot) => expandedMount(id, spec, mount, slot));
+  if (spec.mode.kind !== 'replicated' || first === undefined) return [];
+  const row = view.volumes.get(first.source);
+  const { follows, allowsOverlap } = volumeSettingsOf({ labels: labelsOf(first, row) });
+  if (!follows || row?.copies.some(({ folder }) => folder?.hasDriver)) return [];
+  const isPerSlot = first.source !== second?.source;
+  const hasSeveral = Math.max(spec.mode.replicas, settingsOf(spec).replicasMax ?? 0) > 1;
+  const isFollowed = isPerSlot || spec.mode.replicas <= 1 || row?.data !== undefined;
+  const subject = `service ${spec.name}`;
+  const warnings: string[] = [];
+  // The plan of the deployment that sets this label says what the replicas share.
+  const isMarked = spec.labels?.[PLACE_SETTINGS.sharesVolumes.label] !== undefined;
+  if (hasSeveral && !isPerSlot && isMarked) return [];
+  if (hasSeveral && !isPerSlot) warnings.push(`${subject}: ${sharedName(mount.source)}`);
+  if (isFollowed && !isReadable)
+    warnings.push(
+      `${subject}: tasks do not follow volume ${mount.source} until all managers run Shoal 0.4.0 or later`,
+    );
+  else if (isFollowed && !mount.readOnly && !allowsOverlap && startsFirst(spec))
+    warnings.push(`${subject}: ${stopsFirst(mount.source)}`);
+  return warnings;
+}
+
+function expandedMount(
+  serviceId: ServiceId,
+  spec: ServiceSpec,
+  mount: Mount,
+  slot: number,
+): NamedMount | undefined {
+  const task = { container: { ...spec.task.container, mounts: [mount] } };
+  return namedMountsOf(
+    { serviceId, serviceName: spec.name, serviceLabels: spec.labels ?? {}, task },
+    slot,
+  )[0];
+}
+
+/** A mount without labels, such as that of an external volume in a stack file, gets those of the volume. */
+function labelsOf({ volume }: Mount, row: Volume | undefined): Volume['labels'] {
+  if (Object.keys(volume?.labels ?? {}).length > 0) return volume?.labels;
+  return row?.copies.find(({ folder }) => folder?.labels)?.folder?.labels;
+}
+
+function startsFirst({ update, rollback }: ServiceSpec): boolean {
+  return update?.order === 'start-first' || rollback?.order === 'start-first';
+}
+
+function sharedName(name: string): string {
+  return `its replicas do not share the data of volume ${name}: each node has a folder of its own, and a task that moves finds another. For one volume per replica that follows it, write the name as ${name}-{{.Task.Slot}}; for shared data, use a driver such as NFS; for a cache, give the volume the label ${NOT_FOLLOWED}`;
+}
+
+function stopsFirst(name: string): string {
+  return `the order start-first is overridden: the old task stops first, because two tasks must not write to volume ${name} at once. Write stop-first; or, if both may write, give the volume the label ${VOLUME_SETTINGS.allowsOverlap.label}=true`;
+}

@@ -1,0 +1,104 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
+import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import type { StoreView } from '../../store/view.ts';
+import { isTie } from '../control/places/shared-volumes.ts';
+import { problemAt } from '../control/problems.ts';
+import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
+import { normalTaskOf } from '../plan/normal-spec.ts';
+import type { Outline } from './outline.ts';
+import { hiddenFolders, leftFolders } from './places.ts';
+
+/** A range of ports can have thousands. */
+const PORTS_NAMED_MAX = 5;
+
+/** Returns the changes of a deployment that can lose data or requests. */
+export function dangersOf(
+  view: StoreView,
+  stack: string,
+  { writes, removed }: Pick<Outline, 'writes' | 'removed'>,
+): StackProblem[] {
+  const ofChanged = writes.flatMap(({ before, spec }) => {
+    const at = (key: string, messages: readonly string[]): StackProblem[] =>
+      messages.map((message) => problemAt(stack, { service: spec.name, key }, message));
+    const hidden = at('volumes', hiddenFolders(view, before?.spec, spec));
+    if (before === undefined) return hidden;
+    return [
+      ...hidden,
+      ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
+      ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
+      ...at('ports', lostPorts(before.spec, spec)),
+    ];
+  });
+  const ofRemoved = removed.map(({ spec }) => problemAt(stack, { service: spec.name }, removalText(spec)));
+  return [...ofChanged, ...ofRemoved];
+}
+
+function removalText(spec: ServiceSpec): string {
+  const volumes = volumeMountsOf(spec).map(({ source }) => `volume ${source}`);
+  const ports = publishedPortsOf(spec)
+    .slice(0, PORTS_NAMED_MAX)
+    .map((port) => `port ${portName(port)}`);
+  const parts = [
+    'the service is removed',
+    ...(ports.length > 0 ? [`it no longer answers on ${ports.join(', ')}`] : []),
+    ...(volumes.length > 0 ? [`it no longer uses ${volumes.join(', ')}, whose data stays`] : []),
+  ];
+  return parts.join('; ');
+}
+
+/** Returns the mounts whose data outlives a task: named volumes, and folders of the node that the service may write. */
+function lastingMountsOf(spec: ServiceSpec): Mount[] {
+  const binds =
+    spec.task.container.mounts?.filter(({ type, readOnly }) => type === 'bind' && !readOnly) ?? [];
+  return [...volumeMountsOf(spec), ...binds];
+}
+
+function lostMounts(view: StoreView, before: ServiceSpec, after: ServiceSpec): string[] {
+  const mounts = lastingMountsOf(after);
+  return lastingMountsOf(before).flatMap((old) => {
+    const same = mounts.filter(({ source }) => source === old.source);
+    if (same.some(({ target }) => target === old.target)) return [];
+    const fate = same[0]
+      ? `moves from ${old.target} to ${same[0].target}`
+      : `is no longer used at ${old.target}; its data stays`;
+    const next = mounts.find(({ target }) => target === old.target);
+    const isEmpty = next?.type === 'volume' && !hasVolume(view, next.source ?? '');
+    const successor =
+      next && `. The service gets ${isEmpty ? 'the new, empty ' : ''}${mountName(next)} there`;
+    return [`${mountName(old)} ${fate}${successor ?? ''}`];
+  });
+}
+
+function mountName({ type, source }: Mount): string {
+  return `${type === 'volume' ? 'volume' : 'host path'} ${source}`;
+}
+
+function lostConstraints(before: ServiceSpec, after: ServiceSpec): string[] {
+  const [old = [], now = []] = [before, after].map(({ task }) => normalTaskOf(task).placement?.constraints);
+  return old
+    .filter((constraint) => !now.includes(constraint) && !isTie(before, constraint))
+    .map((constraint) => `the constraint ${constraint} is removed, so tasks may run on other nodes`);
+}
+
+function publishedPortsOf({ endpoint }: ServiceSpec): readonly PortConfig[] {
+  return endpoint?.ports ?? [];
+}
+
+function lostPorts(before: ServiceSpec, after: ServiceSpec): string[] {
+  const ports = new Map(publishedPortsOf(after).map((port) => [portName(port), port]));
+  const lost = publishedPortsOf(before).flatMap((old) => {
+    const now = ports.get(portName(old));
+    if (now === undefined) return `port ${portName(old)} is no longer published`;
+    if (now.publishMode !== old.publishMode)
+      return `port ${portName(old)} changes from mode ${old.publishMode} to ${now.publishMode}`;
+    return now.targetPort === old.targetPort
+      ? []
+      : `port ${portName(old)} leads to ${now.targetPort} instead of ${old.targetPort}`;
+  });
+  const more = lost.length - PORTS_NAMED_MAX;
+  return [...lost.slice(0, PORTS_NAMED_MAX), ...(more > 0 ? [`${more} more ports change`] : [])];
+}
+
+function portName({ publishedPort, targetPort, protocol }: PortConfig): string {
+  return publishedPort ? `${publishedPort}/${protocol}` : `${targetPort}/${protocol} of the container`;
+}

@@ -1,0 +1,192 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { isActive } from '#scheduler/slots.ts';
+import { countedUsage } from '../../leader/usage-counters.ts';
+import { explainService } from '../../orchestrator/explain/service.ts';
+import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
+import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
+import type { Slot } from '../../orchestrator/slots.ts';
+import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
+import type { Change } from '../../store/changes.ts';
+import type { StoreCopy, StoreView } from '../../store/view.ts';
+import type { PreparedStack } from '../control/prepare.ts';
+import { problemAt, shortName } from '../control/problems.ts';
+import { forecast } from '../forecast/forecast.ts';
+import { type Outline, removalOf, type ServiceWrite } from './outline.ts';
+
+/** These labels only make tasks wait, for other services or for a user. */
+const WAITING_LABELS: readonly string[] = [
+  SERVICE_SETTINGS.dependsOn.label,
+  SERVICE_SETTINGS.canaryTasks.label,
+];
+
+export interface StackForecast {
+  /** False if the forecast ended before the services had converged. */
+  readonly isComplete: boolean;
+  /** One for each written service with a task that finds no node. */
+  readonly problems: readonly StackProblem[];
+}
+
+/**
+ * Carries a deployment out in `copy`. Unlike the controller, it writes all services at once, so that a service that finds no
+ * node does not hide the problems of those that depend on it.
+ */
+export async function forecastStack(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<StackForecast> {
+  const start = copy.copy();
+  const all = await forecastWrites(copy, prepared, outline, signal);
+  const jobs = outline.writes.filter(({ runsJob }) => runsJob);
+  const jobNames = new Set(jobs.map(({ spec }) => shortName(prepared.stack, spec.name)));
+  const isOfJob = ({ Service = '' }: StackProblem): boolean => jobNames.has(Service);
+  if (!all.problems.some(isOfJob)) return all;
+  // A job may have run before other services take their resources.
+  const alone = await forecastWrites(start, prepared, { ...outline, writes: jobs, removed: [] }, signal);
+  const failing = new Set(alone.problems.map(({ Service }) => Service));
+  return {
+    ...all,
+    problems: all.problems.filter((problem) => !isOfJob(problem) || failing.has(problem.Service)),
+  };
+}
+
+async function forecastWrites(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<StackForecast> {
+  const unfinished = copy.view().deployments.unfinishedOf(prepared.stack);
+  const write = ({ id, spec, runsJob }: ServiceWrite): Change[] =>
+    specWriteChanges(id, withoutWaiting(spec), {
+      deployment: outline.deployment.number,
+      isConfined: outline.deployment.spec.isConfined,
+      withoutRun: !runsJob,
+    });
+  const changes = [
+    ...unfinished.map(({ id }): Change => ({ kind: 'delete', table: 'deployment', id })),
+    ...prepared.changes,
+    ...outline.removed.map(removalOf),
+    ...outline.writes.flatMap(write),
+  ];
+  const isComplete = await forecast(copy, async () => copy.write(changes), signal, { completesJobs: true });
+  return {
+    isComplete,
+    problems: await placementProblems(copy.view(), prepared.stack, outline.writes, copy.nowMs),
+  };
+}
+
+/** Also limits a job to the tasks that run at the same time: later ones find the same nodes. */
+function withoutWaiting(spec: ServiceSpec): ServiceSpec {
+  const labels = Object.entries(spec.labels ?? {}).filter(([name]) => !WAITING_LABELS.includes(name));
+  const { mode } = spec;
+  const isLong =
+    mode.kind === 'replicated-job' && mode.maxConcurrent > 0 && mode.totalCompletions > mode.maxConcurrent;
+  return {
+    ...spec,
+    labels: Object.fromEntries(labels),
+    mode: isLong ? { ...mode, totalCompletions: mode.maxConcurrent } : mode,
+  };
+}
+
+async function placementProblems(
+  after: StoreView,
+  stack: string,
+  writes: readonly ServiceWrite[],
+  nowMs: number,
+): Promise<StackProblem[]> {
+  const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
+  const problems = services.flatMap((service) => {
+    const state = new ServiceState(after, service);
+    return unplacedProblem(state, stack) ?? cpuLimitProblem(state, stack) ?? [];
+  });
+  const taskless = services.filter((service) => lacksTasksToJudge(after, service));
+  if (taskless.length === 0) return problems;
+  const usage = await countedUsage(after);
+  for (const service of taskless) {
+    const { FittingNodes, Refusals } = explainService(after, usage, service, nowMs);
+    const reasons = Refusals.map(({ Reason, Remedy }) => `${Reason} (${Remedy})`).join('; ');
+    if (FittingNodes.length === 0)
+      problems.push(
+        problemAt(
+          stack,
+          { service: service.spec.name, key: keyOf(reasons) },
+          `no node can run it: ${withoutOptions(reasons)}`,
+        ),
+      );
+  }
+  return problems;
+}
+
+/** A scheduled job gets its tasks later, and a global service gets none for nodes that are excluded or take no tasks. */
+function lacksTasksToJudge(view: StoreView, service: Service): boolean {
+  const state = new ServiceState(view, service);
+  if (isScheduled(service.spec)) return !state.slots.some(({ tasks }) => tasks.some(isActive));
+  return state.isGlobal && !service.withoutRun && desiredOf(service.spec, state) === 0;
+}
+
+function unplacedProblem(state: ServiceState, stack: string): StackProblem | undefined {
+  const service = state.service.spec.name;
+  for (const slot of state.slotsWhere((tasks) => tasks.some((task) => task.state === TaskState.Pending))) {
+    const waiting = slot.tasks.find(
+      (task) => isActive(task) && task.status.state === TaskState.Pending && !state.isOutdated(task),
+    );
+    const reason = waiting?.status.error;
+    if (reason === undefined) continue;
+    if (!lacksRoomBeside(state, slot, reason))
+      return problemAt(stack, { service, key: keyOf(reason) }, withoutOptions(reason));
+    return problemAt(
+      stack,
+      { service, key: 'deploy.update_config.order' },
+      `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${withoutOptions(reason)}`,
+    );
+  }
+  return undefined;
+}
+
+/** The scheduler ignores limits, but a node does not start a task whose limit exceeds its processors. */
+function cpuLimitProblem(state: ServiceState, stack: string): StackProblem | undefined {
+  const { name, task, mode } = state.service.spec;
+  const limit = task.resources?.limits?.nanoCpus;
+  if (!limit || (mode.kind === 'replicated' && mode.replicas === 0)) return undefined;
+  const most = [...state.view.nodes.all()]
+    .filter((node) => state.suits(node))
+    .reduce((max, { description }) => Math.max(max, description?.resources.nanoCpus ?? 0), 0);
+  if (most === 0 || limit <= most) return undefined;
+  const message = `the limit is ${limit / 1e9} CPUs, but no suitable node has more than ${most / 1e9}: lower or remove it`;
+  return problemAt(stack, { service: name, key: 'cpus' }, message);
+}
+
+/** The scheduler's remedies name options of `docker service`, which a Compose file does not have. */
+function withoutOptions(reason: string): string {
+  return reason.replace(/--reserve-(cpu|memory)/g, 'the $1 reservation');
+}
+
+function lacksRoomBeside({ service }: ServiceState, { tasks }: Slot, reason: string): boolean {
+  const hasOldTask = tasks.some((task) => isActive(task) && task.status.state === TaskState.Running);
+  return (
+    hasOldTask &&
+    updateOrderOf(service) === 'start-first' &&
+    /insufficient resources|max replicas/.test(reason)
+  );
+}
+
+/** The scheduler's reasons, whose texts are Swarm's, with the Compose keys that cause them. */
+const KEYS: readonly (readonly [RegExp, string])[] = [
+  [/scheduling constraints/, 'deploy.placement.constraints'],
+  [/insufficient resources/, 'deploy.resources.reservations'],
+  [/max replicas/, 'deploy.placement.max_replicas_per_node'],
+  [/unsupported platform/, 'image'],
+  [/host-mode port/, 'ports'],
+  [/volume|missing plugin/, 'volumes'],
+];
+
+function keyOf(reason: string): string {
+  return KEYS.find(([pattern]) => pattern.test(reason))?.[1] ?? 'deploy.placement';
+}

@@ -1,0 +1,179 @@
+import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { withoutQuotedCredentials } from '../../api/revisions/credentials.ts';
+import { certificateWarnings } from '../../control/certificates/status.ts';
+import { serviceSpecWarnings } from '../../control/service-checks.ts';
+import { volumeWarnings } from '../../control/volume-checks.ts';
+import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
+import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
+import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
+import { refuseUnreadable } from '../../store/releases.ts';
+import type { StoreCopy, StoreView } from '../../store/view.ts';
+import type { PreparedStack } from '../control/prepare.ts';
+import { Findings } from '../control/problems.ts';
+import { serviceDifferences } from '../forecast/routes.ts';
+import { newObstacles } from '../forecast/volumes.ts';
+import { withSourcesOf } from '../history/built-images.ts';
+import { changesTasks } from '../plan/wanted-spec.ts';
+import { dangersOf } from './dangers.ts';
+import { fieldChanges, stackHider } from './fields.ts';
+import { forecastStack } from './forecast.ts';
+import { watchInterruptions } from './interruptions.ts';
+import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { placeLines } from './places.ts';
+import { rotationDangers } from './rotations.ts';
+import { routeDangers, routePlans } from './routes-plan.ts';
+
+type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
+
+/** Returns what a deployment would change, and why it would be refused. Changes only `copy`. */
+export async function planStack(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  signal: AbortSignal,
+): Promise<StackPlanView> {
+  const { stack, problems = [], warnings = [] } = prepared;
+  const { nowMs } = copy;
+  const before = copy.view();
+  const outline = outlineOf(copy, prepared);
+  const { writes, removed, down, objects } = outline;
+  const unfinished = before.deployments.unfinishedOf(stack);
+  const isIdle = [writes, removed, down, objects, unfinished, problems].every(({ length }) => length === 0);
+  const Fields = fieldsOf(copy, prepared, outline);
+  const effects = await taskEffects(copy, prepared, outline, signal);
+  const Routes = routePlans(before, prepared);
+  const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
+  const Places = placeLines(before, prepared, outline);
+  return {
+    Stack: stack,
+    ...effects,
+    Objects: objects,
+    Problems: [
+      ...problems.map(withoutCredentials),
+      ...(isIdle ? [] : releaseProblems(before, outline, nowMs)),
+      ...effects.Problems,
+    ],
+    Fields,
+    ...(NewContainers.length > 0 && { NewContainers }),
+    Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
+    ...(Routes.length > 0 && { Routes }),
+    ...(Places.length > 0 && { Places }),
+    Dangers: [
+      ...(prepared.dangers ?? []),
+      ...dangersOf(before, stack, outline),
+      ...rotationDangers(before, prepared, objects),
+      ...routeDangers(before, prepared),
+    ],
+    Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
+    Unchanged: isIdle,
+  };
+}
+
+function changesContainers({ before, spec }: Pick<ServiceWrite, 'before' | 'spec'>): boolean {
+  return before !== undefined && changesTasks(before, spec);
+}
+
+function withoutCredentials(problem: StackProblem): StackProblem {
+  return { ...problem, Message: withoutQuotedCredentials(problem.Message) };
+}
+
+function fieldsOf(
+  copy: StoreCopy,
+  { stack, spec, changes }: PreparedStack,
+  { writes }: Outline,
+): StackPlanView['Fields'] {
+  if (writes.length === 0) return {};
+  const view = copy.draft();
+  view.apply(...changes);
+  const hide = stackHider(view, stack, spec.services);
+  const entries = writes.flatMap(({ before, spec: wanted }) => {
+    const after = before && changesTasks(before, wanted) ? withSourcesOf(before.spec, wanted) : wanted;
+    const fields = before === undefined ? [] : fieldChanges(view, before.spec, after, hide);
+    return fields.length === 0 ? [] : [[after.name, fields] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Runs the forecast, which reads all tasks of the cluster, only if a service changes. */
+async function taskEffects(
+  copy: StoreCopy,
+  prepared: PreparedStack,
+  outline: Outline,
+  signal: AbortSignal,
+): Promise<TaskEffects> {
+  const ids = [...outline.writes, ...outline.removed].map(({ id }) => id);
+  if (ids.length === 0) return { Services: [], Complete: true, Problems: [] };
+  const before = copy.view();
+  const interruptions = watchInterruptions(copy, outline.writes);
+  const { isComplete, problems } = await forecastStack(copy, prepared, outline, signal);
+  const Interrupted = interruptions();
+  const after = copy.view();
+  const sharing = withPartners(after, ids);
+  const affected = withPartners(after, [...sharing, ...servicesMovingWith(before, after, sharing)]);
+  const used = new Set(
+    [before, after]
+      .flatMap(({ volumes }) => affected.flatMap((id) => volumes.byService(id)))
+      .map(({ id }) => id),
+  );
+  const obstacles = await newObstacles(before, after, copy.nowMs);
+  const volumes = volumeDifferences(before, after, obstacles).filter(({ Name }) => used.has(Name));
+  return {
+    Services: serviceDifferences(before, after, affected),
+    ...(volumes.length > 0 && { Volumes: volumes }),
+    ...(Interrupted.length > 0 && { Interrupted }),
+    Complete: isComplete,
+    Problems: problems,
+  };
+}
+
+/** Adds the services that share namespaces, and so a node, with these. */
+function withPartners(view: StoreView, ids: readonly ServiceId[]): ServiceId[] {
+  const group = sharingGroupOf(
+    view,
+    ids.flatMap((id) => view.services.get(id) ?? []),
+  );
+  return [...new Set([...ids, ...group.map(({ id }) => id)])];
+}
+
+/** Returns the services that must follow if these take a volume to another node. */
+function servicesMovingWith(before: StoreView, after: StoreView, ids: readonly ServiceId[]): ServiceId[] {
+  const hasMoved = ({ id, data }: Volume): boolean =>
+    (before.volumes.get(id)?.data?.nodeId ?? data?.nodeId) !== data?.nodeId;
+  const moved = new Set(ids.flatMap((id) => after.volumes.byService(id)).filter(hasMoved));
+  return [...moved]
+    .flatMap((volume) => nextTasksOf(after, groupOf(after, volume)))
+    .map(({ serviceId }) => serviceId);
+}
+
+/** During an upgrade, nodes of an older release may be unable to read the deployment or one of its services. */
+function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs: number): StackProblem[] {
+  const findings = new Findings(deployment.stack);
+  findings.attempt({}, () =>
+    refuseUnreadable({ changes: [{ kind: 'putDeployment', deployment }], atMs }, view),
+  );
+  if (findings.problems.length > 0) return findings.problems;
+  for (const write of writes)
+    findings.attempt({ service: write.spec.name }, () =>
+      refuseUnreadable({ changes: [putOf(write)], atMs }, view),
+    );
+  return findings.problems;
+}
+
+function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowMs: number): string[] {
+  const ofServices = writes.flatMap(({ id, spec }) => [
+    ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
+    ...volumeWarnings(view, id, spec, nowMs),
+    ...certificateWarnings(view, spec, nowMs),
+  ]);
+  const ofDown = down.map(
+    (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,
+  );
+  const last = view.deployments.unfinishedOf(deployment.stack).at(-1);
+  if (last === undefined) return [...ofServices, ...ofDown];
+  const effect = deployment.spec.replaces ? 'replaces it' : 'waits for it';
+  return [
+    ...ofServices,
+    `deployment ${last.number} has not ended: this one ${effect}, and the plan starts from the present state`,
+  ];
+}

@@ -1,0 +1,143 @@
+import { type Answer, implement } from '#proto/api/routes.ts';
+import type { StackPlanView } from '#proto/api/stacks.ts';
+import { invalid } from '#proto/base/errors.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, json } from '#proto/http/types.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
+import { type Handlers, numberQuery } from '../../api/handlers.ts';
+import type { ClusterApiModules } from '../../api/manager.ts';
+import { imagePrefixFor } from '../../control/images/names.ts';
+import { asStoredFor } from '../../orchestrator/policy/placement.ts';
+import { scopedView } from '../../projects/scoped-view.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { DeploymentManager } from '../control/control.ts';
+import { refuseProblems } from '../control/deployments.ts';
+import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
+import type { StackRequest } from '../control/request.ts';
+import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
+import { buildsRoute } from './builds.ts';
+import { planStack } from './plan.ts';
+import { decodeStackRequest } from './request.ts';
+import { listStacks } from './stacks.ts';
+import { findDeployment, nextStatus } from './status.ts';
+import { withSurvey } from './survey.ts';
+
+type Modules = DeploymentManager & Pick<ClusterApiModules<DeploymentManager>, 'clock'>;
+
+/** Returns the routes that plan, submit, watch and abort deployments of stacks. */
+export function deploymentRoutes(
+  { reads, writes }: Handlers<DeploymentManager>,
+  { clock }: Pick<ClusterApiModules<DeploymentManager>, 'clock'>,
+): Route[] {
+  const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
+  return [
+    implement(
+      'GET /shoal/stacks',
+      reads(async (view) => json(await listStacks(view))),
+    ),
+    imagesRoute({ reads }),
+    buildsRoute({ reads }),
+    implement(
+      'POST /shoal/stacks/{name}/plan',
+      reads(async (_view, request, manager) => {
+        const { plan } = await planned({ ...manager, clock }, await stackRequestOf(request), request, plans);
+        return json(plan);
+      }),
+    ),
+    implement(
+      'POST /shoal/stacks/{name}/deployments',
+      writes((manager, request) => submit({ ...manager, clock }, request, plans)),
+    ),
+    implement(
+      'GET /shoal/stacks/{name}/deployments/{number}',
+      reads(async (view, request, { store }) =>
+        json(
+          await nextStatus(
+            { store, clock },
+            deploymentOf(view, request),
+            request.query.get('after'),
+            request.signal,
+          ),
+        ),
+      ),
+    ),
+    implement(
+      'GET /shoal/stacks/{name}/deployments/{number}/log',
+      reads((view, request) => json({ Lines: deploymentOf(view, request).status.failure?.logLines ?? [] })),
+    ),
+    implement('POST /shoal/stacks/{name}/abort', writes(abort)),
+  ];
+}
+
+function imagesRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Route {
+  return implement(
+    'GET /shoal/stacks/{name}/images',
+    reads((view, { ref, caller }) => json({ Prefix: imagePrefixFor(view, ref, caller) })),
+  );
+}
+
+async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
+  return decodeStackRequest(request.ref, await request.json<unknown>());
+}
+
+/** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
+async function planned(
+  { control, store, dialer, clock }: Modules,
+  wanted: StackRequest,
+  { signal, forwardedBy: via, caller }: ApiRequest,
+  plans: Mutex,
+): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
+  const allowed = withAllowedLoopbackPorts(store.view(), caller, wanted);
+  const withImages = await control.deployments.pinImages(allowed, {
+    signal,
+    caller,
+    ...(via !== undefined && { via }),
+  });
+  const authorise = (): void => void control.checkDeployment(control.deployments.prepare(withImages));
+  const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
+  const view = scopedView(store.view(), caller, 'deploy');
+  const pinned = await withSurvey(view, withImages, opts, { dialer, clock });
+  const plan = await plans.run(() => {
+    const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
+    const copy = store.copy();
+    copy.write(control.checkDeployment(prepared));
+    return planStack(copy, prepared, signal);
+  });
+  return { pinned, plan };
+}
+
+async function submit(
+  manager: Modules,
+  request: ApiRequest,
+  plans: Mutex,
+): Promise<Answer<'POST /shoal/stacks/{name}/deployments'>> {
+  const { deployments } = manager.control;
+  const wanted = await stackRequestOf(request);
+  if (wanted.unbuilt.length > 0)
+    throw invalid(
+      `the images of ${wanted.unbuilt.join(', ')} are not built: only a plan can do without them`,
+    );
+  const earlier = deployments.repeated(wanted);
+  if (earlier !== undefined) return json({ Deployment: earlier.number, Warnings: [] });
+  const { pinned, plan } = await planned(manager, wanted, request, plans);
+  const Warnings = plan.Warnings ?? [];
+  // The first request with this id may have been stored meanwhile.
+  if (deployments.repeated(wanted) === undefined) {
+    refuseProblems(wanted.stack, plan.Problems);
+    if (plan.Unchanged) return json({ Warnings });
+  }
+  return json({ Deployment: await deployments.submit(pinned), Warnings }, 201);
+}
+
+async function abort(
+  { control }: DeploymentManager,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/abort'>> {
+  const numbers = await control.deployments.abort(request.ref, numberQuery(request, 'deployment'));
+  return json({ Deployments: numbers });
+}
+
+function deploymentOf(view: StoreView, { ref, refs }: ApiRequest): Deployment {
+  return findDeployment(view, ref, refs?.[1] ?? '');
+}

@@ -1,0 +1,112 @@
+import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
+import type { Node } from '#proto/types/objects.ts';
+import { hostFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
+import { callNode, type NodeCallModules, nameOf, wholeBody } from '../../api/node-call.ts';
+import { countedUsage } from '../../leader/usage-counters.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
+import { storageChangesOf } from '../control/places/storage.ts';
+import { type NodeSurvey, undecidedPathsOf } from '../control/places/survey.ts';
+import { mayBeTied } from '../control/places/ties.ts';
+import { newDataOf } from '../control/places/writers.ts';
+import type { StackRequest } from '../control/request.ts';
+
+/** A node that is off, and not yet found down, delays a plan by this time. */
+const ANSWER_MS_MAX = 10_000;
+const NAMES_MAX = 5;
+
+export interface SurveyOpts {
+  readonly isConfined: boolean;
+  readonly signal: AbortSignal;
+  /** Throws if the caller may not mount what the request names. Nodes are asked with the manager's rights. */
+  readonly authorise: () => void;
+}
+
+/** Returns the request with what the nodes know of its data. Asks no node if the stack has mounted all of it before. */
+export async function withSurvey(
+  view: StoreView,
+  request: StackRequest,
+  { isConfined, signal, authorise }: SurveyOpts,
+  modules: NodeCallModules,
+): Promise<StackRequest> {
+  const questions = questionsOf(view, request);
+  const isAsked = questions.Containers || questions.Volumes.length + questions.Paths.length > 0;
+  if (isAsked && isConfined) authorise();
+  const asked = isAsked ? [...wholeOf(view).nodes.all()].filter(mayAnswer) : [];
+  const answers = await Promise.all(asked.map((node) => ask(node, questions, signal, modules)));
+  signal.throwIfAborted();
+  const hasFolders = request.services.some((spec) => hostFoldersOf(spec).length > 0);
+  const nodes = answers.filter((answer) => answer !== undefined);
+  return {
+    ...request,
+    survey: { nodes, isConfined, ...(hasFolders && { usage: await countedUsage(view) }) },
+    warnings: [
+      ...request.warnings,
+      ...silenceWarnings(asked.filter((_node, at) => answers[at] === undefined)),
+    ],
+  };
+}
+
+function mayAnswer({ status, description }: Node): boolean {
+  return status.state !== 'down' && Boolean(description?.peerAddr);
+}
+
+function questionsOf(view: StoreView, { stack, services }: StackRequest): SurveyRequest {
+  return {
+    Containers: newDataOf(view, stack, services).length > 0,
+    Volumes: storageChangesOf(view, stack, services).map(({ name }) => name),
+    Paths: [...new Set(services.filter(mayBeTied).flatMap((spec) => undecidedPathsOf(view, spec)))],
+  };
+}
+
+function silenceWarnings(silent: readonly Node[]): string[] {
+  if (silent.length === 0) return [];
+  const names = silent.slice(0, NAMES_MAX).map(nameOf).join(', ');
+  const more = silent.length > NAMES_MAX ? ` and ${silent.length - NAMES_MAX} more` : '';
+  return [
+    `no answer from ${names}${more}: the plan does not know whether the stack's data is there, or a container writes to it`,
+  ];
+}
+
+/** Returns undefined if the node does not answer, as one of a release before 0.5.0. */
+async function ask(
+  node: Node,
+  questions: SurveyRequest,
+  outer: AbortSignal,
+  modules: NodeCallModules,
+): Promise<NodeSurvey | undefined> {
+  const late = new AbortController();
+  const cancel = modules.clock.timer(ANSWER_MS_MAX, () => late.abort());
+  const call = {
+    ...{ caller: ADMINISTRATOR, method: 'POST', target: '/shoal/survey' },
+    headers: { 'content-type': 'application/json' },
+    body: Buffer.from(JSON.stringify(questions)),
+    signal: AbortSignal.any([outer, late.signal]),
+  };
+  try {
+    const { head } = await callNode(node, call, modules);
+    const text = (await wholeBody(node, head)).toString();
+    return head.statusCode === 200 ? surveyOf(node, JSON.parse(text)) : undefined;
+  } catch {
+    return undefined;
+  } finally {
+    cancel();
+  }
+}
+
+function surveyOf({ id }: Node, { Containers, Volumes, Paths }: SurveyReply): NodeSurvey {
+  return {
+    nodeId: id,
+    containers: Containers.map((each) => ({
+      // The name becomes part of a command that operators paste.
+      name: each.Name.replace(/[^\w.-]/g, ''),
+      labels: { ...each.Labels },
+      volumes: [...each.Volumes],
+      paths: each.Paths.map(normalPath),
+    })),
+    volumes: new Map(
+      Volumes.map(({ Name, Driver, Options }) => [Name, { driver: Driver, options: { ...Options } }]),
+    ),
+    paths: new Map(Paths.map(({ Path, Content }) => [Path, Content])),
+  };
+}

@@ -1,0 +1,110 @@
+import { codeOf, messageOf } from '#proto/base/errors.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { parseImageName, pinnedName } from '#proto/types/image-name.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { type ImageResolver, type PinModules, pinExistingImage } from '../../control/image-pin.ts';
+import { checkImages } from '../../control/images/use.ts';
+import { keptAuth, withAuth } from '../../control/registry-auth.ts';
+import type { StoreView } from '../../store/view.ts';
+import { Findings } from './problems.ts';
+import { ownerOf, type StackRequest } from './request.ts';
+
+export interface Lookup {
+  readonly caller?: Caller;
+  readonly signal: AbortSignal;
+  /** Id of the manager that got the request, if it was forwarded. */
+  readonly via?: string;
+}
+
+/** Returns the request with the images of all services pinned, side by side. An image that is not found is a problem. */
+export async function withPinnedImages(
+  view: StoreView,
+  request: StackRequest,
+  modules: PinModules,
+  { signal, ...pin }: Lookup,
+): Promise<StackRequest> {
+  const findings = new Findings(request.stack);
+  const shared = { ...modules, images: sharingLookups(modules.images) };
+  const pinned = async (requested: ServiceSpec): Promise<{ spec: ServiceSpec; error?: unknown }> => {
+    const named = view.services.byName(requested.name);
+    const before = named && ownerOf(named.spec) === request.stack ? named : undefined;
+    const planned = request.unbuilt.length > 0 ? withLastMounts(requested, before) : requested;
+    const givenAuth = requested.task.container.registryAuth;
+    const spec = withAuth(planned, givenAuth ?? keptAuth(before?.spec, requested, pin.caller));
+    if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
+    try {
+      await checkImages({ before, spec, givenAuth }, modules, signal, pin);
+      const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
+      findings.warnings.push(...warnings);
+      return { spec: { ...spec, task } };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { spec, error };
+    }
+  };
+  const results = await Promise.all(request.services.map(pinned));
+  for (const { spec, error } of results)
+    if (error !== undefined) findings.add({ service: spec.name, key: 'image' }, notFound(spec, error));
+  return {
+    ...request,
+    services: results.map(({ spec }) => spec),
+    problems: [...request.problems, ...findings.problems],
+    warnings: [...request.warnings, ...findings.warnings],
+  };
+}
+
+/** Returns the spec with the digest that the service runs under the same tag, so that a plan shows only changes that are certain. */
+function withLastBuild(spec: ServiceSpec, before: Service | undefined): ServiceSpec {
+  if (
+    before === undefined ||
+    !sameValue(before.spec.task.placement?.platforms, spec.task.placement?.platforms)
+  )
+    return spec;
+  const { container, pinned } = before.spec.task;
+  if (!isBuildOf(container.image, spec.task.container.image)) return spec;
+  const task = { ...spec.task, container: { ...spec.task.container, image: container.image } };
+  return { ...spec, task: { ...task, ...(pinned && { pinned }) } };
+}
+
+/** Like `withLastBuild`, for the images that the tasks mount. */
+function withLastMounts(spec: ServiceSpec, before: Service | undefined): ServiceSpec {
+  const { container } = spec.task;
+  if (container.mounts === undefined) return spec;
+  const last = (before?.spec.task.container.mounts ?? []).flatMap(({ source }) => source ?? []);
+  const mounts = container.mounts.map((mount): Mount => {
+    const source = last.find((image) => mount.type === 'image' && isBuildOf(image, mount.source ?? ''));
+    return source === undefined ? mount : { ...mount, source };
+  });
+  return { ...spec, task: { ...spec.task, container: { ...container, mounts } } };
+}
+
+/** Whether `image` is `tag` with a digest added. */
+function isBuildOf(image: string, tag: string): boolean {
+  const [name, digest] = [parseImageName(tag), parseImageName(image)?.digest];
+  return (
+    name !== undefined &&
+    name.digest === undefined &&
+    digest !== undefined &&
+    pinnedName(name, digest) === image
+  );
+}
+
+function notFound({ task }: ServiceSpec, error: unknown): string {
+  if (codeOf(error) === 'FORBIDDEN') return messageOf(error);
+  return `image ${task.container.image} was not found on the nodes or in its registry: ${messageOf(error)}. Check its name, build it, or log in to its registry`;
+}
+
+/** Returns a resolver that looks each name up once, so that all services with one tag get the same digest. */
+function sharingLookups(images: ImageResolver): ImageResolver {
+  const lookups = new Map<string, ReturnType<ImageResolver['resolve']>>();
+  return {
+    resolve(reference, auth, signal, via) {
+      const key = JSON.stringify([reference, auth]);
+      const lookup = lookups.get(key) ?? images.resolve(reference, auth, signal, via);
+      lookups.set(key, lookup);
+      return lookup;
+    },
+  };
+}

@@ -1,0 +1,117 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
+import type { DeploymentSpec } from '#proto/types/deployment.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { CreationContext } from '../../control/networks.ts';
+import { stackRouteProblems } from '../../control/routes/checks.ts';
+import { checkReplicas } from '../../control/service-checks.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Draft } from '../../store/view.ts';
+import { prepareNetworks } from './networks.ts';
+import { withPlaces } from './places/prepare.ts';
+import { checkPorts } from './ports.ts';
+import { Findings } from './problems.ts';
+import { ownerOf, type StackRequest } from './request.ts';
+import { prepareVersions } from './secrets-and-configs.ts';
+import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
+import type { StackDraft } from './stack-draft.ts';
+import { prepareStarts } from './starts.ts';
+import { checkUnsetVariables } from './unset-variables.ts';
+import { checkVolumes } from './volumes.ts';
+
+/** A deployment's row has these specs, and those to go back to. Both must fit into one log entry. */
+const SPECS_KIB_MAX = 700;
+
+/** A deployment that is not stored yet. */
+export interface PreparedStack {
+  readonly stack: string;
+  /** With `problems`, it has only the parts that are valid. */
+  readonly spec: DeploymentSpec;
+  /** The networks, secrets and configs to write with the deployment. */
+  readonly changes: readonly Change[];
+  readonly problems?: readonly StackProblem[];
+  readonly warnings?: readonly string[];
+  /** Losses of data that the specs alone do not show. */
+  readonly dangers?: readonly StackProblem[];
+}
+
+/** Checks a request against the cluster, and turns it into a deployment. Changes only `view`. */
+export function prepareStack(view: Draft, request: StackRequest, context: CreationContext): PreparedStack {
+  const { stack, settings } = request;
+  const findings = new Findings(stack);
+  const draft: StackDraft = { ...context, stack, view, changes: [], findings };
+  const networks = prepareNetworks(draft, request.networks);
+  const secret = prepareVersions(draft, 'secret', request.secrets);
+  const config = prepareVersions(draft, 'config', request.configs);
+  const wanted = prepareServices(draft, request, { secret: secret.used, config: config.used });
+  const { services: storable, dangers } = prepareStarts(draft, request, wanted);
+  const staying = stayingServices(view, request);
+  const services = withPlaces(draft, storable, staying, request);
+  checkUnsetVariables(draft, request, services);
+  checkDependencies(draft, request, staying);
+  warnOfJoiners(draft, services);
+  checkPorts(draft, request.services, staying);
+  checkVolumes(draft, request, staying);
+  checkSizes(draft, services, staying);
+  // A service that was left out for a problem must not look as if it had left the file.
+  const keepsOthers =
+    settings.keepsOthers || services.length < request.services.length || request.undecoded.length > 0;
+  const inactive = keepsOthers ? [] : staying.filter((each) => ownerOf(each.spec) === stack);
+  const mayEnd = services.filter(({ name }) => request.mayEnd?.includes(name));
+  const spec = {
+    ...settings,
+    keepsOthers,
+    ...(inactive.length > 0 && { inactive: inactive.map((each) => each.spec.name) }),
+    ...(mayEnd.length > 0 && { mayEnd: mayEnd.map(({ name }) => name) }),
+    services,
+    networks,
+    networkSpecs: networks.flatMap((id) => view.networks.get(id)?.spec ?? []),
+    secrets: secret.ids,
+    configs: config.ids,
+  };
+  // A service that was left out would seem to keep its routes, or to be missing for the routes of others.
+  if (services.length === request.services.length && request.undecoded.length === 0)
+    for (const problem of stackRouteProblems(view, { stack, spec }, context.nowMs))
+      findings.add(problem, problem.message);
+  return {
+    stack,
+    spec,
+    changes: draft.changes,
+    problems: [...request.problems, ...findings.problems],
+    warnings: [...request.warnings, ...findings.warnings],
+    dangers,
+  };
+}
+
+/** Returns the services of the cluster that the deployment neither changes nor removes. */
+function stayingServices(view: Draft, { stack, services, settings, inactive }: StackRequest): Service[] {
+  const names = new Set(services.map(({ name }) => name));
+  const isKept = (name: string): boolean =>
+    !names.has(name) && (settings.keepsOthers || inactive?.includes(name) === true);
+  return [...view.services.all()].filter(
+    ({ spec, pendingDelete }) => !pendingDelete && (ownerOf(spec) !== stack || isKept(spec.name)),
+  );
+}
+
+function checkSizes(
+  { view, findings }: StackDraft,
+  specs: readonly ServiceSpec[],
+  staying: readonly Service[],
+): void {
+  const counted: Pick<Service, 'id' | 'spec'>[] = [...staying];
+  for (const spec of specs) {
+    const present = view.services.byName(spec.name);
+    const all = present === undefined ? counted : [...counted, present];
+    findings.attempt({ service: spec.name, key: 'deploy.replicas' }, () =>
+      checkReplicas(all, spec, present?.id),
+    );
+    counted.push({ id: spec.name as ServiceId, spec });
+  }
+  const kib = Math.ceil(Buffer.byteLength(JSON.stringify(specs)) / 1024);
+  if (kib > SPECS_KIB_MAX)
+    findings.add(
+      { key: 'services' },
+      `the services have ${kib} KiB of settings, and a stack can have ${SPECS_KIB_MAX} KiB: move large values to configs, or split the stack`,
+    );
+}

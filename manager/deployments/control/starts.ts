@@ -1,0 +1,159 @@
+import type { StackProblem } from '#proto/api/stacks.ts';
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
+import { changesTasks } from '../plan/wanted-spec.ts';
+import { imageOf } from './image-volumes.ts';
+import {
+  allowsOverlap,
+  derivedPathsOf,
+  lastingPathsOf,
+  pathOf,
+  unnamedPathsOf,
+  withLastingVolumes,
+} from './lasting-volumes.ts';
+import { formatProblem, problemAt } from './problems.ts';
+import type { StackRequest } from './request.ts';
+import type { StackDraft } from './stack-draft.ts';
+
+/* Decides what the new tasks of a service keep of the old ones' data, and what the plan says about it. */
+
+const FOR_SCRATCH = `For scratch data, mount a tmpfs there, or an anonymous volume with the label ${VOLUME_SETTINGS.follows.label}=false`;
+const GUESSED_RESTART = { ...RESTART_DEFAULTS, condition: 'on-failure' } as const;
+const KEPT_RESTART =
+  'the service keeps the condition on-failure until its next change, so that no task is replaced. To keep it for good, write "restart: on-failure"';
+
+/** A service of a request, with its final spec. */
+interface Outcome {
+  readonly request: StackRequest;
+  readonly spec: ServiceSpec;
+  readonly running: ServiceSpec | undefined;
+  /** The paths whose data should outlive a task. */
+  readonly paths: readonly string[];
+}
+
+/** Returns the specs with names for their anonymous volumes and those of their images, and the losses of data that this cannot avoid. */
+export function prepareStarts(
+  { view, findings, stack }: StackDraft,
+  request: StackRequest,
+  specs: readonly ServiceSpec[],
+): { readonly services: ServiceSpec[]; readonly dangers: StackProblem[] } {
+  const dangers: StackProblem[] = [];
+  const services = specs.map((wanted) => {
+    const running = view.services.byName(wanted.name)?.spec;
+    const paths = lastingPathsOf(request, wanted, running);
+    const kept = running && asRunning(request, wanted, running, paths);
+    const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
+    const at = (key: string) => (message: string) => problemAt(stack, { service: wanted.name, key }, message);
+    const notes = [
+      ...(kept ? notesOfKept(outcome) : notesOfChanged(outcome)).map(at('volumes')),
+      ...(outcome.spec.task.restart === wanted.task.restart ? [] : [KEPT_RESTART]).map(at('restart')),
+    ];
+    findings.warnings.push(...notes.map(formatProblem));
+    if (!kept) dangers.push(...losses(outcome).map(at('volumes')));
+    return outcome.spec;
+  });
+  return { services, dangers };
+}
+
+/**
+ * Returns a spec that replaces no task, if the files are those of the running ones. Release 0.4.0 named no volumes, and gave
+ * the restart condition on-failure to a service whose command looked like a setup step.
+ */
+function asRunning(
+  request: StackRequest,
+  wanted: ServiceSpec,
+  running: ServiceSpec,
+  paths: readonly string[],
+): ServiceSpec | undefined {
+  const derived = derivedPathsOf(running);
+  const spec = withLastingVolumes(
+    request,
+    wanted,
+    paths.filter((path) => derived.includes(path)),
+  );
+  const { restart } = running.task;
+  const isGuessed =
+    request.mayEnd?.includes(spec.name) && sameValue({ ...RESTART_DEFAULTS, ...restart }, GUESSED_RESTART);
+  const kept = isGuessed && restart ? { ...spec, task: { ...spec.task, restart } } : spec;
+  return changesTasks({ spec: running }, kept) ? undefined : kept;
+}
+
+function notesOfKept({ spec, paths }: Outcome): string[] {
+  const derived = derivedPathsOf(spec);
+  const unnamed = paths.filter((path) => !derived.includes(path));
+  if (unnamed.length === 0 || isJob(spec.mode)) return [];
+  return [
+    `the data at ${unnamed.join(', ')} ends with the running task, which has no volume with a name there. From the service's next change on, new data is kept`,
+  ];
+}
+
+function notesOfChanged(outcome: Outcome): string[] {
+  const { spec, paths } = outcome;
+  if (paths.length === 0) return unknownImageNotes(outcome);
+  if (isJob(spec.mode))
+    return [
+      `each run of the job starts with a new volume at ${paths.join(', ')}. To keep its data, mount a named volume there`,
+    ];
+  const where =
+    spec.mode.kind === 'global' ? 'a volume on each node' : 'a volume that ties each replica to its node';
+  return [
+    `the data at ${paths.join(', ')} outlives updates, in ${where}; ${orderText(spec)}. ${FOR_SCRATCH}`,
+    ...hiddenFilesNotes(outcome),
+    ...unknownImageNotes(outcome),
+  ];
+}
+
+function orderText(spec: ServiceSpec): string {
+  const isExclusive = (mount: Mount): boolean =>
+    mount.type === 'volume' &&
+    Boolean(mount.source) &&
+    !mount.readOnly &&
+    !allowsOverlap(mount) &&
+    volumeSettingsOf(mount.volume).follows;
+  return spec.update?.order === 'start-first' && !spec.task.container.mounts?.some(isExclusive)
+    ? 'with start-first, the old and the new task both write to it for a moment'
+    : 'so a task stops before its successor starts, and routes hold requests meanwhile';
+}
+
+/** A volume inside another mount, as `/app/node_modules` in `.:/app`, is meant to show the image's files. It gets them only once. */
+function hiddenFilesNotes({ spec, running }: Outcome): string[] {
+  if (running === undefined || imageOf(running) === imageOf(spec)) return [];
+  const { mounts = [] } = spec.task.container;
+  const isNested = (path: string): boolean => mounts.some((outer) => path.startsWith(`${pathOf(outer)}/`));
+  return mounts
+    .filter((mount) => isDerivedVolume(spec, mount) && derivedPathsOf(running).includes(mount.target))
+    .filter(({ target, volume }) => isNested(target) && !volume?.noCopy)
+    .map(
+      ({ target }) =>
+        `as with Compose, ${target} keeps its files, which hide those of the new image. If each image should fill it, give the volume the label ${VOLUME_SETTINGS.follows.label}=false`,
+    );
+}
+
+function unknownImageNotes({ request, spec }: Outcome): string[] {
+  const unknown = request.imageVolumes?.get(imageOf(spec))?.unknown;
+  if (unknown === undefined || isJob(spec.mode)) return [];
+  if (unknown === 'unbuilt')
+    return [
+      'if the image that is built declares a VOLUME, its data outlives updates, and a task stops before its successor starts',
+    ];
+  return [
+    `the VOLUMEs of image ${spec.task.container.image} are unknown: ${unknown.reason}. The service keeps the volumes that it has; at any other path, each task starts with a new one. To keep data there, list the path under volumes`,
+  ];
+}
+
+/** A volume without a name is not known to the managers, so they cannot hand its data over. */
+function losses({ request, spec, running, paths }: Outcome): string[] {
+  if (running === undefined || isJob(spec.mode)) return [];
+  const declared =
+    request.imageVolumes?.get(imageOf(running))?.paths ?? request.imageVolumes?.get(imageOf(spec))?.paths;
+  const lost = unnamedPathsOf(running, declared ?? []);
+  if (lost.length === 0) return [];
+  const later = lost.every((path) => paths.includes(path)) ? '; later changes keep the data' : '';
+  return [
+    `the data at ${lost.join(', ')} is lost, because the running task has it in a volume without a name${later}. To keep it, first copy it out with "docker cp" on the task's node`,
+  ];
+}

@@ -1,0 +1,80 @@
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { namedMountsOf } from '#proto/types/volumes/rules.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import { knowsVolumes } from '../../orchestrator/volumes/data.ts';
+import type { StoreView } from '../../store/view.ts';
+import { ownerOf, type StackRequest } from './request.ts';
+import type { StackDraft } from './stack-draft.ts';
+
+type VolumeMount = Mount & { readonly source: string };
+
+/** Returns the mounts of named volumes, with the names that they have in the service's first slot. */
+export function volumeMountsOf({ name, labels = {}, task }: ServiceSpec): VolumeMount[] {
+  const plain = (task.container.mounts ?? []).filter(
+    (mount): mount is VolumeMount =>
+      mount.type === 'volume' && Boolean(mount.source) && !mount.source?.includes('{{'),
+  );
+  const revision = { serviceId: name as ServiceId, serviceName: name, serviceLabels: labels, task };
+  const expanded = namedMountsOf(revision, 1).filter(
+    ({ source }) => !plain.some((each) => each.source === source),
+  );
+  return [...plain, ...expanded];
+}
+
+/** Whether a node has reported a volume of this name. */
+export function hasVolume({ volumes }: StoreView, name: string): boolean {
+  const volume = volumes.get(name);
+  return (
+    volume?.data?.nodeId !== undefined || volume?.copies.some(({ folder }) => folder !== undefined) === true
+  );
+}
+
+/**
+ * Finds external volumes that do not exist, and volumes of other stacks that are not declared as external. A volume that the
+ * stack mounts already passes.
+ */
+export function checkVolumes(draft: StackDraft, request: StackRequest, staying: readonly Service[]): void {
+  const { view, stack, findings } = draft;
+  const mounted = new Set(
+    servicesOfStack(view, stack).flatMap(({ spec }) => volumeMountsOf(spec).map(({ source }) => source)),
+  );
+  const owners = ownersOf(staying);
+  for (const spec of request.services)
+    for (const { source } of volumeMountsOf(spec).filter((mount) => !mounted.has(mount.source))) {
+      const isExternal = request.externalVolumes.includes(source);
+      const problem = isExternal ? whyMissing(draft, source, owners) : whyForeign(draft, source, owners);
+      if (problem !== undefined) findings.add({ service: spec.name, key: 'volumes' }, problem);
+    }
+}
+
+/** By the name of each mounted volume: the stack that owns it, or undefined if all services mount it as an external one. */
+type Owners = ReadonlyMap<string, string | undefined>;
+
+function ownersOf(services: readonly Service[]): Owners {
+  const owners = new Map<string, string | undefined>();
+  for (const { source, volume = {} } of services.flatMap(({ spec }) => volumeMountsOf(spec)))
+    owners.set(source, owners.get(source) ?? ownerOf(volume));
+  return owners;
+}
+
+function whyMissing({ view, findings }: StackDraft, name: string, owners: Owners): string | undefined {
+  if (hasVolume(view, name) || owners.has(name)) return undefined;
+  if ([...view.nodes.all()].every(knowsVolumes))
+    return `no node has the external volume ${name}: create it with "docker volume create ${name}", or declare it without "external"`;
+  findings.warnings.push(
+    `the external volume ${name} may not exist: nodes with releases before 0.4.0 report no volumes`,
+  );
+  return undefined;
+}
+
+function whyForeign({ view, stack, findings }: StackDraft, name: string, owners: Owners): string | undefined {
+  const owner = owners.get(name);
+  if (owner !== undefined && owner !== stack)
+    return `volume ${name} belongs to stack ${owner}: to share it, declare it with "external: true"; or choose another name`;
+  const former = ownerOf(view.volumes.get(name) ?? {});
+  if (former !== undefined && former !== stack && hasVolume(view, name))
+    findings.warnings.push(`volume ${name} has data that stack ${former} has left`);
+  return undefined;
+}

@@ -1,0 +1,94 @@
+import type { Answer } from '#proto/api/routes.ts';
+import { implement } from '#proto/api/routes.ts';
+import type { DeploymentView } from '#proto/api/stacks.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { timestamp } from '../../api/convert/time.ts';
+import { type Handlers, numberQuery } from '../../api/handlers.ts';
+import { asStoredFor } from '../../orchestrator/policy/placement.ts';
+import { loginsIn } from '../api/logins.ts';
+import { planStack } from '../api/plan.ts';
+import type { DeploymentManager } from '../control/control.ts';
+import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
+import { type HistoryEntry, historyOf } from './history.ts';
+import { imagesWithLogins } from './logins.ts';
+
+/** Returns the routes that list and restore the deployments of a stack. */
+export function stackHistoryRoutes({ reads, writes }: Handlers<DeploymentManager>): Route[] {
+  const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
+  // A plan is never forwarded: a leader of release 0.3.0 would ignore the parameter and roll back.
+  const plan = reads((_view, request, manager) => plans.run(() => planRollback(manager, request)));
+  const start = writes(rollBack);
+  return [
+    implement(
+      'GET /shoal/stacks/{name}/deployments',
+      reads((view, request) => json(historyOf(view, request.ref).map(deploymentView))),
+    ),
+    implement('POST /shoal/stacks/{name}/rollback', (request) =>
+      (boolQuery(request.query, 'dry-run') ? plan : start)(request),
+    ),
+  ];
+}
+
+function deploymentView(entry: HistoryEntry): DeploymentView {
+  const { number, createdAtMs, endedAtMs, changed, result, failure, stored } = entry;
+  const { message, gitCommit, restores } = stored?.spec ?? {};
+  const authors = stored ? [stored.author] : changed.map(({ revision }) => revision.author);
+  const removed = stored?.status.changed.filter(({ action }) => action === 'remove') ?? [];
+  return {
+    Deployment: number,
+    CreatedAt: timestamp(createdAtMs),
+    EndedAt: timestamp(endedAtMs),
+    Authors: [...new Set(authors)].filter((author) => author !== undefined),
+    Changed: changed.map(({ service, revision }) => ({
+      Service: service.spec.name,
+      Revision: revision.number,
+    })),
+    ...(result === 'succeeded' && removed.length > 0 && { Removed: removed.map(({ name }) => name) }),
+    ...(result === undefined ? { Stage: stored?.status.stage ?? 'updating' } : { Result: result }),
+    ...(failure !== undefined && { Failure: failure }),
+    ...(message !== undefined && { Message: message }),
+    ...(gitCommit !== undefined && { GitCommit: gitCommit }),
+    ...(restores !== undefined && { Restores: restores }),
+  };
+}
+
+async function planRollback(
+  { control, store }: DeploymentManager,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/rollback'>> {
+  const prepared = control.stackRollbacks.prepare(request.ref, numberQuery(request, 'deployment'));
+  control.checkDeployment(prepared);
+  const Pulls = imagesWithLogins(store.view(), prepared.spec.services);
+  const plan = {
+    ...(await planStack(store.copy(), asStoredFor(request.caller, prepared), request.signal)),
+    Restores: prepared.restores,
+    ...(Object.keys(Pulls).length > 0 && { Pulls }),
+  };
+  if (prepared.isDeployment) return json(plan);
+  // Ordinary updates need no newer release, and run the jobs that they change.
+  const changed = prepared.spec.services.filter(({ name }) => name in plan.Fields);
+  const Jobs = changed.filter((spec) => isJob(spec.mode) && !isScheduled(spec)).map(({ name }) => name);
+  return json({ ...plan, Problems: [], Jobs });
+}
+
+async function rollBack(
+  { control }: DeploymentManager,
+  request: ApiRequest,
+): Promise<Answer<'POST /shoal/stacks/{name}/rollback'>> {
+  const { services, restores, deployment, warnings } = await control.stackRollbacks.start(
+    request.ref,
+    numberQuery(request, 'deployment'),
+    request.query.get('request-id') ?? undefined,
+    loginsIn(boolQuery(request.query, 'logins') ? await request.json<unknown>() : undefined),
+  );
+  return json({
+    Services: services,
+    Restores: restores,
+    ...(deployment !== undefined && { Deployment: deployment }),
+    Warnings: warnings,
+  });
+}

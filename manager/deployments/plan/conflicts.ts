@@ -1,0 +1,133 @@
+import { areOfOneProject } from '#proto/types/access/owners.ts';
+import type { ServiceId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
+import { isSamePort } from '../../orchestrator/rollout/readiness.ts';
+import { type RouteBook, routesOfOthers } from '../../orchestrator/routes/book.ts';
+import { stackOf } from '../../orchestrator/stacks.ts';
+import type { Change } from '../../store/changes.ts';
+import { whyUnreadable } from '../../store/releases.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { StepInput } from './step.ts';
+import { changesTasks } from './wanted-spec.ts';
+
+/* Checks a spec against the cluster just before it is written: what was true at the submission may have changed. */
+
+/** What the specs of a deployment are checked against. */
+export interface Surroundings {
+  /** The names of the services that give up their ports and routes if necessary. */
+  readonly own: ReadonlySet<string>;
+  /** The routes of all other services. */
+  readonly routes: RouteBook;
+}
+
+export function surroundingsOf(view: StoreView, names: readonly string[]): Surroundings {
+  const own = new Set(names);
+  return { own, routes: routesOfOthers(view, own) };
+}
+
+/** Returns why a spec cannot be written; undefined if it can. */
+export function whyUnwritable(
+  { view, nowMs }: StepInput,
+  spec: ServiceSpec,
+  { own, routes }: Surroundings,
+): string | undefined {
+  const refusal =
+    whyNameIsTaken(view, spec) ??
+    missingObjectOf(view, spec) ??
+    takenPortOf(view, spec, own) ??
+    routes.conflictOf(spec);
+  // The store would refuse the whole pass, again and again.
+  const id = view.services.byName(spec.name)?.id ?? ('' as ServiceId);
+  const changes: Change[] = [{ kind: 'putService', service: { id, spec } }];
+  return refusal ?? whyUnreadable({ changes, atMs: nowMs }, view)?.message;
+}
+
+function whyNameIsTaken({ services }: StoreView, spec: ServiceSpec): string | undefined {
+  const service = services.byName(spec.name);
+  if (service === undefined) return undefined;
+  if (stackOf(service) !== stackOf({ spec })) return 'a service outside the stack has this name';
+  return service.spec.mode.kind === spec.mode.kind
+    ? undefined
+    : `it exists with the mode ${service.spec.mode.kind}`;
+}
+
+/** Names a network, secret or config of a spec that has been removed. */
+export function missingObjectOf(view: StoreView, { task }: ServiceSpec): string | undefined {
+  const network = networkIdsOf(task).find(
+    (id) => view.networks.get(id)?.pendingDelete ?? !view.networks.get(id),
+  );
+  if (network !== undefined)
+    return `its network ${view.networks.get(network)?.spec.name ?? network} was removed`;
+  for (const kind of ['secret', 'config'] as const) {
+    const missing = task.container[`${kind}s`]?.find(({ id }) => view[`${kind}s`].get(id) === undefined);
+    if (missing !== undefined) return `its ${kind} ${missing.name} was removed`;
+  }
+  return undefined;
+}
+
+/** Services may share a host port, because their tasks get different nodes. */
+function takenPortOf(view: StoreView, spec: ServiceSpec, own: ReadonlySet<string>): string | undefined {
+  for (const port of portsOf(spec)) {
+    const excludes = (other: PortConfig): boolean =>
+      isSamePort(port, other) && (port.publishMode === 'ingress' || other.publishMode === 'ingress');
+    const holder = [...view.services.all()]
+      .filter((service) => !service.pendingDelete && !own.has(service.spec.name))
+      .find((service) => portsOf(service.spec).some(excludes) || service.endpoint?.ports.some(excludes));
+    if (holder === undefined) continue;
+    const name = areOfOneProject(view, spec, holder.spec) ? `service ${holder.spec.name}` : 'another project';
+    return `${name} has taken its port ${port.publishedPort}`;
+  }
+  return undefined;
+}
+
+function portsOf({ endpoint }: ServiceSpec): readonly PortConfig[] {
+  return endpoint?.ports ?? [];
+}
+
+/** Whether one of the specs publishes a port. */
+export function isPublishedBy(specs: readonly ServiceSpec[], port: PortConfig): boolean {
+  return specs.some((spec) => portsOf(spec).some((other) => isSamePort(port, other)));
+}
+
+/**
+ * Whether a service that is going to be removed must be removed before another one gets `spec`: the other one takes over its
+ * port or its volume, as after a service was renamed. Two databases must not run on the same data. Nor should a service
+ * that shares the other one's namespaces start once more in those of its new task.
+ */
+export function mustMakeWay({ services }: StoreView, leaving: Service, spec: ServiceSpec): boolean {
+  const present = services.byName(spec.name)?.spec;
+  const isHost = settingsOf(leaving.spec).joins?.fullNames.includes(spec.name);
+  if (isHost && present !== undefined && changesTasks({ spec: present }, spec)) return true;
+  const isNewPort = (port: PortConfig): boolean =>
+    isPublishedBy([spec], port) && !isPublishedBy(present ? [present] : [], port);
+  if (portsOf(leaving.spec).some(isNewPort)) return true;
+  const added = volumesOf(spec).filter(
+    ({ source }) => !volumesOf(present).some((had) => had.source === source),
+  );
+  return volumesOf(leaving.spec).some(({ source, readOnly }) =>
+    added.some((mount) => mount.source === source && !mount.readOnly && !readOnly),
+  );
+}
+
+function volumesOf(spec: ServiceSpec | undefined): Mount[] {
+  return (
+    spec?.task.container.mounts?.filter(({ type, source }) => type === 'volume' && Boolean(source)) ?? []
+  );
+}
+
+/**
+ * Returns the changes that take from the endpoints of services the ports that other services get in the same transaction.
+ * The allocator alone cannot let two services exchange their ports, because each waits for the other's endpoint.
+ */
+export function portReleases(services: readonly Service[], written: readonly ServiceSpec[]): Change[] {
+  return services.flatMap(({ id, spec, endpoint }): Change[] => {
+    const others = written.filter(({ name }) => name !== spec.name);
+    const ports = endpoint?.ports.filter(
+      (port) => port.publishMode === 'host' || !isPublishedBy(others, port),
+    );
+    if (endpoint === undefined || ports === undefined || ports.length === endpoint.ports.length) return [];
+    return [{ kind: 'allocateService', serviceId: id, endpoint: { ...endpoint, ports } }];
+  });
+}

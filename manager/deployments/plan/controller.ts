@@ -1,0 +1,103 @@
+import type { Deployment, DeploymentStage, DeploymentStatus } from '#proto/types/deployment.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import type { Controller, Plan, Scope } from '../../orchestrator/controller.ts';
+import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../orchestrator/plans.ts';
+import { servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Draft, StoreView } from '../../store/view.ts';
+import { awaitOldVersions, restore } from './going-back.ts';
+import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
+import { trimHistory } from './history.ts';
+import { endedStatus, finish, type Step, type StepInput, withStatus } from './step.ts';
+
+type Context = Omit<StepInput, 'view' | 'deployment'>;
+
+/**
+ * Carries out the deployments of stacks, one at a time for each stack. It writes the specs of services, and the other
+ * controllers replace their tasks. Each step is one transaction that includes the deployment's status, so that a new leader
+ * continues where the last one stopped.
+ */
+export const deploymentController: Controller = {
+  name: 'deployments',
+  plan(view, context) {
+    if (view.deployments.size === 0) return EMPTY_PLAN;
+    return joinPlans(stacksInScope(view, context.scope).map((stack) => planStack(view, stack, context)));
+  },
+};
+
+/** Returns the stacks in scope, and those of the services in scope that have an unfinished deployment. */
+function stacksInScope({ deployments, services }: StoreView, scope: Scope): string[] {
+  const deploying = new Set([...deployments.unfinished.all()].map(({ stack }) => stack));
+  const ofServices =
+    deploying.size === 0 ? [] : [...scope.services].flatMap((id) => services.get(id) ?? []).map(stackOf);
+  return [...scope.stacks.union(deploying.intersection(new Set(ofServices)))].sort();
+}
+
+export function planStack(view: StoreView, stack: string, context: Context): Plan {
+  const unfinished = view.deployments.unfinishedOf(stack);
+  const [first] = unfinished;
+  if (first === undefined) return trimHistory(view, stack, context.nowMs);
+  // A spec can change only once in a transaction. The commit of the draft's change queues the stack again.
+  if (servicesOfStack(view, stack).some(({ specVersion }) => specVersion > view.version)) return EMPTY_PLAN;
+  const aborted = unfinished.find((each) => each !== first && each.status.abortRequested);
+  const successor = unfinished.findLast((each) => each !== first && each.spec.replaces);
+  const input = { ...context, view, deployment: aborted ?? first };
+  if (aborted !== undefined || successor === undefined) return planOf(input.deployment, nextStep(input));
+  // A deployment that removes services has nothing left to replace.
+  if (first.status.stage === 'removing') return planOf(first, finish(input, 'succeeded'));
+  return replace(unfinished.slice(0, unfinished.indexOf(successor)), successor, context.nowMs);
+}
+
+/** Returns the changes with which the deployment that a draft has just got begins, and applies them to the draft. */
+export function changesToBegin(draft: Draft, stack: string, nowMs: number): Change[] {
+  const all: Change[] = [];
+  for (;;) {
+    const { changes } = planStack(draft, stack, { nowMs: Math.floor(nowMs) });
+    if (changes.length === 0) return all;
+    draft.apply(...changes);
+    all.push(...changes);
+  }
+}
+
+const STAGES: Readonly<Record<DeploymentStage, (input: StepInput) => Step>> = {
+  waiting: begin,
+  fetching: awaitImages,
+  updating: update,
+  observing: update,
+  removing: awaitRemoval,
+  'going-back': awaitOldVersions,
+};
+
+/** Returns the next step. It passes the stages that have nothing to change or to wait for. */
+function nextStep(input: StepInput): Step {
+  const { stage, abortRequested, failure } = input.deployment.status;
+  const mustGoBack =
+    (abortRequested === true || failure !== undefined) && stage !== 'going-back' && stage !== 'removing';
+  const step = mustGoBack ? restore(input) : STAGES[stage](input);
+  const { status, changes = [] } = step;
+  return status.stage === stage || changes.length > 0 ? step : nextStep(withStatus(input, status));
+}
+
+function planOf(
+  deployment: Deployment,
+  { status, changes = [], requeueAtMs = Number.POSITIVE_INFINITY }: Step,
+): Plan {
+  const own = sameValue(status, deployment.status) ? [] : [setStatus(deployment, status)];
+  return joinPlans([indivisible([...changes, ...own]), waitUntil(requeueAtMs)]);
+}
+
+/** Ends deployments in favour of a later one, which inherits what they have changed: if it fails, all of that goes back. */
+function replace(replaced: readonly Deployment[], successor: Deployment, nowMs: number): Plan {
+  const changed = replaced
+    .flatMap(({ status }) => status.changed)
+    .filter(({ action, isLeft }) => action !== 'restart' && !isLeft)
+    .map((entry) => ({ ...entry, isPending: true }));
+  return indivisible([
+    ...replaced.map((each) => setStatus(each, endedStatus(each.status, 'replaced', nowMs))),
+    setStatus(successor, { ...successor.status, changed }),
+  ]);
+}
+
+function setStatus({ id }: Deployment, status: DeploymentStatus): Change {
+  return { kind: 'setDeploymentStatus', deploymentId: id, status };
+}

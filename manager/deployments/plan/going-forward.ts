@@ -1,0 +1,135 @@
+import type { ChangedService } from '#proto/types/deployment.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import { judgeRollout } from '../../orchestrator/rollout/judge.ts';
+import { isUpdating } from '../../orchestrator/rollout/readiness.ts';
+import { verdictChange } from '../../orchestrator/rollout/verdicts.ts';
+import { isPaused } from '../../orchestrator/service-state.ts';
+import { leavingServices } from '../../orchestrator/stacks.ts';
+import type { Change } from '../../store/changes.ts';
+import { fail } from './going-back.ts';
+import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
+import { isWritten, Members, type WrittenMember } from './members.ts';
+import { restartsOf } from './restarts.ts';
+import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
+import { type Cause, causeOfStoppedUpdate, failureOf, policyOf, withRequestsBefore } from './verdicts.ts';
+import { planWrites, whyImpossible, withEntries } from './writes.ts';
+
+/* The stages of a deployment while nothing has failed. */
+
+export function begin(input: StepInput): Step {
+  const { view, deployment } = input;
+  const cause = whyImpossible(input, new Members(view, deployment));
+  if (cause !== undefined) return fail(input, cause);
+  const existing = deployment.spec.services.flatMap(({ name }) => (view.services.byName(name) ? name : []));
+  // The images of a deployment that is restored were kept, and a rollback is urgent.
+  return {
+    status: { ...enter(input, deployment.spec.restores === undefined ? 'fetching' : 'updating'), existing },
+  };
+}
+
+export function awaitImages(input: StepInput): Step {
+  const { deployment, imageFetches } = input;
+  const fetch = imageFetches === undefined ? ({ state: 'done' } as const) : imageFetches.get(deployment.id);
+  const cause =
+    fetch?.state === 'failed' ? { service: fetch.service, message: fetch.message } : causeOfRemoval(input);
+  if (cause !== undefined) return fail(input, cause);
+  return { status: fetch?.state === 'done' ? enter(input, 'updating') : deployment.status };
+}
+
+function causeOfRemoval({ view, deployment }: StepInput): Cause | undefined {
+  const service = removedService(view, deployment);
+  return service === undefined ? undefined : { service, message: interferenceMessage(service, 'removed') };
+}
+
+/** The stages `updating` and `observing`. */
+export function update(given: StepInput): Step {
+  const input = withOldRequests(given);
+  const { view, deployment } = input;
+  const { status } = deployment;
+  const members = new Members(view, deployment);
+  const written = members.all.filter(isWritten);
+  const checks = written.map((member) => check(input, members, member));
+  const failed = checks.find(({ cause }) => cause);
+  const cause = causeOfRemoval(input) ?? failed?.cause;
+  if (cause !== undefined) return after(failed?.changes ?? [], fail(input, cause));
+  const writes = status.stage === 'updating' ? planWrites(input, members) : undefined;
+  if (writes !== undefined) return 'status' in writes ? writes : fail(input, writes);
+  const isOpen = status.stage === 'updating' && members.all.some((member) => members.isUnwritten(member));
+  const isUp = !isOpen && written.every(({ readiness }) => readiness?.isUp);
+  if (isUp && status.stage === 'updating') return { status: enter(input, 'observing') };
+  if (isUp && checks.every(({ changes }) => changes))
+    return after(
+      checks.flatMap(({ changes = [] }) => changes),
+      removeOthers(input),
+    );
+  return {
+    status,
+    changes: isUp ? [] : written.flatMap(({ state, entry }) => (state ? restartsOf(state, entry.atMs) : [])),
+    requeueAtMs: Math.min(...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
+  };
+}
+
+function withOldRequests(input: StepInput): StepInput {
+  const { view, deployment } = input;
+  const changed = deployment.status.changed.map((entry) => {
+    const service = view.services.get(entry.serviceId);
+    return service ? withRequestsBefore(input, entry, stateOf(view, service)) : entry;
+  });
+  return withStatus(input, { ...deployment.status, changed });
+}
+
+function after(changes: readonly Change[], step: Step): Step {
+  return { ...step, changes: [...changes, ...(step.changes ?? [])] };
+}
+
+/** Where a written service stands: it has failed, it has a verdict that `changes` store, or it must be checked again. */
+interface Check {
+  readonly cause?: Cause;
+  readonly changes?: readonly Change[];
+  readonly dueAtMs?: number;
+}
+
+function check(input: StepInput, members: Members, member: WrittenMember): Check {
+  const { state, entry } = member;
+  const interference = interferenceWith(input.view, input.deployment, entry);
+  if (state === undefined || interference === 'removed' || interference === 'changed') {
+    const message = interferenceMessage(entry.name, interference === 'changed' ? 'changed' : 'removed');
+    return { cause: { service: entry.name, message } };
+  }
+  if (interference === 'rolled-back') return { cause: causeOfStoppedUpdate(state) };
+  const { service } = state;
+  const { verdict, dueAtMs } = judgeRollout(state, policyOf(input, members, member, state), input.nowMs);
+  // A restart has written no spec, so it says nothing about one.
+  const changes = verdict && entry.action !== 'restart' ? [verdictChange(service, verdict)] : [];
+  if (verdict?.cause && hasFailed(verdict)) return { cause: failureOf(state, verdict.cause), changes };
+  if (isPaused(service)) return { cause: causeOfStoppedUpdate(state) };
+  return verdict && !isUpdating(service) ? { changes } : { dueAtMs };
+}
+
+/** Removes the services that have left the stack. From here on, the deployment cannot go back. */
+function removeOthers(input: StepInput): Step {
+  const { view, deployment, nowMs } = input;
+  const leaving = leavingServices(view, deployment);
+  const entryOf = ({ id, spec }: Service): ChangedService => ({
+    name: spec.name,
+    serviceId: id,
+    action: 'remove',
+    atMs: nowMs,
+  });
+  return {
+    status: {
+      ...enter(input, 'removing'),
+      changed: withEntries(deployment.status.changed, leaving.map(entryOf)),
+    },
+    changes: leaving.map(({ id }) => removal(id)),
+  };
+}
+
+export function awaitRemoval(input: StepInput): Step {
+  const untilMs = stoppingUntilMs(input);
+  return untilMs > input.nowMs
+    ? { status: input.deployment.status, requeueAtMs: untilMs }
+    : finish(input, 'succeeded');
+}

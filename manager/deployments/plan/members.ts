@@ -1,0 +1,143 @@
+import type { ChangedService, Deployment, DeploymentSpec } from '#proto/types/deployment.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { Dependency } from '#proto/types/settings/value-types.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { findByNames } from '#proto/types/stacks.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
+import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import { openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
+import { outdatedSlots } from '../../orchestrator/update-progress.ts';
+import type { StoreView } from '../../store/view.ts';
+import { changesTasks, isUnchanged } from './wanted-spec.ts';
+
+/** A service that a deployment wants the stack to have. */
+export interface Member {
+  readonly wanted: ServiceSpec;
+  /** Undefined, like `readiness`, while the service does not exist. */
+  readonly state: ServiceState | undefined;
+  readonly readiness: Readiness | undefined;
+  /** What the deployment has done to the service. */
+  readonly entry: ChangedService | undefined;
+}
+
+export type WrittenMember = Member & { readonly entry: ChangedService };
+
+/** A member that another one depends on. */
+interface Prerequisite {
+  readonly member: Member;
+  readonly condition: Dependency['condition'];
+}
+
+type Subject = Pick<Deployment, 'spec'> & { readonly status: Pick<Deployment['status'], 'changed'> };
+
+/** The services that a deployment wants, compared with one view of the store. */
+export class Members {
+  readonly all: readonly Member[];
+  readonly #spec: DeploymentSpec;
+  readonly #byName: ReadonlyMap<string, Member>;
+  readonly #unwritten: ReadonlySet<Member>;
+  readonly #awaited = new Map<Member, Prerequisite | undefined>();
+
+  constructor(view: StoreView, { spec, status }: Subject) {
+    const entries = new Map(status.changed.map((entry) => [entry.name, entry]));
+    this.#spec = spec;
+    this.all = spec.services.map((wanted) => {
+      const service = view.services.byName(wanted.name);
+      const state = service && stateOf(view, service);
+      return { wanted, state, readiness: state && readinessOf(state), entry: entries.get(wanted.name) };
+    });
+    this.#byName = new Map(this.all.map((member) => [member.wanted.name, member]));
+    const open = this.all.filter((member) => !isWritten(member));
+    const changing = new Set(open.filter((member) => this.#needsChange(member)));
+    // A service that has lost only some tasks must not block a change of the others, such as while a node is down.
+    const isIdle = changing.size === 0 && status.changed.every(({ action }) => action === 'restart');
+    // Nor must one that is down block a rollback, which would return to the version that the user wants to leave.
+    const isDown = ({ readiness }: Member): boolean =>
+      !readiness?.isUp && (isIdle || (readiness?.ready === 0 && spec.restores === undefined));
+    this.#unwritten = changing.union(new Set(open.filter(isDown)));
+  }
+
+  byName(name: string): Member | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Whether the deployment has yet to create, change, run or restart a member. */
+  isUnwritten(member: Member): boolean {
+    return this.#unwritten.has(member);
+  }
+
+  /** Whether the deployment starts a run when it writes a member. */
+  runsJob({ wanted, state }: Member): boolean {
+    if (!isJob(wanted.mode) || isScheduled(wanted) || this.#spec.restores !== undefined) return false;
+    if (state === undefined || settingsOf(wanted).deployRun === 'always') return true;
+    const { service } = state;
+    if (changesTasks(service, wanted) || !sameValue(service.spec.mode, wanted.mode)) return true;
+    if (service.withoutRun) return !hasLastRunCompleted(state);
+    const result = isScheduled(service.spec) ? 'failed' : resultOfRun(state, 0);
+    // Any new spec stops a run in progress, so the run has to start again.
+    return result === undefined ? isRunHeldUp(state) || !isUnchanged(service, wanted) : result === 'failed';
+  }
+
+  /** Returns the members that a member depends on. Other services are left to the label `shoal.depends-on` itself. */
+  prerequisitesOf({ wanted }: Member): Prerequisite[] {
+    if (this.#spec.restores !== undefined) return [];
+    return (settingsOf(wanted).dependsOn ?? []).flatMap(({ fullNames, condition }) => {
+      const member = findByNames(this, fullNames);
+      return member === undefined ? [] : [{ member, condition }];
+    });
+  }
+
+  /** Returns the first prerequisite that a member still waits for; undefined if the member may be written. */
+  awaitedBy(member: Member): Prerequisite | undefined {
+    if (this.#awaited.has(member)) return this.#awaited.get(member);
+    // Ends the recursion in a cycle. Deployments with cycles are refused when they are submitted.
+    this.#awaited.set(member, undefined);
+    const awaited = this.prerequisitesOf(member).find((each) => !this.#isMet(each, member));
+    this.#awaited.set(member, awaited);
+    return awaited;
+  }
+
+  #isMet({ member, condition }: Prerequisite, dependent: Member): boolean {
+    const { state, readiness } = member;
+    // An unchanged service passes on what it depends on itself.
+    if (!isWritten(member)) return !this.isUnwritten(member) && this.awaitedBy(member) === undefined;
+    if (state === undefined || readiness === undefined || openCanaryOf(state.service)) return false;
+    if (isJob(state.service.spec.mode))
+      return readiness.isUp || (condition !== 'completed' && readiness.started > 0);
+    if (condition === 'completed')
+      return readiness.isUp && !state.tasks.some((task) => task.state === TaskState.Running);
+    // The first failed task ends an update, so a service that runs already waits for healthy tasks in any case.
+    const mayStartEarly = condition === 'started' && !dependent.readiness?.ready;
+    return readiness.isUp || (mayStartEarly && readiness.started === readiness.desired);
+  }
+
+  #needsChange(member: Member): boolean {
+    const { state, wanted, entry } = member;
+    if (state === undefined || entry !== undefined || !isUnchanged(state.service, wanted)) return true;
+    return isJob(wanted.mode) ? this.runsJob(member) : outdatedSlots(state).length > 0;
+  }
+}
+
+/** Whether the deployment has given a member its wanted spec, or has restarted it. */
+export function isWritten(member: Member): member is WrittenMember {
+  const { entry } = member;
+  return entry !== undefined && !entry.isPending;
+}
+
+/** Whether the newest task with the job's spec has succeeded in every slot that still has such a task. */
+function hasLastRunCompleted(state: ServiceState): boolean {
+  return state.slots.every(({ tasks }) => {
+    const last = tasks.findLast(({ specVersion }) => state.isSameTask(specVersion));
+    return last === undefined || last.status.state === TaskState.Complete;
+  });
+}
+
+/** Whether a deployment with this spec, if it began now, would create, change, run or restart a service. */
+export function writesServices(view: StoreView, spec: DeploymentSpec): boolean {
+  const members = new Members(view, { spec, status: { changed: [] } });
+  return members.all.some((member) => members.isUnwritten(member));
+}

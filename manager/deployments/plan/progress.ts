@@ -1,0 +1,158 @@
+import type { ChangedService, Deployment, ServiceStep } from '#proto/types/deployment.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { AWAITED } from '../../orchestrator/dependencies/conditions.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
+import type { StoreView } from '../../store/view.ts';
+import { isWritten, type Member, Members } from './members.ts';
+import { isUnchangedButScaled } from './wanted-spec.ts';
+
+interface ServiceProgress {
+  readonly name: string;
+  readonly step: ServiceStep;
+  /** Tasks of the wanted spec that are healthy or have succeeded; while going back, those of the old spec. */
+  readonly ready: number;
+  readonly desired: number;
+  /** What the service waits for. */
+  readonly detail?: string;
+}
+
+export interface DeploymentProgress {
+  /** What the deployment waits for, or how it has ended. */
+  readonly summary: string;
+  /** The wanted services in the order of the spec, then the removed ones. */
+  readonly services: readonly ServiceProgress[];
+  readonly jobsRun: readonly string[];
+  /** The services that have got their earlier spec again, or were removed because they were new. */
+  readonly wentBack: readonly string[];
+  /** Those of `wentBack` that were new. */
+  readonly removedAgain: readonly string[];
+}
+
+/** Returns how far a deployment has come. Every manager can answer this from its store. */
+export function progressOf(view: StoreView, deployment: Deployment): DeploymentProgress {
+  const { changed } = deployment.status;
+  const members = new Members(view, deployment);
+  const others = changed.filter(({ name }) => members.byName(name) === undefined);
+  const services = [
+    ...members.all.map((member) => progressOfMember(view, deployment, members, member)),
+    ...others.map((entry) => progressOfOther(view, deployment, entry)),
+  ];
+  const namesOf = (entries: readonly ChangedService[]): string[] => entries.map(({ name }) => name);
+  const undone = isUndone(deployment) ? changed.filter(goesBack) : [];
+  return {
+    summary: summaryOf(view, deployment, services),
+    services,
+    jobsRun: namesOf(changed.filter(({ action }) => action === 'run')),
+    wentBack: namesOf(undone),
+    removedAgain: namesOf(undone.filter(({ action }) => action === 'create')),
+  };
+}
+
+function isUndone({ status }: Deployment): boolean {
+  return status.stage === 'going-back';
+}
+
+/** The effects of a job cannot be undone. */
+function goesBack({ action, isLeft }: ChangedService): boolean {
+  return action !== 'run' && action !== 'restart' && !isLeft;
+}
+
+function progressOfMember(
+  view: StoreView,
+  deployment: Deployment,
+  members: Members,
+  member: Member,
+): ServiceProgress {
+  const { result, stage, failure } = deployment.status;
+  const { wanted, state, readiness, entry } = member;
+  const hasSpec = state !== undefined && isUnchangedButScaled(state.service, wanted);
+  const counts = {
+    name: wanted.name,
+    ...(hasSpec && readiness ? countsOf(readiness) : notReady(wanted, member)),
+  };
+  if (isUndone(deployment) && entry !== undefined) return progressBack(view, deployment, entry);
+  if (failure?.service === wanted.name) return { ...counts, step: 'failed' };
+  if (result === 'replaced' && entry) return { ...counts, step: 'replaced' };
+  if (result !== undefined || isUndone(deployment)) return { ...counts, step: entry ? 'done' : 'unchanged' };
+  if (isWritten(member)) return { ...counts, ...stepOfWritten(member) };
+  if (!members.isUnwritten(member)) return { ...counts, step: 'unchanged' };
+  if (stage === 'fetching') return { ...counts, step: 'fetching' };
+  const awaited = stage === 'updating' ? members.awaitedBy(member) : undefined;
+  const detail = awaited && `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`;
+  return { ...counts, step: 'waiting', ...(detail && { detail }) };
+}
+
+type Counts = Pick<ServiceProgress, 'ready' | 'desired'>;
+
+function countsOf({ ready, desired }: Counts): Counts {
+  return { ready, desired };
+}
+
+function notReady(wanted: ServiceSpec, { state }: Member): Counts {
+  return { ready: 0, desired: desiredOf(wanted, state) };
+}
+
+function stepOfWritten({ wanted, state, readiness }: Member): Pick<ServiceProgress, 'step' | 'detail'> {
+  const detail = state && readiness ? whatIsAwaited(state, readiness) : 'was removed';
+  if (detail === undefined) return { step: 'done' };
+  return { step: isJob(wanted.mode) ? 'running-job' : 'updating', detail };
+}
+
+/** Returns the progress of a service that the stack is not to have. */
+function progressOfOther(view: StoreView, deployment: Deployment, entry: ChangedService): ServiceProgress {
+  if (isUndone(deployment)) return progressBack(view, deployment, entry);
+  return { name: entry.name, step: entry.action === 'remove' ? 'removed' : 'waiting', ready: 0, desired: 0 };
+}
+
+function progressBack(view: StoreView, { status }: Deployment, entry: ChangedService): ServiceProgress {
+  const { name, serviceId, action, before } = entry;
+  const service = view.services.get(serviceId);
+  const state = service && !service.pendingDelete ? stateOf(view, service) : undefined;
+  const readiness = state && readinessOf(state);
+  const counts = { name, ...countsOf(readiness ?? { ready: 0, desired: 0 }) };
+  if (!goesBack(entry)) {
+    const isFailed = entry.isLeft === true || status.failure?.service === name;
+    return { ...counts, step: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };
+  }
+  if (status.result !== undefined) return { ...counts, step: 'went-back' };
+  const detail =
+    before && state && readiness ? whatIsAwaited(state, readiness) : service && 'is being removed';
+  return detail === undefined ? { ...counts, step: 'went-back' } : { ...counts, step: 'going-back', detail };
+}
+
+function summaryOf(view: StoreView, deployment: Deployment, services: readonly ServiceProgress[]): string {
+  const { stack, number, status } = deployment;
+  if (status.result !== undefined) return summaryOfResult(deployment);
+  const detailed = services.filter(({ detail }) => detail !== undefined);
+  const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
+  const awaited = busy && `${busy.name}: ${busy.detail}`;
+  switch (status.stage) {
+    case 'waiting': {
+      const [first] = view.deployments.unfinishedOf(stack);
+      return first && first.number !== number
+        ? `waits for deployment ${first.number} to end`
+        : 'is about to begin';
+    }
+    case 'fetching':
+      return 'the nodes fetch the images';
+    case 'updating':
+      return awaited ?? 'the services are being updated';
+    case 'observing':
+      return awaited ?? 'the new tasks are observed for failures';
+    case 'removing':
+      return 'waits for the tasks of removed services to stop';
+    case 'going-back':
+      return `going back${awaited ? `: ${awaited}` : ''}`;
+  }
+}
+
+function summaryOfResult({ status }: Deployment): string {
+  const { result, failure, goingBackError, changed } = status;
+  if (result === 'succeeded') return 'succeeded';
+  if (result === 'replaced') return 'was replaced by a later deployment';
+  const cause = failure === undefined ? 'was aborted' : `failed: ${failure.message}`;
+  if (goingBackError !== undefined) return `${cause}; the stack is not as it was before: ${goingBackError}`;
+  return `${cause}; ${changed.some(goesBack) ? 'the stack is as it was before' : 'no service was changed'}`;
+}

@@ -1,0 +1,129 @@
+import type { Log } from '#proto/base/log.ts';
+import type { Metrics } from '#proto/base/metrics.ts';
+import type { Random } from '#proto/base/random.ts';
+import type { SendHttp } from '#proto/http/outgoing/send.ts';
+import type { RpcDialer } from '#proto/rpc/types.ts';
+import { removeExpiredCredentials } from '../access/login/expiry.ts';
+import type { Consensus, Leadership, Membership } from '../consensus/consensus.ts';
+import { RECONCILE_OPTS } from '../deployments/controllers.ts';
+import { ImageFetches } from '../deployments/images/fetches.ts';
+import { ImageKeeper } from '../deployments/images/keeper.ts';
+import { deploymentResultRecorder } from '../deployments/results-metric.ts';
+import type { RunningDispatcher } from '../dispatcher/open.ts';
+import { keepCertificates } from '../ingress/certificates/keeper.ts';
+import { ClockSteps } from '../leader/clock-steps.ts';
+import { runDuty } from '../leader/duty.ts';
+import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
+import { rotateNetworkKeys } from '../leader/network-keys.ts';
+import { syncRaftMembership } from '../leader/role-keeper.ts';
+import { advanceRootRotations } from '../leader/root-keeper.ts';
+import { ScaleAdvisor } from '../leader/scale-advisor.ts';
+import { SilentMachines, type SilentMachinesModules } from '../leader/silent-machines.ts';
+import { httpCaller } from '../observe/alerts/delivery/call.ts';
+import { keepAlerts } from '../observe/alerts/keeper.ts';
+import { LogBroker } from '../observe/logs/broker.ts';
+import { FailureLogs } from '../observe/logs/failure-logs.ts';
+import type { ReplicatedStore } from '../store/store.ts';
+
+export interface LeaderDutyModules {
+  readonly store: ReplicatedStore;
+  readonly consensus: Consensus;
+  readonly membership: Membership;
+  readonly dispatcher: RunningDispatcher;
+}
+
+export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
+  readonly random: Random;
+  readonly log: Log;
+  readonly metrics: Metrics;
+  /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
+  readonly dialer?: RpcDialer;
+  readonly sendHttp: SendHttp;
+  /** Writes the managers' backups until the signal aborts. A simulation has none. */
+  readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
+}
+
+/** Runs the leader's work whenever this manager leads. */
+export function leadWhenElected(manager: LeaderDutyModules, given: LeaderModules): AsyncDisposable {
+  const { consensus } = manager;
+  let term: AbortController | undefined;
+  let working: Promise<unknown> = Promise.resolve();
+  const follow = ({ leading }: Leadership): void => {
+    if (leading === (term !== undefined)) return;
+    term?.abort(new Error('another manager leads'));
+    term = leading ? new AbortController() : undefined;
+    if (term !== undefined) working = working.then(dutiesOfTerm(manager, given, term.signal));
+  };
+  const unfollow = consensus.onLeadership(follow);
+  follow(consensus.leadership());
+  return {
+    async [Symbol.asyncDispose]() {
+      unfollow();
+      term?.abort(new Error('the manager is stopping'));
+      await working;
+    },
+  };
+}
+
+/** Returns the function that runs the leader's work until the signal aborts. */
+function dutiesOfTerm(
+  { store, consensus, membership, dispatcher }: LeaderDutyModules,
+  given: LeaderModules,
+  signal: AbortSignal,
+): () => Promise<unknown> {
+  const modules = { ...given, clock: store.clock };
+  const machines = new SilentMachines({ ...modules, store });
+  const scaling = new ScaleAdvisor({ ...modules, store, loads: dispatcher.loads });
+  const { dialer } = modules;
+  const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
+  const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
+  const logs = dialer && new LogBroker({ ...modules, store, dialer });
+  const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
+  const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
+    ...modules,
+    store,
+    inputs: [
+      agentReports(dispatcher),
+      routeRequests(dispatcher),
+      machines,
+      scaling,
+      ...fetches,
+      ...failureLogs,
+    ],
+    clockSteps: new ClockSteps({ ...modules, store }),
+    measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
+  });
+  return async () => {
+    const unsubscribe = store.subscribe(deploymentResultRecorder(modules.log, modules.metrics));
+    await Promise.all([
+      loop.run(signal),
+      runDuty(scaling, { ...modules, store }, signal),
+      machines.run(signal),
+      keeper?.run(signal),
+      syncRaftMembership({ ...modules, store, consensus, membership }, signal),
+      modules.keepBackedUp?.(signal),
+      keepAlerts(
+        { ...modules, store, callReceiver: httpCaller(modules.sendHttp), requests: dispatcher.requests },
+        signal,
+      ),
+      keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
+      removeExpiredCredentials({ ...modules, store }, signal),
+      advanceRootRotations({ ...modules, store }, signal),
+      rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
+    ]).finally(unsubscribe);
+  };
+}
+
+/** Returns the agents' reports as input for the leader: the applied data-plane versions, and the load of tasks. */
+function agentReports(dispatcher: RunningDispatcher): LeaderInput {
+  return {
+    observations: () => ({ appliedVersions: dispatcher.appliedVersions, loads: dispatcher.loads }),
+    // Rechecks the tasks that wait to be released. Managers report at least every 2 seconds, so this also covers
+    // a node that has left the network of such a task.
+    subscribe: (changed) => dispatcher.onAppliedVersions(() => changed('stopping')),
+  };
+}
+
+function routeRequests({ requests }: RunningDispatcher): LeaderInput {
+  return { observations: () => ({ requests }), subscribe: (changed) => requests.subscribe(changed) };
+}

@@ -1,0 +1,220 @@
+import { X509Certificate } from 'node:crypto';
+import { maybeParseJson } from '#proto/base/json.ts';
+import type { OutgoingError } from '#proto/http/outgoing/send.ts';
+import type { AcmeAccount } from '#proto/types/ingress/certificate.ts';
+import { loadX509 } from '../../../ca/x509.ts';
+import type { Advice } from '../../../orchestrator/certificates/renewal.ts';
+import type { ExternalAccount } from './credentials.ts';
+import { AcmeError, isRefusal, throwAsGeneral } from './errors.ts';
+import type { AcmeJob } from './job.ts';
+import * as replies from './replies.ts';
+
+/* The requests of ACME (RFC 8555). The only file that knows the library acme-client, which is loaded on first use. */
+
+const REQUEST_MS_MAX = 30_000;
+const REPLY_BYTES_MAX = 256 * 1024;
+/** Limits on the search for an order whose address was lost. */
+const PAGES_MAX = 100;
+const ORDERS_READ_MAX = 50;
+
+export interface AcmeClientOpts {
+  readonly directory: string;
+  /** The account's key, in PEM. */
+  readonly key: string;
+  readonly accountUrl: string | undefined;
+  /** The only roots that the directory's server may have, in PEM; undefined for the public ones. */
+  readonly roots: readonly string[] | undefined;
+  readonly externalAccount: ExternalAccount | undefined;
+}
+
+type Library = typeof import('acme-client');
+
+/**
+ * The layers below the library's `Client`, which sign requests and handle nonces. `Client` itself drops the status, the
+ * headers and the type of a problem, by which retries are planned. The library's types do not declare these layers.
+ */
+interface Layers {
+  readonly http: {
+    request(url: string, method: string, opts?: object): Promise<replies.Reply>;
+    getDirectory(): Promise<unknown>;
+  };
+  readonly api: {
+    createAccount(data: object): Promise<replies.Reply>;
+    createOrder(data: object): Promise<replies.Reply>;
+    apiRequest(url: string, payload: object | null): Promise<replies.Reply>;
+  };
+}
+
+/** Every method throws AcmeError, or the signal's reason. No request is repeated, except for a refused nonce. */
+export class AcmeClient {
+  readonly #opts: AcmeClientOpts;
+  readonly #library: Library;
+  readonly #layers: Layers;
+  readonly #clock: AcmeJob['clock'];
+  readonly #job: AcmeJob;
+
+  static async open(opts: AcmeClientOpts, job: AcmeJob): Promise<AcmeClient> {
+    return new AcmeClient(opts, (await import('acme-client')).default, job);
+  }
+
+  private constructor(opts: AcmeClientOpts, library: Library, job: AcmeJob) {
+    const { directory: directoryUrl, key: accountKey, accountUrl, externalAccount } = opts;
+    this.#opts = opts;
+    this.#library = library;
+    this.#clock = job.clock;
+    this.#job = job;
+    this.#layers = new library.Client({
+      directoryUrl,
+      accountKey,
+      ...(accountUrl !== undefined && { accountUrl }),
+      ...(externalAccount && { externalAccountBinding: externalAccount }),
+    }) as unknown as Layers;
+    this.#layers.http.request = (url, method, request) => this.#send(url, method, request);
+  }
+
+  /** Creates the account of the key, or finds it, and gives it this email address. */
+  async register(email: string | undefined): Promise<AcmeAccount> {
+    const contact = email === undefined ? [] : [`mailto:${email}`];
+    await this.#directory();
+    const reply = this.#checked(
+      await this.#layers.api.createAccount({ termsOfServiceAgreed: true, contact }),
+    );
+    const url = replies.textIn(reply.headers, 'location');
+    // An existing account keeps its fields (RFC 8555, section 7.3.1).
+    if (reply.status === 200) await this.#post(url, { contact });
+    if (url === '') throw new AcmeError('unavailable', 'the answer of the authority is not an account');
+    const ordersUrl = replies.textIn(reply.data, 'orders');
+    return { directory: this.#opts.directory, url, ...(email && { email }), ...(ordersUrl && { ordersUrl }) };
+  }
+
+  /** Places an order. It names the certificate that it replaces, which exempts it from limits (RFC 9773, section 5). */
+  async createOrder(host: string, replacedChain?: string): Promise<replies.Order> {
+    const identifiers = [{ type: 'dns', value: host }];
+    const replaces =
+      (await this.hasAdvice()) && replacedChain ? await certificateIdOf(replacedChain) : undefined;
+    try {
+      const reply = this.#checked(await this.#layers.api.createOrder({ identifiers, replaces }));
+      return replies.orderOf(replies.textIn(reply.headers, 'location'), reply, this.#clock.wallMs());
+    } catch (error) {
+      // The certificate may belong to an earlier account, or count as replaced by an earlier order.
+      if (replaces === undefined || !isRefusal(error)) throw error;
+      return await this.createOrder(host);
+    }
+  }
+
+  /** Returns an order for the host that is not finalized yet, from the end of the account's list. */
+  async findOrder(ordersUrl: string, host: string): Promise<replies.Order | undefined> {
+    let urls: string[] = [];
+    let page: string | undefined = ordersUrl;
+    for (let count = 0; page !== undefined && count < PAGES_MAX; count++) {
+      const reply = await this.#post(page);
+      urls = [...urls, ...replies.textsIn(reply.data, 'orders')].slice(-ORDERS_READ_MAX);
+      page = replies.nextPageOf(reply);
+    }
+    for (const url of urls.reverse()) {
+      const order = await this.order(url);
+      if (order.hosts.join() === host && ['pending', 'ready'].includes(order.status)) return order;
+    }
+    return undefined;
+  }
+
+  async order(url: string): Promise<replies.Order> {
+    return replies.orderOf(url, await this.#post(url), this.#clock.wallMs());
+  }
+
+  async authorization(url: string): Promise<replies.Authorization> {
+    return replies.authorizationOf(await this.#post(url));
+  }
+
+  /** Tells the authority that it may validate the challenge. */
+  async respond({ url }: replies.Challenge): Promise<void> {
+    await this.#post(url, {});
+  }
+
+  /** Asks for the certificate of a key (PEM). */
+  async finalize(order: replies.Order, host: string, key: string): Promise<replies.Order> {
+    const { crypto } = this.#library;
+    const [, request] = await crypto.createCsr({ altNames: [host] }, key);
+    const reply = await this.#post(order.finalize, { csr: crypto.getPemBodyAsB64u(request) });
+    return replies.orderOf(order.url, reply, this.#clock.wallMs());
+  }
+
+  /** Returns the chain of a valid order, in PEM. */
+  async chain({ certificate }: replies.Order): Promise<string> {
+    const { data } = await this.#post(certificate);
+    return typeof data === 'string' ? data : '';
+  }
+
+  async hasAdvice(): Promise<boolean> {
+    return replies.textIn(await this.#directory(), 'renewalInfo') !== '';
+  }
+
+  /** Returns when the authority wants a certificate to be renewed; undefined if it does not say. */
+  async advice(chain: string): Promise<Advice | undefined> {
+    const base = replies.textIn(await this.#directory(), 'renewalInfo');
+    const id = await certificateIdOf(chain);
+    if (base === '' || id === undefined) return undefined;
+    const reply = await this.#send(`${base.replace(/\/$/, '')}/${id}`, 'get');
+    return replies.adviceOf(reply, this.#clock.wallMs());
+  }
+
+  async #directory(): Promise<unknown> {
+    const directory = await this.#layers.http.getDirectory().catch(throwAsGeneral);
+    if (replies.textIn(directory, 'newOrder') !== '') return directory;
+    const message = `${this.#opts.directory} is not an ACME directory: check the swarm's label shoal.acme.directory`;
+    throw new AcmeError('unavailable', message, { isGeneral: true });
+  }
+
+  /** Without a payload, reads the resource (RFC 8555, section 6.3). */
+  async #post(url: string, payload: object | null = null): Promise<replies.Reply> {
+    await this.#directory();
+    return this.#checked(await this.#layers.api.apiRequest(url, payload));
+  }
+
+  #checked(reply: replies.Reply): replies.Reply {
+    if (reply.status >= 300) throw replies.errorOf(reply, this.#clock.wallMs());
+    return reply;
+  }
+
+  /** Replaces the library's function, which has no limits and cannot be aborted. */
+  async #send(url: string, method: string, { data }: { data?: unknown } = {}): Promise<replies.Reply> {
+    if (!url.startsWith('https://'))
+      throw new AcmeError(
+        'unavailable',
+        `the authority has named the address "${url}": expected one with https`,
+      );
+    const { sendHttp, signal } = this.#job;
+    const { status, headers, body } = await sendHttp({
+      ...{ url, method, signal, roots: this.#opts.roots?.join('\n'), keepsAlive: true },
+      ...{ msMax: REQUEST_MS_MAX, bytesMax: REPLY_BYTES_MAX, body: JSON.stringify(data) },
+      headers: { 'Content-Type': 'application/jose+json' },
+    }).catch((error: unknown) => {
+      signal.throwIfAborted();
+      throw unreachable(url, error as OutgoingError);
+    });
+    const reply = { status, headers, data: maybeParseJson(body.toString()) ?? body.toString() };
+    // The library repeats a request whose nonce was refused.
+    return replies.textIn(reply.data, 'type').endsWith(':badNonce') ? reply : this.#checked(reply);
+  }
+}
+
+/** The library's error is not kept as the cause: it holds the whole request, and would reach the log. */
+function unreachable(url: string, { code, message: reason }: OutgoingError): AcmeError {
+  const isUntrusted = /SELF_SIGNED|^UNABLE_TO_(VERIFY|GET)/.test(code ?? '');
+  const hint = isUntrusted
+    ? ". Put its root into a config, and name that in the swarm's label shoal.acme.root"
+    : '';
+  const message = `cannot reach the authority at ${URL.parse(url)?.host ?? url}: ${reason}${hint}`;
+  return new AcmeError('unavailable', message, { isGeneral: true });
+}
+
+/** Returns the id of a chain's first certificate (RFC 9773, section 4.1); undefined if it does not name its issuer's key. */
+async function certificateIdOf(chain: string): Promise<string | undefined> {
+  const x509 = await loadX509();
+  const { raw, serialNumber } = new X509Certificate(chain);
+  const keyId = new x509.X509Certificate(raw).getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+  if (keyId === undefined) return undefined;
+  // In DER, a positive number whose first bit is set begins with a zero byte.
+  const serial = /^[89A-F]/i.test(serialNumber) ? `00${serialNumber}` : serialNumber;
+  return [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
+}

@@ -1,0 +1,66 @@
+import type { Alert, AlertEvent, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
+import type { StoreView } from '../../../store/view.ts';
+
+/* Which receiver gets which messages. */
+
+type Content = Pick<Alert, 'kind' | 'level' | 'subject' | 'effects'>;
+
+/** Messages of an alert that has ended longer ago are given up. */
+const DELIVERY_MS_MAX = 24 * 3_600_000;
+
+/** Whether an alert passes a receiver's filters. That of a node concerns the projects in which it has effects. */
+export function concerns(receiver: AlertReceiver, { level, subject, effects }: Content): boolean {
+  if (receiver.format === 'heartbeat' || (receiver.level === 'error' && level !== 'error')) return false;
+  if (subject.type === 'receiver' && subject.name === receiver.id) return false;
+  return [subject, ...effects].some(({ project }) => getsProject(receiver, project));
+}
+
+function getsProject({ projects }: AlertReceiver, project: string | undefined): boolean {
+  return projects.length === 0 || (project !== undefined && projects.includes(project));
+}
+
+/** Returns the silence with the latest end among those that hold back an alert now. */
+export function silenceOf(
+  view: StoreView,
+  { kind, subject }: Content,
+  nowMs: number,
+): AlertSilence | undefined {
+  const matches = (silence: AlertSilence): boolean =>
+    silence.untilMs > nowMs &&
+    (silence.kind === undefined || silence.kind === kind) &&
+    (silence.project === undefined || silence.project === subject.project) &&
+    (silence.name === undefined || silence.name === subject.name || silence.name === subject.stack);
+  return [...view.alertSilences.all()].filter(matches).sort((a, b) => b.untilMs - a.untilMs)[0];
+}
+
+export interface DueMessage {
+  /** Has only the effects in the receiver's projects. */
+  readonly alert: Alert;
+  readonly event: AlertEvent;
+}
+
+/** Returns the next message of each key that a receiver has yet to get, the oldest first. */
+export function dueMessages({ alerts }: StoreView, receiver: AlertReceiver, nowMs: number): DueMessage[] {
+  const due = [...alerts.all()].flatMap((alert) => {
+    const event = nextEvent(alert, receiver, nowMs);
+    if (event === undefined) return [];
+    const effects = alert.effects.filter(({ project }) => getsProject(receiver, project));
+    return { alert: { ...alert, effects }, event };
+  });
+  return [...Map.groupBy(due, ({ alert }) => alert.problemKey).values()]
+    .map((ofKey) => ofKey.reduce((a, b) => (a.alert.number < b.alert.number ? a : b)))
+    .sort((a, b) => timeOf(a) - timeOf(b));
+}
+
+function nextEvent(alert: Alert, receiver: AlertReceiver, nowMs: number): AlertEvent | undefined {
+  const delivery = alert.deliveries.find((each) => each.receiver === receiver.id);
+  // A receiver may have been added again with other filters.
+  if (delivery === undefined || !concerns(receiver, alert)) return undefined;
+  if (nowMs - (alert.endedAtMs ?? nowMs) > DELIVERY_MS_MAX) return undefined;
+  if (delivery.delivered === undefined) return 'began';
+  return delivery.delivered === 'began' && alert.endedAtMs !== undefined ? 'ended' : undefined;
+}
+
+export function timeOf({ alert: { beganAtMs, endedAtMs = beganAtMs }, event }: DueMessage): number {
+  return event === 'began' ? beganAtMs : endedAtMs;
+}

@@ -1,0 +1,75 @@
+import type { Service } from '#proto/types/objects.ts';
+import { PROBLEM_KINDS, type Problem } from '#proto/types/problem.ts';
+import { isOneOff } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { ServiceState } from '../../../orchestrator/service-state.ts';
+import { certificateProblems } from './certificates.ts';
+import type { ProblemContext } from './context.ts';
+import { exportProblems } from './export.ts';
+import { jobProblemOf } from './jobs.ts';
+import { withRefusedLogin } from './logins.ts';
+import { nodeProblems } from './nodes.ts';
+import { receiverProblemOf } from './receivers.ts';
+import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
+import { serviceProblems } from './services.ts';
+import { managersBackupProblemOf, volumeProblems } from './volumes.ts';
+
+/**
+ * Returns what is wrong now, errors first. Starts, updates and moves that go on in the usual time are no problems. `causedBy`
+ * names only a problem of the result that has no `causedBy` itself, and that has the highest level of its effects.
+ */
+export function findProblems(context: ProblemContext): Problem[] {
+  const search = problemSearch(context);
+  for (let step = search.next(); ; step = search.next()) if (step.done) return step.value;
+}
+
+/** Like `findProblems`, and yields after each service, so that the caller can pause in a large cluster. */
+export function* problemSearch(context: ProblemContext): Generator<undefined, Problem[]> {
+  const { view } = context;
+  const ofServices: Problem[] = [];
+  for (const service of view.services.all()) {
+    ofServices.push(...problemsOfService(context, service));
+    yield;
+  }
+  const found = [
+    ...[...view.nodes.all()].flatMap(nodeProblems),
+    ...ofServices,
+    ...deploymentProblems(context),
+    ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
+    ...[managersBackupProblemOf(context) ?? []].flat(),
+    ...certificateProblems(context),
+    ...exportProblems(context),
+    ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
+  ];
+  return linked(found).sort(byUrgency);
+}
+
+/** `shoal run` reports the failure of a one-off task itself. */
+function problemsOfService(context: ProblemContext, service: Service): Problem[] {
+  if (service.pendingDelete || isOneOff(service.spec)) return [];
+  const state = new ServiceState(context.view, service);
+  const own = isJob(service.spec.mode) ? jobProblemOf(state, context.nowMs) : serviceProblems(state, context);
+  const named = [own ?? []]
+    .flat()
+    .map((problem) => withDeployment(context, service, withRefusedLogin(state, problem)));
+  return [named, updateProblemOf(context, service) ?? []].flat();
+}
+
+/** A node that is drained or was removed has no problem, so its effects stand alone. */
+function linked(problems: readonly Problem[]): Problem[] {
+  const causes = new Set(problems.flatMap(({ key, causedBy }) => (causedBy === undefined ? key : [])));
+  const grave = new Set(problems.flatMap(({ level, causedBy }) => (level === 'error' && causedBy) || []));
+  return problems.map(({ causedBy, ...problem }) => ({
+    ...problem,
+    ...(grave.has(problem.key) && { level: 'error' as const }),
+    ...(causedBy !== undefined && causes.has(causedBy) && { causedBy }),
+  }));
+}
+
+function byUrgency(a: Problem, b: Problem): number {
+  return (
+    Number(b.level === 'error') - Number(a.level === 'error') ||
+    PROBLEM_KINDS.indexOf(a.kind) - PROBLEM_KINDS.indexOf(b.kind) ||
+    (a.summary < b.summary ? -1 : 1)
+  );
+}

@@ -1,0 +1,91 @@
+import type { Problem } from '#proto/types/problem.ts';
+import { endedAtMs } from '#scheduler/slots.ts';
+import { taskCounts } from '../../../orchestrator/explain/task-counts.ts';
+import type { ServiceState } from '../../../orchestrator/service-state.ts';
+import { endedByItself, isLost } from '../../../orchestrator/slots.ts';
+import { nodeKey, type ProblemContext, serviceSubject } from './context.ts';
+import {
+  type CrashLoop,
+  crashLoopOf,
+  doubtfulSlots,
+  nextAfterFailure,
+  taskText,
+  type Vacancy,
+  vacancyOf,
+} from './slots.ts';
+
+/** Fewer errors in a minute, or a smaller share of the requests, are no problem. */
+const ERRORS_MIN = 10;
+const ERROR_SHARE_MIN = 0.05;
+/** The errors of a lost node's tasks leave the counts of the last minute within this time. */
+const ERRORS_OF_LOSS_MS = 2 * 60_000;
+
+/** Returns the problems of a service that is no job. */
+export function serviceProblems(state: ServiceState, context: ProblemContext): Problem[] {
+  const ofTasks = state.service.asleep ? undefined : taskProblemOf(state, context.nowMs);
+  const errors = serverErrorsOf(state, context);
+  const causedBy = errors && (ofTasks?.causedBy ?? ofTasks?.key ?? recentLossOf(state, context.nowMs));
+  return [ofTasks ?? [], errors ? { ...errors, ...(causedBy && { causedBy }) } : []].flat();
+}
+
+function taskProblemOf(state: ServiceState, nowMs: number): Problem | undefined {
+  const slots = doubtfulSlots(state);
+  const [loop] = slots.flatMap((slot) => crashLoopOf(state, slot, nowMs) ?? []);
+  if (loop !== undefined) return crashLoopProblem(state, loop);
+  const vacancies = slots.flatMap((slot) => vacancyOf(state, slot, nowMs) ?? []);
+  const vacancy = vacancies.find(({ causedBy }) => causedBy === undefined) ?? vacancies[0];
+  return vacancy && vacancyProblem(state, vacancy);
+}
+
+function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: CrashLoop): Problem {
+  const { view, service } = state;
+  const { name } = service.spec;
+  return {
+    ...{ key: `tasks/${service.id}`, kind: 'crash-loop', level: 'error' },
+    ...(sinceMs !== undefined && { sinceMs }),
+    subject: serviceSubject(view, service),
+    summary: `service ${name} keeps failing: ${restarts} restarts`,
+    cause: taskText(state, task),
+    next: nextAfterFailure(state, task),
+  };
+}
+
+/** Returns the problem of a service or job that has a slot without a task. */
+export function vacancyProblem(state: ServiceState, { task, sinceMs, causedBy }: Vacancy): Problem {
+  const { view, service } = state;
+  const { name } = service.spec;
+  const { running, desired } = taskCounts(view, view.nodes, service);
+  const end = endedByItself(task) ? '; the restart policy starts no other task' : '';
+  return {
+    ...{ key: `tasks/${service.id}`, kind: 'too-few-tasks', sinceMs },
+    level: running === 0 ? 'error' : 'warning',
+    subject: serviceSubject(view, service),
+    summary: `service ${name} runs ${running} of ${Math.max(desired, running + 1)} tasks`,
+    cause: `${taskText(state, task)}${end}`,
+    next: `shoal service explain ${name}`,
+    ...(causedBy !== undefined && { causedBy }),
+  };
+}
+
+function serverErrorsOf({ view, service }: ServiceState, context: ProblemContext): Problem | undefined {
+  const { requests = 0, serverErrors = 0 } = context.requests?.recentOf(service.id)?.lastMinute ?? {};
+  if (serverErrors < ERRORS_MIN || serverErrors < ERROR_SHARE_MIN * requests) return undefined;
+  const { name } = service.spec;
+  return {
+    ...{ key: `errors/${service.id}`, kind: 'server-errors', level: 'error' },
+    subject: serviceSubject(view, service),
+    summary: `service ${name} fails ${Math.round((100 * serverErrors) / requests)} % of its requests`,
+    cause: `${serverErrors} of ${requests} requests of the last minute got a status from 500, or no whole answer`,
+    next: `shoal logs --since 5m ${name}`,
+  };
+}
+
+/** Returns the key of the problem of a node that has just been lost with a task of the service. */
+function recentLossOf({ view, tasks }: ServiceState, nowMs: number): string | undefined {
+  const lost = tasks.find(({ nodeId, task }) => {
+    if (!isLost({ nodeId }, view.nodes)) return false;
+    const lostMs = (nodeId && view.nodes.get(nodeId)?.status.sinceMs) ?? endedAtMs(task);
+    return nowMs - lostMs < ERRORS_OF_LOSS_MS;
+  });
+  return lost?.nodeId && nodeKey(lost.nodeId);
+}

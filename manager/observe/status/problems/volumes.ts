@@ -1,0 +1,108 @@
+import { humanSize } from '#proto/base/bytes.ts';
+import { projectOfName } from '#proto/types/access/owners.ts';
+import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
+import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
+import { isSplit } from '../../../orchestrator/volumes/sharing.ts';
+import { stateOf } from '../../../volumes/state.ts';
+import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
+
+/** A scheduled backup may wait for another operation. */
+const BACKUP_DELAY_MS_MAX = 3_600_000;
+
+const FOLDERS_NAMED_MAX = 10;
+
+type Fault = Omit<Problem, 'subject'>;
+
+export function volumeProblems(context: ProblemContext, volume: Volume): Problem[] {
+  const { view } = context;
+  const { id: name, data } = volume;
+  const subject: ProblemSubject = { type: 'volume', name, project: projectOfName(view, 'volume', name) };
+  const nodeId = data?.nodeId;
+  const cause = nodeId && view.nodes.get(nodeId)?.status.state === 'down' && { causedBy: nodeKey(nodeId) };
+  const faults = [
+    lossOf(context, volume),
+    splitOf(context, volume),
+    moveFailureOf(context, volume),
+    backupFaultOf(context, volume),
+  ];
+  return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
+}
+
+function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  const { State, Message = '' } = stateOf(view, volume, nowMs);
+  const { id, data, users } = volume;
+  if ((State !== 'node down' && State !== 'missing') || data?.nodeId === undefined) return undefined;
+  const node = nodeNameOf(view.nodes, data.nodeId);
+  const waiting = users.flatMap(
+    ({ isBound, serviceId }) => (isBound && view.services.get(serviceId)?.spec.name) || [],
+  );
+  const loss = State === 'missing' ? `its folder on ${node} is missing` : `its node ${node} is down`;
+  const effect = waiting.length > 0 ? `, so no task of ${waiting.join(', ')} can start` : '';
+  return {
+    ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
+    summary: `volume ${id}: ${loss}${effect}`,
+    cause: Message,
+    next: `shoal volume backups ${id}`,
+  };
+}
+
+function splitOf({ view }: ProblemContext, volume: Volume): Fault | undefined {
+  if (!isSplit(view, volume)) return undefined;
+  const { id, copies } = volume;
+  const folders = copies.flatMap(({ nodeId, folder }) => {
+    const size = folder?.sizeBytes === undefined ? 'not measured yet' : humanSize(folder.sizeBytes);
+    return folder === undefined ? [] : `${nodeNameOf(view.nodes, nodeId)} (${size})`;
+  });
+  const more = folders.length > FOLDERS_NAMED_MAX ? ` and ${folders.length - FOLDERS_NAMED_MAX} more` : '';
+  return {
+    ...{ key: `split/${id}`, kind: 'volume-split', level: 'warning' },
+    summary: `volume ${id} is split: it has folders on ${folders.sort().slice(0, FOLDERS_NAMED_MAX).join(', ')}${more}`,
+    cause:
+      'a task sees only the files of its node, and a backup has at most one folder. If that is intended, give the volume the label shoal.volume.follow=false',
+    next: `shoal volume merge ${id}`,
+  };
+}
+
+function moveFailureOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  const last = outcomeOf(volume, 'move');
+  if (!last?.failures || nowMs - last.endedAtMs > FAILURE_SHOWN_MS) return undefined;
+  return {
+    ...{ key: `move/${volume.id}`, kind: 'move-failed', level: 'warning', sinceMs: last.endedAtMs },
+    summary: `volume ${volume.id}: its move to ${nodeNameOf(view.nodes, last.nodeId)} has failed`,
+    cause: last.error ?? '',
+    next: `shoal volume move ${volume.id}`,
+    ...(last.nodeId &&
+      view.nodes.get(last.nodeId)?.status.state === 'down' && { causedBy: nodeKey(last.nodeId) }),
+  };
+}
+
+function backupFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  const { id, lastBackup, operation } = volume;
+  const good = lastBackup ? `the last good one is of ${timeText(lastBackup.atMs)}` : 'it has none';
+  const fault = { key: `backup/${id}`, level: 'warning', next: `shoal volume backup ${id}` } as const;
+  const last = outcomeOf(volume, 'backup');
+  if (last?.failures) {
+    const summary = `volume ${id}: its backup has failed, and ${good}`;
+    return { ...fault, kind: 'backup-failed', summary, cause: last.error ?? '', sinceMs: last.endedAtMs };
+  }
+  const dueMs = operation?.kind === 'backup' ? undefined : nextBackupAtMs(view, volume);
+  if (dueMs === undefined || nowMs - dueMs <= BACKUP_DELAY_MS_MAX) return undefined;
+  const cause = `it was due at ${timeText(dueMs)}, and waits for ${operation ? `a ${operation.kind}` : 'other backups of its node'}`;
+  const summary = `volume ${id}: its backup is overdue, and ${good}`;
+  return { ...fault, kind: 'backup-overdue', summary, cause, sinceMs: dueMs };
+}
+
+export function managersBackupProblemOf({ view }: ProblemContext): Problem | undefined {
+  const failure = view.cluster?.backup?.failure;
+  if (failure === undefined) return undefined;
+  return {
+    ...{ key: 'managers-backup', kind: 'backup-failed', level: 'warning', sinceMs: failure.atMs },
+    subject: { type: 'cluster', name: 'cluster' },
+    summary: 'the backup of the managers has failed',
+    cause: failure.error,
+    next: 'shoal swarm backup',
+  };
+}

@@ -1,0 +1,101 @@
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import type { SecretOrConfig } from '#proto/types/objects.ts';
+import { type SecretOrConfigSpec, secretsAndConfigsOf, type TaskSpec } from '#proto/types/specs.ts';
+import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
+import type { Change } from '../store/changes.ts';
+import type { StoreView } from '../store/view.ts';
+
+/*
+ * Versions of a secret or config. The current version has the name. The others are called `NAME.1`, `NAME.2`, …, and
+ * references to NAME accept them, too.
+ */
+
+export type SecretOrConfigKind = 'secret' | 'config';
+
+/** The label of a version that is not the current one; its value is the name of the secret or config. */
+export const VERSION_OF = 'shoal.version-of';
+const NAME_CHARS_MAX = 64;
+
+/** Returns the name of which this is a version; undefined for a current version. */
+export function versionOf({ labels }: SecretOrConfigSpec): string | undefined {
+  return labels?.[VERSION_OF];
+}
+
+/** Whether a reference to `name` means this secret or config, also if it is not the current version. */
+export function answersToName(object: SecretOrConfig | undefined, name: string): boolean {
+  return object !== undefined && (object.spec.name === name || versionOf(object.spec) === name);
+}
+
+/** Returns the spec renamed to the first free `NAME.N`. A long name is shortened, because the label has all of it. */
+export function asOtherVersion(
+  spec: SecretOrConfigSpec,
+  isTaken: (name: string) => boolean,
+): SecretOrConfigSpec {
+  for (let number = 1; ; number++) {
+    const suffix = `.${number}`;
+    const name = spec.name.slice(0, NAME_CHARS_MAX - suffix.length) + suffix;
+    if (!isTaken(name)) return { ...spec, name, labels: { ...spec.labels, [VERSION_OF]: spec.name } };
+  }
+}
+
+/** Returns the spec with the name of which it is a version. */
+export function asCurrentVersion(spec: SecretOrConfigSpec): SecretOrConfigSpec {
+  const { [VERSION_OF]: name = spec.name, ...labels } = spec.labels ?? {};
+  return { ...spec, name, labels };
+}
+
+export function putSecretOrConfig(
+  kind: SecretOrConfigKind,
+  id: SecretOrConfigId,
+  spec: SecretOrConfigSpec,
+): Change {
+  return kind === 'secret'
+    ? { kind: 'putSecret', secret: { id, spec } }
+    : { kind: 'putConfig', config: { id, spec } };
+}
+
+export function secretAndConfigIdsOf({ container }: TaskSpec): SecretOrConfigId[] {
+  return secretsAndConfigsOf(container).map(({ id }) => id);
+}
+
+/** Returns the secrets and configs that the deployments, the services or their active tasks use. */
+export function idsInUse(view: StoreView, deployments: Iterable<Deployment>): Set<SecretOrConfigId> {
+  const ids = new Set<SecretOrConfigId>();
+  const add = (task: TaskSpec): void => {
+    for (const id of secretAndConfigIdsOf(task)) ids.add(id);
+  };
+  for (const { spec, status } of deployments) {
+    for (const id of [...spec.secrets, ...spec.configs]) ids.add(id);
+    for (const { task } of [...spec.services, ...status.changed.flatMap(({ before }) => before ?? [])])
+      add(task);
+  }
+  for (const { spec, pendingDelete } of view.services.all()) if (!pendingDelete) add(spec.task);
+  for (const { serviceId, specVersion } of view.tasks.revisions()) {
+    const task = view.revision(serviceId, specVersion)?.task;
+    if (task === undefined || secretAndConfigIdsOf(task).every((id) => ids.has(id))) continue;
+    // A task that is asked to stop has its files already, or never starts.
+    const isActive = view.tasks
+      .lazyByService(serviceId)
+      .some((each) => each.specVersion === specVersion && !isAskedToStop(each) && !isTerminal(each.state));
+    if (isActive) add(task);
+  }
+  return ids;
+}
+
+/** Returns the secrets and configs that a rollback of a service needs: those of its previous and its last stable spec. */
+export function idsForRollbacks(view: StoreView): Set<SecretOrConfigId> {
+  const tasks = [...view.services.all()]
+    .filter(({ pendingDelete }) => !pendingDelete)
+    .flatMap(({ id, previousSpec, update }) => [
+      previousSpec?.task,
+      view.revision(id, update?.stableVersion ?? 0)?.task,
+    ]);
+  return new Set(tasks.flatMap((task) => (task === undefined ? [] : secretAndConfigIdsOf(task))));
+}
+
+/** Returns one version for each name. A rollback can restore several, because a rotation leaves jobs with the old one. */
+export function newestVersions(objects: readonly SecretOrConfig[]): SecretOrConfig[] {
+  const oldestFirst = objects.toSorted((a, b) => a.createdAtMs - b.createdAtMs);
+  return [...new Map(oldestFirst.map((each) => [versionOf(each.spec) ?? each.spec.name, each])).values()];
+}

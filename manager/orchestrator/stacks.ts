@@ -1,0 +1,46 @@
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { ReadonlyTables } from '../store/view.ts';
+
+/** A rollback can restore this many successful deployments of a stack with their secrets, configs and images. */
+const GOOD_KEPT = 3;
+
+/** Returns the name of an object's stack; undefined if it belongs to none. */
+export function stackOf({ spec }: { readonly spec: { readonly labels?: LabelMap } }): string | undefined {
+  return spec.labels?.[STACK_LABEL];
+}
+
+/** Returns the services of a stack that are not being removed, in order of name. */
+export function servicesOfStack({ services }: Pick<ReadonlyTables, 'services'>, stack: string): Service[] {
+  return services.byPrefix(`${stack}_`).filter((service) => stackOf(service) === stack);
+}
+
+/** Returns the services of a stack that a deployment removes, because it does not name them. */
+export function leavingServices(
+  view: ReadonlyTables,
+  { stack, spec }: Pick<Deployment, 'stack' | 'spec'>,
+): Service[] {
+  const wanted = new Set([...spec.services.map(({ name }) => name), ...(spec.inactive ?? [])]);
+  return spec.keepsOthers
+    ? []
+    : servicesOfStack(view, stack).filter((service) => !wanted.has(service.spec.name));
+}
+
+/** Whether an unfinished deployment has changed the service. */
+export function isBeingDeployed({ deployments }: ReadonlyTables, service: Service): boolean {
+  const stack = deployments.unfinished.size === 0 ? undefined : stackOf(service);
+  const unfinished = stack === undefined ? [] : deployments.unfinishedOf(stack);
+  return unfinished.some(({ status }) => status.changed.some(({ serviceId }) => serviceId === service.id));
+}
+
+/**
+ * Returns the deployments of a stack whose secrets, configs and images must be kept, oldest first: the last successful ones
+ * while the stack has services, and all unfinished ones.
+ */
+export function keptDeployments(view: ReadonlyTables, stack: string): Deployment[] {
+  const good = view.deployments.byStack(stack).filter(({ status }) => status.result === 'succeeded');
+  const restorable = servicesOfStack(view, stack).length > 0 ? good.slice(-GOOD_KEPT) : [];
+  return [...restorable, ...view.deployments.unfinishedOf(stack)];
+}

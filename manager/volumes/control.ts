@@ -1,0 +1,118 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { Mutex } from '#proto/base/mutex.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { findNode } from '../control/lookup.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
+import { beginRemove } from '../orchestrator/volumes/operations/remove.ts';
+import {
+  beginBackup,
+  beginMove,
+  beginReset,
+  beginRestore,
+  cancelOperation,
+  type Started,
+} from '../orchestrator/volumes/operations/requests.ts';
+import type { Expectation } from '../store/changes.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
+import type { Store, StoreView } from '../store/view.ts';
+import { type NodeReport, planReport } from './reports.ts';
+
+export interface VolumesModules {
+  readonly store: Pick<Store, 'view' | 'update'>;
+  readonly mutex: Mutex;
+  readonly clock: Pick<Clock, 'wallMs'>;
+}
+
+/** A user's request with a node by its name, its id or the start of its id. */
+type OnNode<More> = { readonly node?: string | undefined } & {
+  readonly [Key in keyof More]?: More[Key] | undefined;
+};
+
+/** A node sends one report at a time. */
+const REPORTS_WAITING_MAX = 2_000;
+
+/**
+ * Begins operations on volumes, which the leader then continues, and stores what nodes report. Requests throw NOT_FOUND for an
+ * unknown volume or node, and FAILED_PRECONDITION with the remedy if they are refused.
+ */
+export class Volumes {
+  readonly #modules: VolumesModules;
+  /** Many nodes report the same name at once, and would fail each other's expectations. Users do not wait for this mutex. */
+  readonly #reporting: Mutex;
+
+  constructor(modules: VolumesModules, reporting = new Mutex({ callsMax: REPORTS_WAITING_MAX })) {
+    this.#modules = modules;
+    this.#reporting = reporting;
+  }
+
+  /** Returns the same operations on the store of one request. */
+  through(store: VolumesModules['store']): Volumes {
+    return new Volumes({ ...this.#modules, store }, this.#reporting);
+  }
+
+  async move(name: string, request: OnNode<{ bytesPerSecondMax: number }> = {}): Promise<Started> {
+    const usage = await countedUsage(this.#modules.store.view());
+    return this.#write((view, nowMs) => beginMove(view, name, withNodeId(view, request), { nowMs, usage }));
+  }
+
+  backUp(name: string): Promise<Started> {
+    return this.#write((view, nowMs) => beginBackup(view, name, { nowMs }));
+  }
+
+  async restore(name: string, request: OnNode<{ backupId: string; as: string }> = {}): Promise<Started> {
+    const usage = await countedUsage(this.#modules.store.view());
+    return this.#write((view, nowMs) =>
+      beginRestore(view, name, withNodeId(view, request), { nowMs, usage }),
+    );
+  }
+
+  async reset(name: string, request: OnNode<object> = {}): Promise<Started> {
+    const usage = await countedUsage(this.#modules.store.view());
+    return this.#write((view, nowMs) => beginReset(view, name, withNodeId(view, request), { nowMs, usage }));
+  }
+
+  remove(name: string, request: OnNode<{ force: boolean }> = {}): Promise<Started> {
+    return this.#write((view, nowMs) => {
+      // A copy may be on a node that has left the swarm, and is then listed with the node's id.
+      const nodeId = view.volumes.get(name)?.copies.find((copy) => copy.nodeId === request.node)?.nodeId;
+      return beginRemove(view, name, nodeId ? { ...request, nodeId } : withNodeId(view, request), { nowMs });
+    });
+  }
+
+  cancel(name: string): Promise<Started> {
+    return this.#write((view, nowMs) => cancelOperation(view, name, { nowMs }));
+  }
+
+  /** Replaces the copies of a node, and its progress with operations. */
+  report(report: NodeReport): Promise<void> {
+    const { store, clock } = this.#modules;
+    return this.#reporting.run(() =>
+      retryOutOfSequence(async () => {
+        const update = planReport(store.view(), report, clock.wallMs());
+        if (update.changes.length > 0) await store.update(update);
+      }),
+    );
+  }
+
+  #write(plan: (view: StoreView, nowMs: number) => Started): Promise<Started> {
+    const { store, mutex, clock } = this.#modules;
+    return mutex.run(() =>
+      retryOutOfSequence(async () => {
+        const view = store.view();
+        const started = plan(view, Math.floor(clock.wallMs()));
+        const expects = started.changes.map(({ volume: { id } }): Expectation => {
+          return { table: 'volume', id, version: view.volumes.get(id)?.version ?? 0 };
+        });
+        await store.update({ expects, changes: started.changes });
+        return started;
+      }),
+    );
+  }
+}
+
+function withNodeId<Request extends OnNode<object>>(
+  view: StoreView,
+  request: Request,
+): Request & { readonly nodeId: NodeId | undefined } {
+  return { ...request, nodeId: request.node === undefined ? undefined : findNode(view, request.node).id };
+}

@@ -1,0 +1,67 @@
+import { ShoalError } from '#proto/base/errors.ts';
+import { reportedVolume, repositoryAccess } from '#proto/convert/volume.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
+import { type Route, route } from '#proto/http/router.ts';
+import { emptyReply } from '#proto/http/types.ts';
+import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { repositoryOfVolume } from '#proto/types/volumes/repository.ts';
+import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
+import { changeOnLeader } from '../api/leader-change.ts';
+import { type ClusterApiModules, requireManager } from '../api/manager.ts';
+import { refuseUnreadable } from '../store/releases.ts';
+import type { StoreView } from '../store/view.ts';
+import { boundedReport, type NodeReport, planReport } from './reports.ts';
+import type { VolumeManager } from './routes.ts';
+
+/* Nodes report their volumes through any manager, which forwards a report to the leader if it changes something. */
+
+type Modules = Pick<ClusterApiModules<VolumeManager>, 'manager' | 'clock' | 'permits'>;
+
+/** Returns the RPC service for nodes. A node speaks only for itself. */
+export function volumeService(modules: Modules): Implementation<'Volumes'> {
+  const api = { routes: volumeCallRoutes(handlersOf(modules)), permits: modules.permits };
+  return {
+    async report(request, call) {
+      const volumes = boundedReport(request.volumes.map((each) => reportedVolume.fromWire(each)));
+      const manager = requireManager(modules);
+      const view = await freshView(manager, modules.clock, call.signal);
+      const body: NodeReport = { nodeId: memberOf(view, call), volumes };
+      const atMs = modules.clock.wallMs();
+      const { changes } = planReport(view, body, atMs);
+      if (changes.length === 0) return {};
+      // A leader of an older release would only answer "page not found".
+      refuseUnreadable({ changes, atMs }, view, manager.nodeId);
+      // This manager has authenticated the node, and makes the change with its own rights.
+      await changeOnLeader(api, { caller: ADMINISTRATOR, method: 'POST', target: '/volume-reports', body });
+      return {};
+    },
+    async repository({ volume }, call) {
+      const view = await freshView(requireManager(modules), modules.clock, call.signal);
+      return repositoryAccess.toWire(repositoryFor(view, memberOf(view, call), volume));
+    },
+  };
+}
+
+/** Returns the route for reports that other managers forward. Each names the node that sent it. */
+export function volumeCallRoutes({ writes }: Handlers<VolumeManager>): Route[] {
+  const report = writes(async ({ control }, request) => {
+    await control.volumes.report(await request.json<NodeReport>());
+    return emptyReply();
+  });
+  return [route('POST /volume-reports', 'administer', report)];
+}
+
+function memberOf({ nodes }: StoreView, { peer }: CallInfo): NodeId {
+  if (peer === undefined) throw new ShoalError('UNAUTHENTICATED', 'calls about volumes need a certificate');
+  if (nodes.get(peer.nodeId) !== undefined) return peer.nodeId;
+  throw new ShoalError('FORBIDDEN', `node ${peer.nodeId} is not part of the swarm`);
+}
+
+function repositoryFor(view: StoreView, nodeId: NodeId, name: string): RepositoryAccess {
+  const operation = view.volumes.get(name)?.operation;
+  if (operation?.nodeId === nodeId && (operation.kind === 'backup' || operation.kind === 'restore'))
+    return repositoryOfVolume(view, name);
+  throw new ShoalError('FORBIDDEN', `node ${nodeId} runs no backup or restore of volume ${name}`);
+}

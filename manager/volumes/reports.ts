@@ -1,0 +1,170 @@
+import { invalid } from '#proto/base/errors.ts';
+import { LIMITS } from '#proto/base/limits.ts';
+import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import { put, type VolumeRow, withdrawn, withStatus } from '../orchestrator/volumes/operations/operation.ts';
+import { withoutData } from '../orchestrator/volumes/operations/remove.ts';
+import type { Update } from '../store/changes.ts';
+import { compareTexts } from '../store/tree.ts';
+import { withoutStoredFields } from '../store/unstored.ts';
+import type { StoreView } from '../store/view.ts';
+
+/* Turns a node's report of its volumes into a transaction. Pure. */
+
+/** The names that nodes accept for a volume, up to the length of a file name. */
+const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;
+
+/*
+ * A row has a copy for every node of a global service, and must fit into one log entry. These limits keep it there with
+ * 1,000 nodes.
+ */
+const LABELLED_COPIES_MAX = 32;
+const LABELS_CHARS_MAX = 4_096;
+const ASIDES_MAX = 16;
+const UID_CHARS_MAX = 128;
+const TEXT_CHARS_MAX = 2_048;
+
+/** A size that differs from the stored one by less than this share, or these bytes, causes no write. */
+const SIZE_SHARE_MIN = 0.05;
+const SIZE_BYTES_MIN = 64 * 1024;
+
+/** Returns a report with texts and lists cut to their limits. Throws INVALID_ARGUMENT if it has too many names. */
+export function boundedReport(volumes: readonly ReportedVolume[]): ReportedVolume[] {
+  if (volumes.length > LIMITS.volumesPerNodeMax)
+    throw invalid(`the report has ${volumes.length} volumes, expected at most ${LIMITS.volumesPerNodeMax}`);
+  // One folder with an impossible name must not keep the other volumes of its node from working.
+  return volumes
+    .filter(({ name }) => VOLUME_NAME.test(name))
+    .map(({ folder, asides, status, ...rest }) => ({
+      ...rest,
+      ...(folder && { folder: boundedFolder(folder) }),
+      asides: asides.slice(-ASIDES_MAX).map((aside) => ({ ...aside, path: cut(aside.path) })),
+      ...(status && { status: boundedStatus(status) }),
+    }));
+}
+
+function boundedFolder({ stamp, labels, ...rest }: VolumeFolder): VolumeFolder {
+  return {
+    ...rest,
+    ...(stamp && stamp.uid.length <= UID_CHARS_MAX && { stamp }),
+    ...(labels && JSON.stringify(labels).length <= LABELS_CHARS_MAX && { labels }),
+  };
+}
+
+function boundedStatus({ error, backup, ...rest }: OperationStatus): OperationStatus {
+  return {
+    ...rest,
+    ...(error !== undefined && { error: cut(error) }),
+    ...(backup && { backup: boundedBackup(backup) }),
+  };
+}
+
+function boundedBackup({ id, repository, warning, ...rest }: VolumeBackup): VolumeBackup {
+  return {
+    ...rest,
+    id: cut(id),
+    ...(repository !== undefined && { repository: cut(repository) }),
+    ...(warning !== undefined && { warning: cut(warning) }),
+  };
+}
+
+function cut(text: string): string {
+  return text.slice(0, TEXT_CHARS_MAX).toWellFormed();
+}
+
+/** All volumes of one node. */
+export interface NodeReport {
+  readonly nodeId: NodeId;
+  readonly volumes: readonly ReportedVolume[];
+}
+
+/** Returns the transaction that replaces what the store knows of a node's volumes. It has no changes if nothing differs. */
+export function planReport(view: StoreView, { nodeId, volumes }: NodeReport, nowMs: number): Update {
+  const reports = new Map(view.volumes.byNode(nodeId).map(({ id }) => [id, nothingUnder(id)]));
+  for (const report of volumes) reports.set(report.name, report);
+  const wasRestored = (view.cluster?.epoch ?? FIRST_EPOCH) > FIRST_EPOCH;
+  const changed = [...reports.values()].flatMap((report) => {
+    const stored = view.volumes.get(report.name);
+    const before = stored ? withoutStoredFields(stored) : emptyRow(report.name);
+    const row = reportedRow(before, { ...report, nodeId, nowMs: Math.floor(nowMs), wasRestored });
+    return sameValue(before, row) ? [] : { row, version: stored?.version ?? 0 };
+  });
+  return {
+    expects: changed.map(({ row, version }) => ({ table: 'volume', id: row.id, version })),
+    changes: changed.map(({ row }) => put(row)),
+  };
+}
+
+function nothingUnder(name: string): ReportedVolume {
+  return { name, asides: [] };
+}
+
+function emptyRow(id: string): VolumeRow {
+  return { id, users: [], copies: [], outcomes: [] };
+}
+
+interface Received extends ReportedVolume {
+  readonly nodeId: NodeId;
+  readonly nowMs: number;
+  /** The managers have continued from a backup, or by force. */
+  readonly wasRestored: boolean;
+}
+
+function reportedRow(row: VolumeRow, report: Received): VolumeRow {
+  const others = row.copies.filter(({ nodeId }) => nodeId !== report.nodeId);
+  const copies = [...others, ...copyOf(row, report)].sort((a, b) => compareTexts(a.nodeId, b.nodeId));
+  return withoutRemovedData(withOwnStatus({ ...row, copies }, report), report);
+}
+
+function copyOf(row: VolumeRow, { nodeId, folder, asides, wasRestored }: Received): VolumeCopy[] {
+  if (folder === undefined) return asides.length === 0 ? [] : [{ nodeId, asides }];
+  const stored = row.copies.find((copy) => copy.nodeId === nodeId)?.folder;
+  const { stamp, labels, sizeBytes: _measured, ...rest } = folder;
+  const sizeBytes = settledSize(stored, folder);
+  const labelled = row.copies.filter((copy) => copy.nodeId !== nodeId && copy.folder?.labels);
+  const accepted = {
+    ...rest,
+    ...(stamp && (wasRestored || !claimsData(row, nodeId, folder)) && { stamp }),
+    ...(sizeBytes !== undefined && { sizeBytes }),
+    ...(labels && labelled.length < LABELLED_COPIES_MAX && { labels }),
+  };
+  return [{ nodeId, folder: accepted, asides }];
+}
+
+/**
+ * Whether a node reports a generation that the managers have not given to it. The leader would follow that folder. Only managers
+ * that have lost their last writes, by a restore or a forced new cluster, can have forgotten a generation.
+ */
+function claimsData({ data, operation }: VolumeRow, nodeId: NodeId, { stamp }: VolumeFolder): boolean {
+  if (data === undefined || stamp?.uid !== data.stamp.uid) return false;
+  return stamp.generation > data.stamp.generation && nodeId !== data.nodeId && nodeId !== operation?.nodeId;
+}
+
+/** Keeps the stored size of the same folder until it is measured again and has changed noticeably. */
+function settledSize(
+  stored: VolumeFolder | undefined,
+  { stamp, sizeBytes }: VolumeFolder,
+): number | undefined {
+  // The first files count however small they are: a folder with files must not be shown as empty.
+  if (stored?.sizeBytes === 0 && sizeBytes) return sizeBytes;
+  if (stored?.sizeBytes === undefined || !sameValue(stored.stamp, stamp)) return sizeBytes;
+  const toleranceBytes = Math.max(SIZE_BYTES_MIN, stored.sizeBytes * SIZE_SHARE_MIN);
+  const isChanged = sizeBytes !== undefined && Math.abs(sizeBytes - stored.sizeBytes) >= toleranceBytes;
+  return isChanged ? sizeBytes : stored.sizeBytes;
+}
+
+function withOwnStatus(row: VolumeRow, { nodeId, status, nowMs }: Received): VolumeRow {
+  const { operation } = row;
+  if (status === undefined || operation?.nodeId !== nodeId) return row;
+  return { ...row, operation: withStatus(operation, status, nowMs) };
+}
+
+function withoutRemovedData(row: VolumeRow, { nodeId, removed, nowMs }: Received): VolumeRow {
+  const { data, operation } = row;
+  if (data?.nodeId !== nodeId || !isSameStamp(data.stamp, removed)) return row;
+  const needsData = operation?.kind === 'move' || operation?.kind === 'backup';
+  return withoutData(needsData ? withdrawn(row, 'the volume was removed on its node', nowMs) : row);
+}

@@ -1,0 +1,116 @@
+import { implement } from '#proto/api/routes.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { invalid } from '#proto/base/errors.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
+import type { Handlers } from '../api/handlers.ts';
+import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
+import { nodeNameOf } from '../orchestrator/slots.ts';
+import { findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
+import type { StoreView } from '../store/view.ts';
+import type { Volumes } from './control.ts';
+import { mergeFolders } from './merge.ts';
+import { volumeViews } from './view.ts';
+
+export type VolumeManager = ManagerApiModules & { readonly control: { readonly volumes: Volumes } };
+
+/** Returns the routes for the volumes of the whole cluster. */
+export function volumeRoutes(
+  handlers: Handlers<VolumeManager>,
+  { clock }: Pick<ClusterApiModules<VolumeManager>, 'clock'>,
+): Route[] {
+  const { reads } = handlers;
+  return [
+    implement(
+      'GET /shoal/volumes',
+      reads(async (view) => json(await volumeViews(view, [...view.volumes.all()], clock.wallMs()))),
+    ),
+    implement(
+      'GET /shoal/volumes/{name}',
+      reads(async (view, { ref }) => {
+        const [only] = await volumeViews(view, [findVolume(view, ref)], clock.wallMs());
+        return json(only as VolumeView);
+      }),
+    ),
+    implement(
+      'POST /shoal/volumes/{name}/merge',
+      reads(async (view, request, { dialer }) => json(await mergeFolders(view, request, { dialer, clock }))),
+    ),
+    ...operationRoutes(handlers),
+  ];
+}
+
+type Begin = (volumes: Volumes, request: ApiRequest) => Promise<Started>;
+
+function operationRoutes({ writes }: Handlers<VolumeManager>): Route[] {
+  const begins = (begin: Begin) =>
+    writes(async ({ control, store }, request) => {
+      const started = await begin(control.volumes, request);
+      return json(startedView(store.view(), started, request.ref));
+    });
+  return [
+    implement('POST /shoal/volumes/{name}/move', begins(move)),
+    implement(
+      'POST /shoal/volumes/{name}/backup',
+      begins((volumes, { ref }) => volumes.backUp(ref)),
+    ),
+    implement('POST /shoal/volumes/{name}/restore', begins(restore)),
+    implement(
+      'POST /shoal/volumes/{name}/reset',
+      begins((volumes, request) => volumes.reset(request.ref, nodeQuery(request))),
+    ),
+    implement(
+      'POST /shoal/volumes/{name}/cancel',
+      begins((volumes, { ref }) => volumes.cancel(ref)),
+    ),
+    implement('DELETE /shoal/volumes/{name}', begins(remove)),
+  ];
+}
+
+function move(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  const rate = textQuery(request, 'rate');
+  const bytesPerSecondMax = rate === undefined ? undefined : BYTE_RATE.parse(rate);
+  if (rate !== undefined && bytesPerSecondMax === undefined)
+    throw invalid(`invalid rate ${JSON.stringify(rate)}: expected ${BYTE_RATE.expected}`);
+  return volumes.move(request.ref, { ...nodeQuery(request), bytesPerSecondMax });
+}
+
+/** restic accepts any start of a snapshot's id. */
+const BACKUP_ID = /^[0-9a-f]{4,64}$/;
+
+function restore(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  const backupId = textQuery(request, 'backup');
+  if (backupId !== undefined && !BACKUP_ID.test(backupId))
+    throw invalid(
+      `invalid backup ${JSON.stringify(backupId)}: expected an id that "shoal volume backups ${request.ref}" lists`,
+    );
+  return volumes.restore(request.ref, { ...nodeQuery(request), backupId, as: textQuery(request, 'as') });
+}
+
+function remove(volumes: Volumes, request: ApiRequest): Promise<Started> {
+  return volumes.remove(request.ref, { ...nodeQuery(request), force: boolQuery(request.query, 'force') });
+}
+
+function nodeQuery(request: ApiRequest): { readonly node: string | undefined } {
+  return { node: textQuery(request, 'node') };
+}
+
+/** An empty value is refused: an unset variable in a script must not turn `?as=` into a restore over the live data. */
+function textQuery({ query }: ApiRequest, name: string): string | undefined {
+  const text = query.get(name) ?? undefined;
+  if (text === '') throw invalid(`${name} is empty: give it a value, or leave it out`);
+  return text;
+}
+
+function startedView(view: StoreView, { operationId, nodeId, changes }: Started, name: string): StartedView {
+  const rows = changes.map(({ volume }) => volume);
+  // The named volume takes no part in a restore under another name, or in a move of others to its node.
+  const own = rows.find(({ id }) => id === name) ?? rows[0];
+  const isDone = own?.operation === undefined && own?.outcomes.at(-1)?.kind === 'remove';
+  return {
+    Volume: own?.id ?? name,
+    ...(!isDone && { OperationID: operationId, Node: nodeNameOf(view.nodes, nodeId) }),
+    Together: rows.filter((row) => row !== own).map(({ id }) => id),
+  };
+}

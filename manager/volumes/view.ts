@@ -1,0 +1,157 @@
+import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from '#proto/api/volumes.ts';
+import { withSwarmDefaults } from '#proto/types/settings/read.ts';
+import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
+import type {
+  AsideFolder,
+  Volume,
+  VolumeBackup,
+  VolumeCopy,
+  VolumeData,
+  VolumeOperation,
+  VolumeOutcome,
+} from '#proto/types/volumes/volume.ts';
+import { timestamp } from '../api/convert/time.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
+import { nodeNameOf } from '../orchestrator/slots.ts';
+import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
+import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
+import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
+import type { StoreView } from '../store/view.ts';
+import { stateOf } from './state.ts';
+
+/** Returns volumes as the API shows them. */
+export async function volumeViews(
+  view: StoreView,
+  volumes: readonly Volume[],
+  nowMs: number,
+): Promise<VolumeView[]> {
+  const waiting = new Set(volumes.filter((volume) => awaitsRelocation(view, volume)));
+  // Counting reads every task of the cluster, and is needed only to find a node for a volume that has to leave its own.
+  const usage = waiting.size > 0 ? await countedUsage(view) : undefined;
+  return volumes.map((volume) => {
+    const obstacle = usage && waiting.has(volume) ? obstacleOf(view, volume, { nowMs, usage }) : undefined;
+    return { ...volumeView(view, volume, nowMs), ...(obstacle && { CannotMove: obstacle.reason }) };
+  });
+}
+
+function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
+  const nextBackupMs = nextBackupAtMs(view, volume);
+  const { id, labels = {}, data, operation, outcomes, lastBackup, copies } = volume;
+  return {
+    Name: id,
+    ...stateOf(view, volume, nowMs),
+    Followed: data !== undefined,
+    Adopted: data?.isAdopted ?? false,
+    ...(data && dataView(view, volume, data)),
+    Users: userViews(view, volume),
+    Labels: labels,
+    Settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
+    ...(operation && { Operation: operationView(view, operation) }),
+    Outcomes: outcomes.map((outcome) => outcomeView(view, outcome)),
+    ...(lastBackup && { LastBackup: backupView(lastBackup) }),
+    ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
+    Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
+    CreatedAt: timestamp(volume.createdAtMs),
+  };
+}
+
+function userViews(view: StoreView, volume: Volume): VolumeUserView[] {
+  const { id, users, data } = volume;
+  const ownFolders = ownFoldersOf(view, volume);
+  return users.map(({ serviceId, isBound, slot }) => {
+    const name = view.services.get(serviceId)?.spec.name ?? serviceId;
+    const own = ownFolders.find(({ serviceName }) => serviceName === name);
+    const node = own && nodeNameOf(view.nodes, own.nodeId);
+    return {
+      Service: name,
+      ServiceID: serviceId,
+      Bound: isBound && data !== undefined,
+      ...(slot !== undefined && { Slot: slot }),
+      ...(node && {
+        Warning: `service ${name} has other data under the name ${id} on ${node}, which does not follow its task and gets no backup. Stop the service, copy that folder into a volume of another name on ${node}, and mount that one`,
+      }),
+    };
+  });
+}
+
+function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {
+  const { nodeId, stamp } = data;
+  const sizeBytes = dataFolderOf(volume)?.sizeBytes;
+  return {
+    ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
+    Generation: stamp.generation,
+    ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+    OnNodeLoss: nodeLossPolicyOf(view, volume).action,
+  };
+}
+
+function operationView(view: StoreView, operation: VolumeOperation): OperationView {
+  const { status, bytesPerSecondMax } = operation;
+  return {
+    ID: operation.id,
+    Kind: operation.kind,
+    Step: operation.step,
+    Node: nodeNameOf(view.nodes, operation.nodeId),
+    Reason: operation.reason,
+    StartedAt: timestamp(operation.startedAtMs),
+    StepStartedAt: timestamp(operation.stepAtMs),
+    CopiedBytes: status?.copiedBytes ?? 0,
+    TotalBytes: status?.totalBytes ?? 0,
+    ...(bytesPerSecondMax !== undefined && { BytesPerSecondMax: bytesPerSecondMax }),
+  };
+}
+
+function outcomeView(view: StoreView, outcome: VolumeOutcome): OutcomeView {
+  return {
+    ID: outcome.id,
+    Kind: outcome.kind,
+    Node: nodeNameOf(view.nodes, outcome.nodeId),
+    StartedAt: timestamp(outcome.startedAtMs),
+    EndedAt: timestamp(outcome.endedAtMs),
+    ...(outcome.error !== undefined && { Error: outcome.error }),
+    Failures: outcome.failures,
+  };
+}
+
+function backupView({ id, atMs, sizeBytes, warning }: VolumeBackup): NonNullable<VolumeView['LastBackup']> {
+  return {
+    ID: id,
+    At: timestamp(atMs),
+    SizeBytes: sizeBytes,
+    ...(warning !== undefined && { Warning: warning }),
+  };
+}
+
+function copyViews(
+  view: StoreView,
+  { data, users }: Volume,
+  { nodeId, folder, asides }: VolumeCopy,
+): CopyView[] {
+  const Node = nodeNameOf(view.nodes, nodeId);
+  const others = asides.map((aside) => asideView(Node, aside));
+  const isData =
+    data?.nodeId === nodeId && (data.state === 'found' || isSameStamp(data.stamp, folder?.stamp));
+  if (folder === undefined || isData) return others;
+  const services = view.tasks.servicesOn(nodeId);
+  const isUsed =
+    data?.nodeId !== nodeId && users.some((user) => !user.isBound && services.has(user.serviceId));
+  const own: CopyView = {
+    Kind: data === undefined || isUsed ? 'local' : 'stray',
+    Node,
+    ...(folder.stamp && { Generation: folder.stamp.generation }),
+    ...(folder.sizeBytes !== undefined && { SizeBytes: folder.sizeBytes }),
+  };
+  return [own, ...others];
+}
+
+function asideView(Node: string, { path, generation, sinceMs, untilMs }: AsideFolder): CopyView {
+  return {
+    Kind: 'aside',
+    Node,
+    ...(generation > 0 && { Generation: generation }),
+    Path: path,
+    Since: timestamp(sinceMs),
+    ...(untilMs !== undefined && { Until: timestamp(untilMs) }),
+  };
+}

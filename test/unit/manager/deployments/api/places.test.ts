@@ -1,0 +1,319 @@
+import test from 'ava';
+import { planLines } from '#manager/api/plans/plan-lines.ts';
+import { decodeStackRequest } from '#manager/deployments/api/request.ts';
+import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
+import type { PreparedStack } from '#manager/deployments/control/prepare.ts';
+import { formatProblem } from '#manager/deployments/control/problems.ts';
+import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
+import type { PlanView } from '#proto/api/plans.ts';
+import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { engineVersionOf } from '#proto/types/version.ts';
+import { type HostPathContent, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { node, SELF } from '../../api/lab.ts';
+import { StackLab, service, volume } from './stack-lab.ts';
+
+const UPLOADS = volume('shop_uploads', 'shop');
+const THREE = { Mode: { Replicated: { Replicas: 3 } } };
+
+async function openLab(): Promise<StackLab> {
+  const lab = await StackLab.open();
+  lab.store.write([node('w1'), node('w2')]);
+  return lab;
+}
+
+function bind(Source: string, ReadOnly = false): object {
+  return { Type: 'bind', Source, Target: '/data', ReadOnly };
+}
+
+function user(
+  name: string,
+  mount: object,
+  { on, ...more }: { on?: string; [field: string]: unknown } = {},
+): NamedJson {
+  const task = on ? { Placement: { Constraints: [`node.hostname==${on}`] } } : {};
+  return service(name, { container: { Mounts: [mount] }, task, ...more });
+}
+
+/** Returns `NODE TASK` for each running task. */
+function running({ view }: StackLab): string[] {
+  const tasks = [...view.tasks.all()].filter(({ status }) => status.state === TaskState.Running);
+  return tasks.map(({ nodeId, id }) => `${nodeId} ${id}`).sort();
+}
+
+function nodesOf(lab: StackLab): string[] {
+  return running(lab).map((task) => task.split(' ')[0] ?? '');
+}
+
+/** Prepares a deployment as if nodes had given these answers. */
+function surveyed(
+  lab: StackLab,
+  request: DeploymentRequest,
+  answers: Record<string, Partial<NodeSurvey>>,
+): PreparedStack {
+  const nodes = [SELF, 'w1', 'w2'].map((id) => ({
+    ...{ nodeId: id as NodeId, containers: [], volumes: new Map(), paths: new Map() },
+    ...answers[id],
+  }));
+  const survey = { nodes, isConfined: false };
+  return lab.api.manager.control.deployments.prepare({ ...decodeStackRequest('shop', request), survey });
+}
+
+function having(path: string, content: HostPathContent): Partial<NodeSurvey> {
+  return { paths: new Map([[path, content]]) };
+}
+
+function tiesOf({ spec }: PreparedStack): (string | undefined)[] {
+  return spec.services.map(tiedNodeOf);
+}
+
+test('places: the users of a volume run on one node, and the plan says so', async (t) => {
+  await using lab = await openLab();
+  const stack = { Services: [user('web', UPLOADS, THREE), user('worker', UPLOADS, { on: 'w2' })] };
+  const { Places, Problems } = await lab.plan(stack);
+  t.deepEqual(Problems, []);
+  t.regex(
+    String(Places),
+    /^volume shop_uploads: all tasks of web, worker share it.*shoal.volume.follow=false$/,
+  );
+  await lab.deploy(stack);
+  t.deepEqual(nodesOf(lab), ['w2', 'w2', 'w2', 'w2']);
+  t.true((await lab.plan(stack)).Unchanged);
+});
+
+test('places: the plan names the setting that keeps a folder on each node', async (t) => {
+  await using lab = await openLab();
+  const unfollowed = { ...UPLOADS, VolumeOptions: { Labels: { 'shoal.volume.follow': 'false' } } };
+  for (const [reason, spec] of [
+    ['the mode global', user('web', UPLOADS, { Mode: { Global: {} } })],
+    ['max_replicas_per_node', user('web', UPLOADS, { ...THREE, task: { Placement: { MaxReplicas: 1 } } })],
+    ['shoal.volume.follow=false', user('web', unfollowed, THREE)],
+    [
+      'shoal.volume.shared=false',
+      user('web', UPLOADS, { ...THREE, Labels: { 'shoal.volume.shared': 'false' } }),
+    ],
+  ] as const) {
+    const { Places, Services } = await lab.plan({ Services: [spec] });
+    t.regex(String(Places), new RegExp(`each node has its own folder.*because of ${reason}$`));
+    t.is(new Set(Services[0]?.Tasks.map(({ To }) => To)).size, 3, reason);
+  }
+});
+
+test('places: users of one volume whose constraints contradict each other are refused', async (t) => {
+  await using lab = await openLab();
+  const Services = [user('web', UPLOADS, { on: 'w1' }), user('worker', UPLOADS, { on: 'w2' })];
+  t.regex(
+    (await lab.problems({ Services }))[0] ?? '',
+    /none suits web \(node.hostname==w1\) and worker \(node.hostname==w2\)/,
+  );
+});
+
+test('places: the unchanged files of a stack of 0.4.0 replace no task, wherever its tasks run', async (t) => {
+  await using lab = await openLab();
+  const manager = (release: string) =>
+    node(SELF, { role: 'manager', engineVersion: engineVersionOf(release) });
+  const Services = [
+    user('web', UPLOADS, THREE),
+    user('db', bind('/srv/db')),
+    user('cache', bind('/srv/cache'), THREE),
+    user('one', bind('/srv/own'), { on: 'w1' }),
+    user('other', bind('/srv/own'), { on: 'w2' }),
+  ];
+  lab.store.write([manager('0.4.0')]);
+  await lab.deploy({ Services });
+  const before = running(lab);
+  lab.store.write([manager('0.5.0')]);
+  const copies = ['w1', 'w2'].map((id) => ({ nodeId: id as NodeId, folder: { sizeBytes: 1 }, asides: [] }));
+  const uploads = { ...(lab.view.volumes.get('shop_uploads') as Volume), copies };
+  t.true(isSplit(lab.view, uploads), 'the status needs no deployment to find a split volume');
+  const paths = new Map(['db', 'cache', 'own'].map((name) => [`/srv/${name}`, 'files'] as const));
+  const prepared = surveyed(lab, { Services }, { [SELF]: { paths }, w1: { paths }, w2: { paths } });
+  t.deepEqual(prepared.problems, []);
+  t.deepEqual(tiesOf(prepared).map(Boolean), [false, true, false, true, true]);
+  for (const { name, labels = {}, task } of prepared.spec.services) {
+    const { id, spec } = lab.view.services.byName(name) as Service;
+    const placed = { ...spec, labels, task: { ...spec.task, placement: task.placement ?? {} } };
+    lab.store.write([{ kind: 'putService', service: { id, spec: placed } }]);
+  }
+  await lab.settle();
+  t.deepEqual((await lab.plan({ Services })).Dangers, []);
+  await lab.deploy({ Services });
+  t.deepEqual(running(lab), before);
+});
+
+test('places: a host folder ties its users, also of paths below it, through drains and failures', async (t) => {
+  await using lab = await openLab();
+  const Services = [
+    user('db', bind('/srv/db/'), { on: 'w1' }),
+    user('dump', bind('/srv/db/dumps', true), THREE),
+  ];
+  await lab.deploy({ Services });
+  t.deepEqual(nodesOf(lab), ['w1', 'w1', 'w1', 'w1']);
+  const whatIf = async (body: object): Promise<string> =>
+    planLines((await lab.api.call('POST', '/shoal/plan', body)).body as PlanView).join('\n');
+  t.regex(await whatIf({ NodesDown: ['w1'] }), /host folder \/srv\/db is on w1, which is down/);
+
+  const before = running(lab);
+  const spec = { role: 'worker', availability: 'drain' } as const;
+  lab.store.write([{ kind: 'setNodeSpec', nodeId: 'w1' as NodeId, spec }]);
+  await lab.settle();
+  t.deepEqual(running(lab), before);
+
+  const moved = { Services: [user('db', bind('/srv/db/'), { on: 'w2' })] };
+  t.regex(
+    (await lab.plan(moved)).Dangers.map(formatProblem).join(),
+    /files of host folder \/srv\/db stay on w1: the service moves to w2/,
+  );
+  const freed = {
+    Services: [user('db', bind('/srv/db/'), { Labels: { 'shoal.host-folder.follow': 'false' } })],
+  };
+  t.regex(
+    (await lab.plan(freed)).Dangers.map(formatProblem).join(),
+    /stay on w1: the service may now run on other nodes/,
+  );
+});
+
+test('places: a new service goes to the node that has files, and what is the same everywhere ties nothing', async (t) => {
+  await using lab = await openLab();
+  const db = { Services: [user('db', bind('/srv/db'))] };
+  t.deepEqual(tiesOf(surveyed(lab, db, { w2: having('/srv/db', 'files') })), ['w2']);
+  const network = having('/srv/db', 'network');
+  t.deepEqual(tiesOf(surveyed(lab, db, { [SELF]: network, w1: network, w2: network })), [undefined]);
+  t.deepEqual(tiesOf(surveyed(lab, db, { w1: having('/srv/db', 'empty'), w2: network })), ['w2']);
+  t.deepEqual(tiesOf(surveyed(lab, db, { w1: having('/srv/db', 'special') })), [undefined]);
+  const Services = [
+    ...['/var/run/docker.sock', '/dev/dri', '/proc', '/sys/fs', '/run/udev', '/etc/localtime', '/'].map(
+      (path, at) => user(`s${at}`, bind(path)),
+    ),
+    user('reader', bind('/srv/db', true)),
+    user('agent', bind('/var/log'), { Mode: { Global: {} } }),
+  ];
+  t.deepEqual(tiesOf(surveyed(lab, { Services }, {})).filter(Boolean), []);
+});
+
+test('places: changed driver_opts are refused without their values, unless the nodes have the new ones', async (t) => {
+  await using lab = await openLab();
+  const Options = (o: string) => ({ type: 'cifs', device: '//files/share', o });
+  const stack = (o: string) => ({
+    Services: [user('web', { ...UPLOADS, VolumeOptions: { DriverConfig: { Options: Options(o) } } })],
+  });
+  const on = (o: string) => ({
+    w1: { volumes: new Map([['shop_uploads', { driver: 'local', options: Options(o) }]]) },
+  });
+  t.regex(
+    String(surveyed(lab, stack('password=b'), on('password=a')).problems?.map(formatProblem)),
+    /exists on w1 with another value of driver_opts \(o\),/,
+  );
+  await lab.deploy(stack('password=a'));
+  t.regex(String(await lab.problems(stack('password=b'))), /^(?!.*password).*driver_opts/);
+  t.deepEqual(surveyed(lab, stack('password=b'), on('password=b')).problems, []);
+});
+
+test('places: a plain container that writes to new data is refused, with the command that stops it', async (t) => {
+  await using lab = await openLab();
+  const labels = {
+    'com.docker.compose.project': 'shop',
+    'com.docker.compose.service': 'db',
+    'com.docker.compose.project.working_dir': '/opt/shop',
+  };
+  const problems = (mount: object, writes: object): string => {
+    const containers = [{ name: 'shop-db-1', labels, volumes: [], paths: [], ...writes }];
+    return String(
+      surveyed(
+        lab,
+        { Services: [user('db', mount)], Directory: '/opt/blog' },
+        { w1: { containers } },
+      ).problems?.map(formatProblem),
+    );
+  };
+  t.regex(
+    problems(UPLOADS, { volumes: ['shop_uploads'] }),
+    /shop-db-1 on w1 writes to volume shop_uploads: run "docker compose -p shop down"/,
+  );
+  t.regex(
+    problems(bind('/srv/db'), { paths: ['/srv/db/wal'], labels: {} }),
+    /host folder \/srv\/db: run "docker stop shop-db-1"/,
+  );
+  t.regex(problems(UPLOADS, { paths: ['/opt/shop/db'] }), /the project's folder \/opt\/shop\/db/);
+  const copied = { ...UPLOADS, VolumeOptions: { Labels: { 'shoal.volume.folder': './db' } } };
+  t.regex(problems(copied, { paths: ['/opt/blog/db'], labels: {} }), /the project's folder \/opt\/blog\/db:/);
+  t.is(problems(copied, { paths: ['/opt/blog/logs'], labels: {} }), '');
+  t.is(problems(bind('/srv/db'), { paths: ['/srv/db2'] }), '');
+  await lab.deploy({ Services: [user('db', UPLOADS)] });
+  t.is(problems(UPLOADS, { volumes: ['shop_uploads'] }), '', 'what the stack mounts already passes');
+});
+
+test('places: the first task goes to a node that suits the services which follow it', async (t) => {
+  const after = (labels: object) => ({ 'shoal.depends-on': 'first:healthy', ...labels });
+  const joining = after({ 'shoal.join.service': 'first' });
+  for (const on of ['w1', 'w2'])
+    for (const Services of [
+      [user('first', UPLOADS), user('later', UPLOADS, { on, Labels: after({}) })],
+      [service('first'), user('later', bind('/srv/a'), { on, Labels: joining })],
+    ]) {
+      await using lab = await openLab();
+      await lab.deploy({ Services });
+      t.deepEqual(
+        [...lab.view.tasks.all()].map(({ nodeId }) => nodeId),
+        [on, on],
+      );
+    }
+});
+
+test('places: a service that shares namespaces starts again only if the plan says so', async (t) => {
+  await using lab = await openLab();
+  const Labels = { 'shoal.depends-on': 'vpn:started', 'shoal.join.service': 'vpn' };
+  const pair = (version: number): [NamedJson, NamedJson] => {
+    const container = { Env: [`V=${version}`] };
+    return [service('vpn', { container }), service('app', { container, Labels })];
+  };
+  await lab.deploy({ Services: pair(1) });
+  t.regex(
+    String((await lab.plan({ Services: pair(2) })).Warnings),
+    /^service app: its tasks are replaced with that of vpn.*once more/,
+  );
+  await lab.deploy({ Services: [pair(2)[0]] });
+  const changed = lab.view.deployments.byStack('shop').at(-1)?.status.changed;
+  t.deepEqual(
+    changed?.map(({ name, action }) => `${action} ${name}`),
+    ['remove shop_app', 'update shop_vpn'],
+  );
+});
+
+test('places: a new service with a host folder is tied to the node of the one whose namespaces it shares', async (t) => {
+  for (const on of ['w1', 'w2']) {
+    await using lab = await openLab();
+    await lab.deploy({
+      Services: [service('vpn', { task: { Placement: { Constraints: [`node.id==${on}`] } } })],
+    });
+    await lab.deploy({
+      Services: [service('vpn'), user('app', bind('/srv/a'), { Labels: { 'shoal.join.service': 'vpn' } })],
+    });
+    t.deepEqual(nodesOf(lab), [on, on]);
+  }
+});
+
+test('places: the plan names the unchanged services that move with a volume', async (t) => {
+  await using lab = await openLab();
+  await lab.deploy({ Services: [user('web', UPLOADS)] });
+  const on = nodesOf(lab)[0] === 'w1' ? 'w2' : 'w1';
+  const { Services } = await lab.plan({ Services: [user('web', UPLOADS), user('worker', UPLOADS, { on })] });
+  t.like(Services[0], { Name: 'shop_web', Action: 'none', Tasks: [{ Action: 'move', To: on }] });
+});
+
+test('places: the plan names the unchanged service that moves to the volume of a new joiner', async (t) => {
+  await using lab = await openLab();
+  await lab.deploy({ Services: [service('vpn')] });
+  const on = nodesOf(lab)[0] === 'w1' ? 'w2' : 'w1';
+  const old = [service('vpn'), user('web', UPLOADS, { on })];
+  await lab.deploy({ Services: old });
+  const joiner = user('app', UPLOADS, { Labels: { 'shoal.join.service': 'vpn' } });
+  const { Services } = await lab.plan({ Services: [...old, joiner] });
+  t.like(
+    Services.find(({ Name }) => Name === 'shop_vpn'),
+    { Tasks: [{ Action: 'move', To: on }] },
+  );
+});

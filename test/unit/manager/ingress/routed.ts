@@ -1,0 +1,44 @@
+import { execFileSync } from 'node:child_process';
+import type { NamedJson } from '#proto/api/stacks.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { Answer, ApiLab } from '../api/lab.ts';
+import { service } from '../deployments/api/stack-lab.ts';
+
+export const USERS = `ann:$2y$05$${'a'.repeat(53)}\n`;
+
+/** Returns a service with labels `shoal.http.KEY`. A name without a stack's gets that of `shop`. */
+export function routed(name: string, keys: LabelMap, parts: Parameters<typeof service>[1] = {}): NamedJson {
+  const labels = Object.entries(keys).map(([key, value]) => [`shoal.http.${key}`, value] as const);
+  return service(name, {
+    ...parts,
+    Labels: { ...Object.fromEntries(labels), ...(parts['Labels'] as LabelMap) },
+  });
+}
+
+/** Returns the error of an answer, or `ok`. */
+export function outcomeOf({ status, body }: Answer): string {
+  return status < 300 ? 'ok' : (body as { message: string }).message;
+}
+
+/** Creates a service, or updates the one with its name. */
+export async function put(lab: ApiLab, spec: NamedJson, query = ''): Promise<string> {
+  const present = lab.manager.store.view().services.byName(spec.Name);
+  const path = present
+    ? `/services/${present.id}/update?version=${present.version}${query}`
+    : '/services/create';
+  return outcomeOf(await lab.call('POST', path, spec));
+}
+
+export async function labelSwarm(lab: ApiLab, Labels: LabelMap): Promise<string> {
+  const version = lab.manager.store.view().cluster?.version;
+  return outcomeOf(await lab.call('POST', `/swarm/update?version=${version}`, { Name: 'default', Labels }));
+}
+
+/** Returns a certificate that is valid for a day, and its key, in PEM. */
+export function selfSigned(host: string): { readonly chain: string; readonly key: string } {
+  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -keyout -'.split(' ');
+  const names = ['-subj', `/CN=${host}`, '-addext', `subjectAltName=DNS:${host}`];
+  const pem = execFileSync('openssl', [...request, ...names], { encoding: 'utf8', stdio: 'pipe' });
+  const at = pem.indexOf('-----BEGIN CERTIFICATE');
+  return { key: pem.slice(0, at), chain: pem.slice(at) };
+}

@@ -1,0 +1,112 @@
+import test from 'ava';
+import { withAdoptionsEnded } from '#manager/control/backup-state.ts';
+import type { Change } from '#manager/store/changes.ts';
+import { type BackupKeeperModules, keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
+import { nullLog } from '#proto/base/log.ts';
+import type { NodeId, SecretOrConfigId } from '#proto/types/ids.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
+import {
+  repositoryAccessOf,
+  repositoryOfManagers,
+  repositoryOfVolume,
+} from '#proto/types/volumes/repository.ts';
+import { openTestStoreWith, type TestStore } from '#test/support/local-log.ts';
+import { operationOn, STAMP, volumeOn } from '#test/support/volume-rows.ts';
+import { clusterRow } from '../../leader/rows.ts';
+
+const MINUTE_MS = 60_000;
+const REPOSITORY = { 'shoal.backup.repository': '/r', 'shoal.backup.password-secret': 'password' };
+const DAILY = { ...REPOSITORY, 'shoal.backup.schedule': '@daily' };
+
+function secret(name: string): Change {
+  return {
+    kind: 'putSecret',
+    secret: { id: name as SecretOrConfigId, spec: { name, data: Buffer.from(`of ${name}`) } },
+  };
+}
+
+function open(labels: LabelMap, backup?: ManagersBackup, ...more: Change[]): Promise<TestStore> {
+  const row = clusterRow();
+  const cluster = { ...row, spec: { ...row.spec, labels }, ...(backup && { backup }) };
+  return openTestStoreWith([{ kind: 'putCluster', cluster }, secret('password'), ...more]);
+}
+
+/** Runs the keeper for a time, as one term of a leader. Returns the number of attempts; the first `failures` fail. */
+async function lead({ store, clock }: TestStore, minutes: number, failures = 0): Promise<number> {
+  let attempts = 0;
+  const repositories: BackupKeeperModules['repositories'] = {
+    prepare: (accessNow) => Promise.resolve(accessNow()),
+    save: ({ repository }) =>
+      ++attempts <= failures
+        ? Promise.reject(new Error('unreachable'))
+        : Promise.resolve({ id: `b${attempts}`, atMs: 0, sizeBytes: 1, repository }),
+  };
+  const term = new AbortController();
+  async function* contents(): AsyncGenerator<Uint8Array> {}
+  const running = keepManagersBackedUp({ store, repositories, contents, clock, log: nullLog }, term.signal);
+  await clock.advance(minutes * MINUTE_MS);
+  term.abort();
+  await running;
+  return attempts;
+}
+
+test('schedule: the first backup is written at once, and a new leader keeps to the times', async (t) => {
+  await using opened = await open(DAILY);
+  // The clock starts at 22:13 UTC.
+  t.deepEqual([await lead(opened, 1), await lead(opened, 100), await lead(opened, 100)], [1, 0, 1]);
+});
+
+test('failure: is stored, and the backup is repeated after five minutes', async (t) => {
+  await using opened = await open(DAILY);
+  t.is(await lead(opened, 4, 1), 1);
+  t.is(opened.store.view().cluster?.backup?.failure?.error, 'unreachable');
+  t.is(await lead(opened, 2), 1);
+  t.deepEqual(Object.keys(opened.store.view().cluster?.backup ?? {}), ['last']);
+});
+
+test('without a schedule: only a backup that was started is written, also by a new leader', async (t) => {
+  await using idle = await open(REPOSITORY);
+  await using started = await open(REPOSITORY, { startedAtMs: 1 });
+  t.deepEqual([await lead(idle, 10), await lead(started, 10)], [0, 1]);
+});
+
+test('creation: only the backup that started first may create the repository', async (t) => {
+  const backingUp = (id: string, startedAtMs: number, labels = {}): Change =>
+    volumeOn('w1', { id, labels, operation: operationOn('w1', { kind: 'backup', startedAtMs }) });
+  const volumes = [
+    backingUp('a', 3),
+    backingUp('b', 2),
+    backingUp('c', 4, { 'shoal.backup.repository': '/own' }),
+  ];
+  await using opened = await open(REPOSITORY, { startedAtMs: 5 }, ...volumes);
+  const view = opened.store.view();
+  const accesses = [
+    ...['a', 'b', 'c'].map((name) => repositoryOfVolume(view, name)),
+    repositoryOfManagers(view),
+  ];
+  t.deepEqual(
+    accesses.map(({ mayCreate }) => mayCreate),
+    [false, true, true, false],
+  );
+});
+
+test("secrets: a volume's own label may name a secret of its stack, the swarm's may not", async (t) => {
+  await using opened = await open(REPOSITORY, undefined, secret('shop_password'));
+  const passwordOf = (labels: LabelMap): string =>
+    repositoryAccessOf(opened.store.view(), { [STACK_LABEL]: 'shop', ...labels }).password;
+  t.deepEqual([passwordOf({}), passwordOf(REPOSITORY)], ['of password', 'of shop_password']);
+  t.throws(() => passwordOf({ 'shoal.backup.password-secret': 'none' }), {
+    message: /shoal secret create none/,
+  });
+});
+
+test('restore: an adopted volume becomes one whose tasks wait for it', async (t) => {
+  const data = { stamp: STAMP, state: 'ready', nodeId: 'w1' as NodeId } as const;
+  await using opened = await open({}, undefined, volumeOn('w1', { data: { ...data, isAdopted: true } }));
+  const earlier = volumeOn('w1', { data: { ...data, isAdopted: true }, labels: { changed: 'before' } });
+  await opened.store.update({ changes: withAdoptionsEnded(opened.store.view(), [earlier]) });
+  const volume = opened.store.view().volumes.get('data');
+  t.deepEqual([volume?.data, volume?.labels], [data, { changed: 'before' }]);
+});
