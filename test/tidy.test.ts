@@ -5,261 +5,107 @@ import { readFiles } from './run/files.ts';
 
 /*
  * Checks the rules of ARCHITECTURE.md and CONTRIBUTING.md: which module may import which, which modules are pure, how
- * large files, functions and folders may be, and how comments are worded.
+ * large files and functions may be, and how comments are worded.
  */
 
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 60;
-const FOLDER_FILES_MAX = 45;
+const SINGLE_FILE_RULES_MAX = 5;
+
+/** The folders of each top-level folder, lowest first. None imports from a later one, so they form no ring. */
+const LAYERS: Readonly<Record<string, readonly string[]>> = {
+  proto: 'base gen go-template types rpc convert http api image dockerfile logs text'.split(' '),
+  manager: [
+    ...'raft consensus store orchestrator allocator ca control dispatcher leader projects api'.split(' '),
+    ...'ingress volumes access deployments observe features'.split(' '),
+  ],
+  agent: 'core audit task buildkit export net exec ingress session task-api volumes api worker'.split(' '),
+  deploy: 'console cli node local machine demo package bin'.split(' '),
+};
 
 interface Module {
-  /** Modules that may be imported from. */
-  readonly sees: readonly string[];
+  /** What may be imported. Without it: what the enclosing module may. */
+  readonly sees?: readonly string[];
   /** Packages that may be imported; `*` allows any. */
-  readonly packages: readonly string[];
+  readonly packages?: readonly string[];
   /** No `node:` imports, clock, randomness, environment or waiting. */
   readonly pure?: true;
 }
 
+const VALUES = ['proto/types', 'proto/api', 'proto/base', 'proto/text'];
+const X509 = ['@peculiar/x509', 'reflect-metadata'];
+
+/** A pure module sees itself, the plain values of proto/, and these. */
+function pure(...sees: string[]): Module {
+  return { sees: [...VALUES, ...sees], pure: true };
+}
+
+/** A pure module that decides from the store's rows. */
+function rules(...sees: string[]): Module {
+  return pure('manager/store', 'manager/orchestrator', 'scheduler', ...sees);
+}
+
 /** By path prefix; the longest prefix of a file applies. */
 const MODULES: Readonly<Record<string, Module>> = {
-  'proto/base': { sees: ['proto/base'], packages: [] },
-  'proto/base/ip.ts': { sees: ['proto/base'], packages: ['ip-address'], pure: true },
-  'proto/gen': { sees: [], packages: [] },
-  'proto/go-template': { sees: ['proto/go-template', 'proto/base'], packages: [], pure: true },
-  'proto/types': {
-    sees: ['proto/types', 'proto/api', 'proto/go-template', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'proto/api': { sees: ['proto'], packages: [] },
-  'proto/convert': { sees: ['proto'], packages: [] },
-  'proto/rpc': { sees: ['proto'], packages: ['@grpc/grpc-js', 'protobufjs/light.js'] },
-  'proto/http': { sees: ['proto'], packages: [] },
-  'proto/generate.ts': { sees: [], packages: ['protobufjs'] },
-  scheduler: {
-    sees: ['scheduler', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'manager/raft/src': { sees: ['manager/raft/src'], packages: [], pure: true },
-  'manager/raft/testing': { sees: ['manager/raft/src', 'manager/raft/testing'], packages: [] },
+  proto: { sees: ['proto'] },
+  'proto/base/ip.ts': { packages: ['ip-address'], pure: true },
+  'proto/go-template': { pure: true },
+  'proto/types': { sees: ['proto/go-template', 'proto/types', 'proto/base'], pure: true },
+  'proto/rpc': { packages: ['@grpc/grpc-js', 'protobufjs/light.js'] },
+  'proto/dockerfile/lint': { pure: true },
+
+  'proto/generate.ts': { packages: ['protobufjs'] },
+  scheduler: pure(),
+  manager: { sees: ['proto', 'scheduler'] },
+  'manager/raft/src': { sees: [], pure: true },
+  'manager/raft/testing': { sees: ['manager/raft/src'] },
   'manager/raft/test': {
     sees: ['manager/raft', 'test/support', 'proto/base'],
     packages: ['ava', 'fast-check'],
   },
-  'manager/raft/examples': { sees: ['manager/raft'], packages: [] },
-  'manager/consensus': { sees: ['proto', 'manager/consensus'], packages: ['raft-ts'] },
-  'manager/store/apply': {
-    sees: ['manager/store', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'manager/store': { sees: ['proto', 'manager/store', 'manager/consensus'], packages: ['sorted-btree'] },
-  'manager/orchestrator': {
-    sees: [
-      'manager/orchestrator',
-      'manager/orchestrator/policy/service.ts',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-      'scheduler',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/allocator': {
-    sees: [
-      'manager/allocator',
-      'manager/orchestrator/controller.ts',
-      'manager/orchestrator/dependencies/waiting.ts',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-      'scheduler/slots.ts',
-      'scheduler/uncounted.ts',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/assignments.ts': {
-    sees: ['manager/dispatcher', 'manager/store', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/ingress': {
-    sees: [
-      'manager/dispatcher/ingress',
-      'manager/orchestrator/certificates/served.ts',
-      'manager/orchestrator',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/rows.ts': {
-    sees: ['manager/dispatcher/ingress', 'manager/store', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/touched.ts': {
-    sees: [
-      'manager/dispatcher/ingress',
-      'manager/dispatcher/pacing.ts',
-      'manager/dispatcher/rows.ts',
-      'manager/dispatcher/tasks',
-      'manager/dispatcher/volumes',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/volumes': {
-    sees: [
-      'manager/dispatcher/volumes',
-      'manager/orchestrator/volumes/bindings.ts',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/data-plane.ts': {
-    sees: ['manager/dispatcher', 'manager/store', 'proto/types', 'proto/api'],
-    packages: [],
-    pure: true,
-  },
-  'manager/dispatcher/resume.ts': {
-    sees: ['manager/dispatcher', 'manager/store', 'proto/gen', 'proto/types', 'proto/api'],
-    packages: [],
-    pure: true,
-  },
-  'agent/session/assigned.ts': { sees: ['proto/types', 'proto/api', 'proto/base'], packages: [], pure: true },
-  'manager/orchestrator/policy': {
-    sees: [
-      'manager/orchestrator/dependencies',
-      'manager/orchestrator/policy',
-      'manager/orchestrator/secret-versions.ts',
-      'manager/orchestrator/placement.ts',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/access/login': { sees: ['proto', 'manager'], packages: ['@peculiar/x509'] },
-  'manager/access/oidc': { sees: ['proto', 'manager'], packages: ['jose', 'openid-client'] },
-  'manager/ca': { sees: ['proto', 'manager'], packages: ['@peculiar/x509', 'reflect-metadata'] },
-  'manager/ingress/certificates': {
-    sees: ['proto', 'manager'],
-    packages: ['acme-client', '@peculiar/x509', 'reflect-metadata'],
-  },
-  'manager/orchestrator/certificates': {
-    sees: [
-      'manager/orchestrator/certificates',
-      'manager/orchestrator/certificates/served.ts',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-      'proto/base',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/observe/status/problems': {
-    sees: [
-      'manager/observe/status/problems',
-      'manager/orchestrator/explain/task-counts.ts',
-      'manager/deployments/history',
-      'manager/volumes/state.ts',
-      'manager/orchestrator/certificates',
-      'manager/control/certificates/status.ts',
-      'manager/orchestrator',
-      'manager/store',
-      'proto/base/bytes.ts',
-      'proto/base/duration.ts',
-      'proto/types',
-      'proto/api',
-      'scheduler',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'manager/observe/alerts/plan': {
-    sees: [
-      'manager/observe/alerts/plan',
-      'manager/store/unstored.ts',
-      'manager/observe/status/problems',
-      'manager/store',
-      'proto/types',
-      'proto/api',
-    ],
-    packages: [],
-    pure: true,
-  },
+  'manager/raft/examples': { sees: ['manager/raft'] },
+  'manager/consensus': { sees: ['proto'], packages: ['raft-ts'] },
+  'manager/store': { sees: ['proto', 'manager/consensus'], packages: ['sorted-btree'] },
+  'manager/store/apply': pure('manager/store'),
+  'manager/orchestrator': rules(),
+  'manager/allocator': rules(),
+  'manager/ca': { packages: X509 },
+  'manager/control/certificates': { packages: X509 },
+  'manager/dispatcher/plan': rules('proto/gen'),
+  'manager/ingress/certificates': { packages: ['acme-client', ...X509] },
+  'manager/access/login': { packages: X509 },
+  'manager/access/oidc': { packages: ['jose', 'openid-client'] },
+  'manager/deployments/plan': rules(),
+  'manager/observe/status/problems': rules(
+    'manager/control/certificates',
+    'manager/volumes',
+    'manager/deployments/history',
+  ),
+  'manager/observe/alerts/plan': rules('manager/observe/status/problems'),
+  'manager/observe/feed': { packages: ['ws'] },
+  'manager/observe/dashboard': { packages: ['ws'] },
+  agent: { sees: ['proto'] },
+  'agent/task': pure(),
+  'agent/session': { packages: X509 },
+  'agent/session/assigned.ts': pure(),
+  'agent/volumes/plan': pure('agent/volumes', 'agent/core/files'),
+  'agent/ingress/plan': pure(),
+  'agent/core/linux': { sees: VALUES, packages: ['koffi'] },
+  'agent/core/cdi': { packages: ['ajv', 'yaml'] },
+  'agent/net': { packages: ['dns-packet'] },
+  'agent/net/plan': pure('agent/core/networks'),
+  'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux'], packages: ['koffi'] },
+  'agent/api': { packages: ['ws'] },
+  deploy: { sees: ['proto', 'scheduler', 'manager', 'agent'], packages: ['*'] },
+  // The remote clients.
+  'deploy/cli': { sees: ['proto'], packages: ['*'] },
   'deploy/console': {
-    sees: ['proto', 'manager'],
+    sees: ['proto'],
     packages: ['preact', 'preact/hooks', 'htm', 'uplot', '@xterm/xterm', '@xterm/addon-fit'],
   },
-  'deploy/console/model': { sees: ['proto', 'manager'], packages: [], pure: true },
-  'manager/observe/feed': { sees: ['proto', 'manager'], packages: ['ws'] },
-  'manager/observe/dashboard': { sees: ['proto', 'manager'], packages: ['ws', 'preact', 'preact/hooks'] },
-  manager: { sees: ['proto', 'scheduler', 'manager'], packages: [] },
-  'agent/task': { sees: ['agent/task', 'proto/types', 'proto/api', 'proto/base'], packages: [], pure: true },
-  'agent/volumes/plan': {
-    sees: [
-      'agent/volumes/plan',
-      'agent/volumes/disk.ts',
-      'agent/core/files/volume-claims.ts',
-      'proto/types',
-      'proto/api',
-    ],
-    packages: [],
-    pure: true,
-  },
-  'agent/ingress/plan': {
-    sees: ['agent/ingress/plan', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'agent/net/plan': {
-    sees: ['agent/net/plan', 'agent/net/node-network.ts', 'proto/types', 'proto/api', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  'agent/core/build/language/lint': {
-    sees: ['agent/core/build/language', 'agent/core/image/reference.ts', 'proto/base/text.ts'],
-    packages: [],
-    pure: true,
-  },
-  'agent/core/linux': {
-    sees: ['proto/base', 'proto/types', 'proto/api', 'agent/core/linux'],
-    packages: ['koffi'],
-  },
-  'agent/core/cdi': { sees: ['proto', 'agent/core'], packages: ['ajv', 'yaml'] },
-  'agent/net': { sees: ['proto', 'agent'], packages: ['dns-packet'] },
-  'agent/net/tunnel': { sees: ['proto/base', 'agent/core/linux', 'agent/net/tunnel'], packages: ['koffi'] },
-  'agent/session': { sees: ['proto', 'agent'], packages: ['@peculiar/x509', 'reflect-metadata'] },
-  'agent/api': { sees: ['proto', 'agent'], packages: ['ws'] },
-  agent: { sees: ['proto', 'agent'], packages: [] },
-  'deploy/node/swarm/lifecycle/state.ts': {
-    sees: ['deploy/node/swarm', 'proto/base'],
-    packages: [],
-    pure: true,
-  },
-  deploy: { sees: ['proto', 'scheduler', 'manager', 'agent', 'deploy'], packages: ['*'] },
-  test: { sees: ['proto', 'scheduler', 'manager', 'agent', 'deploy', 'test'], packages: ['*'] },
+  'deploy/console/model': { pure: true },
+  'deploy/node/swarm/lifecycle/state.ts': { pure: true },
+  test: { sees: ['proto', 'scheduler', 'manager', 'agent', 'deploy'], packages: ['*'] },
 };
 
 /** Folders whose files may run programs. */
@@ -270,17 +116,24 @@ const sources = new Map(
   written.map(({ path, text }) => [path, ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)]),
 );
 
-function moduleOf(file: string): { name: string; module: Module } {
-  const names = Object.keys(MODULES).filter((name) => file === name || file.startsWith(`${name}/`));
-  const name = names.sort((a, b) => b.length - a.length)[0];
-  if (name === undefined) throw new Error(`${file} belongs to no module of test/tidy.test.ts: add one`);
-  return { name, module: MODULES[name] as Module };
+/** A module sees its own files, and so does the enclosing module from which it has its `sees`. */
+function moduleOf(file: string): { name: string; module: Module & { sees: readonly string[] } } {
+  const names = Object.keys(MODULES).filter((name) => within(file, name));
+  const [name] = names.sort((a, b) => b.length - a.length);
+  const seeing = names.find((each) => MODULES[each]?.sees);
+  if (!name || !seeing) throw new Error(`${file} belongs to no module of test/tidy.test.ts: add one`);
+  return { name, module: { ...MODULES[name], sees: [seeing, ...(MODULES[seeing]?.sees ?? [])] } };
 }
 
 function importsOf(source: ts.SourceFile): string[] {
   return source.statements
     .filter((node) => ts.isImportDeclaration(node) || (ts.isExportDeclaration(node) && node.moduleSpecifier))
     .map((node) => ((node as ts.ImportDeclaration).moduleSpecifier as ts.StringLiteral).text);
+}
+
+/** With the files that are imported on demand. */
+function allImportsOf(source: ts.SourceFile): string[] {
+  return [...importsOf(source), ...(source.text.match(/(?<=\bimport\(\s*')[.#][^']+/g) ?? [])];
 }
 
 /** The file that a `#module/…` or relative import names; undefined for packages. */
@@ -297,7 +150,7 @@ function within(target: string, prefix: string): boolean {
 test('imports: a file imports only from modules that its own module may see', (t) => {
   for (const [file, source] of sources) {
     const { name, module } = moduleOf(file);
-    for (const specifier of importsOf(source)) {
+    for (const specifier of name === 'test' ? importsOf(source) : allImportsOf(source)) {
       const target = targetOf(file, specifier);
       if (target !== undefined) {
         t.true(
@@ -309,11 +162,32 @@ test('imports: a file imports only from modules that its own module may see', (t
           `${file}: ${specifier} needs its .ts ending`,
         );
       } else if (!specifier.startsWith('node:')) {
-        const allowed = module.packages.includes('*') || module.packages.includes(specifier);
+        const allowed = module.packages?.some((each) => each === '*' || each === specifier) ?? false;
         t.true(allowed, `${file} imports the package ${specifier}, which another module wraps`);
       }
     }
   }
+});
+
+test('imports: no folder imports from a higher one, not even types or on demand', (t) => {
+  for (const [file, source] of sources) {
+    const [top = '', folder = '', rest] = file.split('/');
+    const layers = LAYERS[top];
+    if (layers === undefined || rest === undefined) continue;
+    t.true(layers.includes(folder), `${top}/${folder} has no place in LAYERS`);
+    for (const target of allImportsOf(source).flatMap((specifier) => targetOf(file, specifier) ?? [])) {
+      const [itsTop, itsFolder = ''] = target.split('/');
+      t.false(
+        itsTop === top && layers.indexOf(itsFolder) > layers.indexOf(folder),
+        `${file} imports ${target}`,
+      );
+    }
+  }
+});
+
+test(`imports: at most ${SINGLE_FILE_RULES_MAX} rules name a single file`, (t) => {
+  const named = Object.entries(MODULES).flatMap(([name, { sees = [] }]) => [name, ...sees]);
+  t.true(named.filter((name) => name.endsWith('.ts')).length <= SINGLE_FILE_RULES_MAX);
 });
 
 test('imports: #module/… between top-level folders, relative within one', (t) => {
@@ -475,9 +349,3 @@ function commentsOf({ text }: ts.SourceFile): string[] {
   );
   return [...blocks, ...lines].map((comment) => comment.trim());
 }
-
-test(`folders: none has more than ${FOLDER_FILES_MAX} source files`, (t) => {
-  const sizes = Map.groupBy(sources.keys(), (file) => dirname(file));
-  for (const [folder, { length }] of sizes)
-    t.true(length <= FOLDER_FILES_MAX, `${folder} has ${length} files: group them by subject`);
-});

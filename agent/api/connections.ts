@@ -2,7 +2,7 @@ import type { ConnectionsView } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
 import type { Route } from '#proto/http/router.ts';
 import { json } from '#proto/http/types.ts';
-import type { EndpointConnections, NodeNetwork } from '../net/node-network.ts';
+import type { EndpointConnections, NodeNetwork } from '../core/networks/node-network.ts';
 
 /** Route that reports this node's load balancer state for a service. Also served on workers. */
 export function connectionRoutes(net: Pick<NodeNetwork, 'endpointConnections'>): Route[] {

@@ -1,4 +1,5 @@
 import { type ProxyOpts, withoutPassword } from '#proto/http/outgoing/proxies.ts';
+import { LOG_DRIVERS } from '#proto/logs/options.ts';
 import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import { ENGINE_VERSION } from '#proto/types/version.ts';
@@ -6,7 +7,6 @@ import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
 import type { LimitKind } from '../core/linux/cgroups/cgroup-limits.ts';
 import { openFileCount, readSetting } from '../core/linux/settings.ts';
-import { LOG_DRIVERS } from '../core/logs/options.ts';
 import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
 import { NO_SECCOMP } from '../core/oci/security.ts';
 import type { Engine } from '../core/open-engine.ts';

@@ -1,7 +1,7 @@
 import { withoutPrefixLength } from '#proto/base/ip.ts';
+import { familyOf, isIn, maybeNumber, rangeOf, takenIn } from '../core/networks/address-pools.ts';
 import { isWithin } from '../core/networks/network-pools.ts';
 import type { IpamConfig } from '../core/networks/network-record.ts';
-import { familyOf, isIn, maybeNumber, rangeOf, takenIn } from '../net/plan/attachment/pools.ts';
 import type { NetworkView } from './network-views.ts';
 
 /** Docker's counts are 64 bits wide, and saturate. */

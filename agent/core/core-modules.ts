@@ -1,7 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { NodeNetwork } from '../net/node-network.ts';
 import type { CdiRegistry } from './cdi/registry.ts';
 import type { ContainerSet } from './containers/container-set.ts';
 import type { EngineOpts } from './defaults.ts';
@@ -21,6 +20,7 @@ import type { UserNamespace } from './linux/security/user-namespace.ts';
 import type { LogForwarder } from './logs/forward/forwarder.ts';
 import type { KeptLogs } from './logs/kept/kept-logs.ts';
 import type { LocalNetworks } from './networks/networks.ts';
+import type { NodeNetwork } from './networks/node-network.ts';
 import type { EngineState } from './state.ts';
 import type { VolumeDrivers } from './volume-plugins/volume-drivers.ts';
 

@@ -9,12 +9,12 @@ import {
   subnetOf,
   withoutPrefixLength,
 } from '#proto/base/ip.ts';
+import { checkLogOptions, LOG_DRIVERS } from '#proto/logs/options.ts';
 import { seccompProfile } from '#proto/types/container-rules.ts';
 import type { ContainerDefaults } from './containers/container-defaults.ts';
 import type { HostConfig } from './containers/container-types.ts';
 import type { IdMaps } from './linux/security/id-map.ts';
 import type { KeptLogLimits } from './logs/kept/limits.ts';
-import { checkLogOptions, LOG_DRIVERS } from './logs/options.ts';
 import { checkBridgeOptions, type DriverOptions } from './networks/network-options.ts';
 import { checkedPool } from './networks/network-pools.ts';
 import type { PoolRecord } from './networks/network-record.ts';

@@ -1,8 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
-import type { PortBinding } from '../net/node-network.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
+import type { PortBinding } from './networks/node-network.ts';
 
 /*
  * The interface of the container engine, used by the local Engine API (agent/api) and the task executor

@@ -1,5 +1,5 @@
 import type { EndpointInfo } from '#proto/types/assignments.ts';
-import type { EndpointConnections } from './node-network.ts';
+import type { EndpointConnections } from '../core/networks/node-network.ts';
 import { targetsOf } from './plan/balancing.ts';
 import type { PlanContext } from './plan/context.ts';
 import type { NamespaceId } from './plan/fragment.ts';

@@ -10,13 +10,6 @@ import {
   listeningSctpPorts,
   openSockets,
 } from '../core/linux/net/procnet.ts';
-import { netnsPath } from './apply.ts';
-import { countByTask } from './connection-counts.ts';
-import type { Resolver } from './dns/resolver.ts';
-import type { FirewallWatch } from './firewall-watch.ts';
-import { FlowRemover } from './flow-remover.ts';
-import { causesNeededBy, concernsCluster } from './kernel/failures.ts';
-import { isUsedByProgram } from './net-machine.ts';
 import type {
   AttachmentInfo,
   AttachmentRequest,
@@ -26,7 +19,14 @@ import type {
   PortBinding,
   Sandbox,
   SandboxRequest,
-} from './node-network.ts';
+} from '../core/networks/node-network.ts';
+import { netnsPath } from './apply.ts';
+import { countByTask } from './connection-counts.ts';
+import type { Resolver } from './dns/resolver.ts';
+import type { FirewallWatch } from './firewall-watch.ts';
+import { FlowRemover } from './flow-remover.ts';
+import { causesNeededBy, concernsCluster } from './kernel/failures.ts';
+import { isUsedByProgram } from './net-machine.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange, withRoutes } from './plan/choose.ts';
 import type { Directory } from './plan/directory.ts';
 import { narrowListenersOf } from './plan/listeners.ts';

@@ -16,12 +16,12 @@ import {
 import { TableChanger } from '../core/linux/net/nftables.ts';
 import { canBind, hasGlobalIpv6, openSockets, type SocketRow } from '../core/linux/net/procnet.ts';
 import type { NetlinkError } from '../core/linux/net/rtnetlink.ts';
+import type { PortBinding } from '../core/networks/node-network.ts';
 import { inScratchNamespace, probeTables, type TableSupport } from './kernel/probe.ts';
 import { type NamespaceWatch, type WatchOpts, watchNamespace } from './namespace-watch.ts';
 import { chainRequests } from './netlink/chains.ts';
 import { canTranslate } from './netlink/programs.ts';
 import { changeWithTaps } from './netlink/taps.ts';
-import type { PortBinding } from './node-network.ts';
 import { conflictsWithSocket } from './plan/choose-ports.ts';
 import type { IsolatedDevices } from './plan/context.ts';
 import type { NetworkCommand } from './plan/network-command.ts';

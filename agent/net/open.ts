@@ -7,6 +7,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { linuxFirewallPrograms } from '../core/linux/net/firewall-programs.ts';
 import { closeForwarding } from '../core/linux/net/forwarding.ts';
+import type { LocalNetwork, NodeNetwork } from '../core/networks/node-network.ts';
 import type { SocketStore } from './dns/resolver.ts';
 import { KernelEncryption } from './encryption/kernel-encryption.ts';
 import { OverlayEncryption } from './encryption/overlay-encryption.ts';
@@ -17,7 +18,6 @@ import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from
 import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
 import { linuxNetMachine, type NetMachine } from './net-machine.ts';
-import type { LocalNetwork, NodeNetwork } from './node-network.ts';
 import { bridgeDevice } from './plan/local.ts';
 import { type InstanceNames, instanceNames } from './plan/names.ts';
 import { remedyFor } from './plan/state/kernel-features.ts';

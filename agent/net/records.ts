@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NetworkState } from '#proto/types/assignments.ts';
+import type { LocalNetwork } from '../core/networks/node-network.ts';
 import { ClusterRecord, readJson } from './cluster-record.ts';
-import type { LocalNetwork } from './node-network.ts';
 import type { SandboxRecord } from './plan/sandbox-record.ts';
 
 /** The wanted state at the time when the daemon ended. */

@@ -1,9 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { addressNumber, formatAddress, formatSubnet, overlaps, subnetOf } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
-import type { LocalNetwork, Sandbox } from './node-network.ts';
+import type { LocalNetwork, Sandbox } from '../core/networks/node-network.ts';
+import { isDeviceName } from '../core/networks/node-network.ts';
 import type { NodeFacts } from './plan/context.ts';
-import { isDeviceName } from './plan/names.ts';
 import type { PlanInput } from './plan/plan.ts';
 import { ingressPortsOf } from './plan/published/ingress.ts';
 import { type SandboxRecord, sandboxRecordOf } from './plan/sandbox-record.ts';

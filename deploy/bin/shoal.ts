@@ -1,5 +1,5 @@
 import { errorText } from '../cli/context.ts';
-import { clientCommand } from '../cli/program.ts';
+import { clientCommand } from '../machine/program.ts';
 
 // A reader such as `head` may close the pipe before the output ends.
 process.stdout.on('error', () => process.exit());

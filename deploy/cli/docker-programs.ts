@@ -1,6 +1,6 @@
 /* Docker's client and its plugins. Those of the machine come first; a checkout also has the ones that `deploy/setup` has fetched. */
 import { join } from 'node:path';
-import { findProgram, isExecutable } from '../node/find-program.ts';
+import { findProgram, isExecutable } from '#proto/base/find-program.ts';
 
 const FETCHED = join(import.meta.dirname, '../../node_modules/.docker-client/usr');
 /** The folder with the fetched Compose and buildx. The client finds them through a link `cli-plugins` in DOCKER_CONFIG. */

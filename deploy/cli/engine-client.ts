@@ -9,8 +9,8 @@ import {
   requestOf,
   type SendOpts,
 } from '#proto/api/client.ts';
+import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
-import { addressOf, hostAndPort } from '../node/config/hosts.ts';
 import type { TlsSettings } from './endpoint.ts';
 import { connectBySsh, sshArguments } from './ssh-connection.ts';
 

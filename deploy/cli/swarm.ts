@@ -6,7 +6,6 @@ import { clientFor, collectValues, parseKeyValues } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { withProgress } from './progress/waiting.ts';
 import { unlessNotFound } from './stack/retry.ts';
-import { addBackup, addRestore } from './swarm-backup.ts';
 import { addRecover } from './swarm-recover.ts';
 import { addStatus } from './swarm-status.ts';
 import type { Client } from './volume/requests.ts';
@@ -14,7 +13,7 @@ import type { Client } from './volume/requests.ts';
 const DEFAULT_LISTEN = '0.0.0.0:2377';
 
 /** `shoal swarm …`: creates, joins, leaves and manages a cluster. */
-export function swarmCommand(): Command {
+export function swarmCommand(addBackups: (swarm: Command) => void): Command {
   const swarm = new Command('swarm').description('Manage the cluster');
   addInit(swarm);
   addJoin(swarm);
@@ -22,8 +21,7 @@ export function swarmCommand(): Command {
   addStatus(swarm);
   addUpdate(swarm);
   addRecover(swarm);
-  addBackup(swarm);
-  addRestore(swarm);
+  addBackups(swarm);
   swarm
     .command('rotate-key')
     .description('Encrypt the Raft state of this manager with a new key, while it runs')

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { runProgram } from '#agent/core/linux/net/net-program.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import { findProgram, isExecutable } from './find-program.ts';
+import { findProgram, isExecutable } from '#proto/base/find-program.ts';
 
 /** The oldest supported version of each program. Older versions fail or omit a protection. */
 export const VERSIONS_MIN = {

@@ -7,7 +7,7 @@ import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { AttachmentId, NodeId } from '#proto/types/ids.ts';
 import type { AttachmentRequest } from '../control/attachments.ts';
 import { findNetwork } from '../control/lookup.ts';
-import { networkInfo } from '../dispatcher/rows.ts';
+import { networkInfo } from '../dispatcher/plan/rows.ts';
 import { freshView, type Handlers, handlersOf } from './handlers.ts';
 import { changeOnLeader } from './leader-change.ts';
 import { type ClusterApiModules, requireManager } from './manager.ts';

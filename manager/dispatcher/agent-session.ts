@@ -14,9 +14,9 @@ import {
   completeAssignments,
   DirtyRows,
   type SentState,
-} from './assignments.ts';
+} from './plan/assignments.ts';
+import type { ChangedRow } from './plan/touched.ts';
 import { isEmpty, splitDiff } from './split-diff.ts';
-import type { ChangedRow } from './touched.ts';
 
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 

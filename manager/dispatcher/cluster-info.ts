@@ -7,7 +7,7 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { certificateRole } from '../ca/role.ts';
 import { signingRoot, trustedRoots } from '../ca/roots.ts';
 import type { EventBatch, StoreView } from '../store/view.ts';
-import { pacingFor } from './pacing.ts';
+import { pacingFor } from './plan/pacing.ts';
 
 type ClusterInfo = NonNullable<EncodableMessage<ManagerMessage>['cluster']>;
 

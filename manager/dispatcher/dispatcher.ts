@@ -22,13 +22,13 @@ import type { NodeDescription, TaskStatus } from '#proto/types/objects.ts';
 import type { EventBatch, Store } from '../store/view.ts';
 import { AgentSession } from './agent-session.ts';
 import { clusterInfoFor, clusterInfoTouched } from './cluster-info.ts';
-import { DataPlaneRows } from './data-plane.ts';
 import type { LivenessClock } from './liveness-clock.ts';
+import { DataPlaneRows } from './plan/data-plane.ts';
+import { Resumptions } from './plan/resume.ts';
+import { type ChangedRow, changedRows } from './plan/touched.ts';
 import type { Reporter } from './reporter.ts';
-import { Resumptions } from './resume.ts';
 import type { Sessions } from './sessions.ts';
 import { SharedBarrier } from './shared-barrier.ts';
-import { type ChangedRow, changedRows } from './touched.ts';
 import { WakeQueue } from './wake-queue.ts';
 
 export interface DispatcherModules {

@@ -1,7 +1,7 @@
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Store } from '../store/view.ts';
 import type { LivenessClock } from './liveness-clock.ts';
-import { pacingFor } from './pacing.ts';
+import { pacingFor } from './plan/pacing.ts';
 
 /** After this many unconfirmed reports, a manager advises agents not to move to it. Below `Pacing.missedReportsMax`. */
 const MISSED_REPORTS_TO_AVOID = 2;

@@ -15,8 +15,8 @@ import type { EventBatch, Store } from '../store/view.ts';
 import { LeaderContact } from './leader-contact.ts';
 import type { LivenessClock } from './liveness-clock.ts';
 import { type ManagerReport, reportToWire } from './manager-report.ts';
-import { pacingFor } from './pacing.ts';
 import { type Departure, PendingReport } from './pending-report.ts';
+import { pacingFor } from './plan/pacing.ts';
 import type { Sessions } from './sessions.ts';
 
 /** The leader's answer to a manager's report. */

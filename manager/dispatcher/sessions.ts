@@ -1,6 +1,6 @@
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
 import type { AgentSession } from './agent-session.ts';
-import type { NodeScope } from './touched.ts';
+import type { NodeScope } from './plan/touched.ts';
 
 /** The agent sessions of one manager, indexed by node and by network. */
 export class Sessions {

@@ -37,3 +37,16 @@ export function findByNames<T>(objects: ByName<T>, names: readonly string[]): T 
   }
   return undefined;
 }
+
+export const IMAGE_LABEL = 'com.docker.stack.image';
+
+/** Returns the name without the stack's name before it. */
+export function shortName(stack: string, name: string): string {
+  const short = name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+  return short === '' ? name : short;
+}
+
+/** Returns the stack to which an object belongs. */
+export function stackOf(labels: LabelMap | null | undefined): string | undefined {
+  return labels?.[STACK_LABEL] || undefined;
+}

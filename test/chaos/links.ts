@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { type Lan, namespaceOf, portOf } from '#deploy/local/lan.ts';
 import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
-import { findProgram } from '#deploy/node/find-program.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /** An absolute path, because an npm package has a program of the same name. */

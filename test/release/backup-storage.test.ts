@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mount, unmountDetach } from '#agent/core/linux/sys.ts';
-import { findProgram } from '#deploy/node/find-program.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import { BackupLab } from '#test/support/engine/backup-lab.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { runningProcesses } from '#test/support/processes.ts';

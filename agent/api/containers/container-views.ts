@@ -4,9 +4,9 @@ import type { Container } from '../../core/containers/container.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
 import { type MountPoint, ZERO_TIME } from '../../core/containers/record.ts';
 import { requestedMacAddress } from '../../core/networks/endpoints.ts';
+import type { AttachmentInfo, PortBinding } from '../../core/networks/node-network.ts';
 import { normalizedPath } from '../../core/oci/mounts.ts';
 import type { Engine } from '../../core/open-engine.ts';
-import type { AttachmentInfo, PortBinding } from '../../net/node-network.ts';
 import { CONTAINER_FIELDS } from '../images/image-config.ts';
 
 /*

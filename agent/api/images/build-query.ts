@@ -3,12 +3,12 @@ import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { fieldNames, type JsonObject } from '#proto/http/json-names.ts';
 import { registryAuths } from '#proto/http/registry-auth.ts';
 import { type ApiRequest, boolQuery } from '#proto/http/types.ts';
+import { formatPlatform, parsePlatform } from '#proto/image/platform.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import type { BuildQuery } from '../../buildkit/api/classic-route.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
 import { buildHostConfig } from '../../core/build/container-settings.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
-import { formatPlatform, parsePlatform } from '../../core/image/platform.ts';
-import { parseReference } from '../../core/image/reference.ts';
 
 /*
  * The parameters of POST /build, which both builders share. Docker's Go SDK sends `null` for each unset map or list.

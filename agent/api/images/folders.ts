@@ -3,18 +3,18 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
-import type { Caller } from '#proto/types/access/caller.ts';
-import { imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
-import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
-import { importImage } from '../../core/image/archives/import.ts';
-import type { ImageStore } from '../../core/image/image-store.ts';
 import {
   familiarName,
   fullName,
   parseReference,
   type Reference,
   repositoryOf,
-} from '../../core/image/reference.ts';
+} from '#proto/image/reference.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
+import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
+import { importImage } from '../../core/image/archives/import.ts';
+import type { ImageStore } from '../../core/image/image-store.ts';
 
 /** Returns the route by which `shoal deploy` sends the folders of a project. */
 export function folderRoutes(store: ImageStore): Route[] {

@@ -1,10 +1,10 @@
 import type { ApiVersion } from '#proto/http/types.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { familiarName, parseReference } from '#proto/image/reference.ts';
 import { ZERO_TIME } from '../../core/containers/record.ts';
-import type { Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { ImageName, StoredImage } from '../../core/image/image-table.ts';
 import { createdMs, listImages } from '../../core/image/list.ts';
-import { familiarName, parseReference } from '../../core/image/reference.ts';
 import { isDigestName } from '../../core/image/remove.ts';
 import { configFields } from './image-config.ts';
 

@@ -3,6 +3,12 @@ import { parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply } from '#proto/http/types.ts';
+import {
+  familiarRepository,
+  parseReference,
+  type Reference,
+  withDefaultTag,
+} from '#proto/image/reference.ts';
 import { applyChanges } from '../../core/build/changes.ts';
 import { importImage } from '../../core/image/archives/import.ts';
 import { loadedLines, loadImages } from '../../core/image/archives/load.ts';
@@ -11,12 +17,6 @@ import type { Images } from '../../core/image/images.ts';
 import { LIST_FILTERS, listImages, PRUNE_FILTERS } from '../../core/image/list.ts';
 import { noProgress } from '../../core/image/progress.ts';
 import { pruneImages } from '../../core/image/prune.ts';
-import {
-  familiarRepository,
-  parseReference,
-  type Reference,
-  withDefaultTag,
-} from '../../core/image/reference.ts';
 import { removeImage } from '../../core/image/remove.ts';
 import { removeVariants } from '../../core/image/remove-variants.ts';
 import { findForPlatform } from '../../core/image/variants.ts';

@@ -2,8 +2,8 @@ import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { fieldNames } from '#proto/http/json-names.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
-import type { Platform } from '../../core/image/oci.ts';
-import { configPlatform, parsePlatform } from '../../core/image/platform.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { configPlatform, parsePlatform } from '#proto/image/platform.ts';
 
 /** From API 1.52, save and load take several platforms. */
 const SEVERAL_MINOR_MIN = 52;

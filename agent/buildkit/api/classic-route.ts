@@ -1,6 +1,6 @@
+import { fullName } from '#proto/image/reference.ts';
 import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type BuildOptions, randomId } from '../../core/build/build.ts';
-import { fullName } from '../../core/image/reference.ts';
 import type { Builds } from '../builds/builds.ts';
 import { isOn } from '../exporters/image-options.ts';
 import type { FrontendOptions } from '../solve/frontend.ts';

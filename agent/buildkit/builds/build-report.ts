@@ -1,4 +1,4 @@
-import type { Written } from '../../core/build/language/instructions.ts';
+import type { Written } from '#proto/dockerfile/instructions.ts';
 import type { BuildReport, BuildStep, StepReport } from '../../core/build/report.ts';
 import type { BuildRecord } from './build-record.ts';
 import type { Vertex } from './vertex.ts';

@@ -1,4 +1,7 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { choosePlatform, type Platform } from '#proto/image/platform.ts';
+import { parseReference, withDefaultTag } from '#proto/image/reference.ts';
 import {
   CACHE_CONFIG_TYPE,
   type CacheDocument,
@@ -7,18 +10,9 @@ import {
 } from '../../core/build/cache/cache-document.ts';
 import { type ImportedCache, ImportedCaches } from '../../core/build/cache/imported-caches.ts';
 import { localImage } from '../../core/build/platform-images.ts';
-import type { Digest } from '../../core/image/digest.ts';
 import type { Images } from '../../core/image/images.ts';
 import { findName } from '../../core/image/lookup.ts';
-import {
-  isIndexType,
-  manifestTypeOf,
-  type Platform,
-  parseIndex,
-  parseManifest,
-} from '../../core/image/oci.ts';
-import { choosePlatform } from '../../core/image/platform.ts';
-import { parseReference, withDefaultTag } from '../../core/image/reference.ts';
+import { isIndexType, manifestTypeOf, parseIndex, parseManifest } from '../../core/image/oci.ts';
 import { type ContentSource, sourceOfBlobs } from '../../core/image/transfer/source.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import { ClientContent } from '../exporters/client-content.ts';

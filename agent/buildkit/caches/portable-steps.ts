@@ -1,6 +1,6 @@
+import type { Digest } from '#proto/image/digest.ts';
 import type { PortableStep } from '../../core/build/cache/cache-document.ts';
 import type { StepResults } from '../../core/build/step-results.ts';
-import type { Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import { type Descriptor, ociLayerOf } from '../../core/image/oci.ts';

@@ -1,8 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
+import { fullName } from '#proto/image/reference.ts';
 import { archiveOfImages } from '../../core/image/archives/save.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { isIndexType } from '../../core/image/oci.ts';
-import { fullName } from '../../core/image/reference.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { ClientSession } from '../session/sessions.ts';
 import { ClientContent } from './client-content.ts';

@@ -1,7 +1,7 @@
+import type { Digest } from '#proto/image/digest.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import type { CallOpts } from '#proto/rpc/h2/client.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
-import type { Digest } from '../../core/image/digest.ts';
 import type { Descriptor } from '../../core/image/oci.ts';
 import type { ContentSource } from '../../core/image/transfer/source.ts';
 import { readDocument } from '../../core/image/transfer/source.ts';

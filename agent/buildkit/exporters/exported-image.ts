@@ -1,8 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { Digest } from '../../core/image/digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { configPlatform } from '#proto/image/platform.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import { type Descriptor, MEDIA_TYPES } from '../../core/image/oci.ts';
-import { configPlatform } from '../../core/image/platform.ts';
 import { putLeased } from '../../core/image/write.ts';
 import type { ImageOptions } from './image-options.ts';
 import { annotationsFor, imageWithOptions, type VariantModules } from './image-variant.ts';

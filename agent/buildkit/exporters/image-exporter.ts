@@ -1,13 +1,13 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { Digest } from '../../core/image/digest.ts';
-import type { Images } from '../../core/image/images.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import {
   familiarName,
   fullName,
   parseReference,
   type Reference,
   withDefaultTag,
-} from '../../core/image/reference.ts';
+} from '#proto/image/reference.ts';
+import type { Images } from '../../core/image/images.ts';
 import { push, pushContent } from '../../core/registry/push.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Vertex } from '../builds/vertex.ts';

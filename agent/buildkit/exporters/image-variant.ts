@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
+import { chainIds, type Digest } from '#proto/image/digest.ts';
+import { configPlatform, formatPlatform } from '#proto/image/platform.ts';
 import type { ContentLease } from '../../core/image/content-leases.ts';
-import { chainIds, type Digest } from '../../core/image/digest.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import type { CompressArgs, LayerCompression } from '../../core/image/jobs/pack.ts';
@@ -11,7 +12,6 @@ import {
   MEDIA_TYPES,
   ociLayerOf,
 } from '../../core/image/oci.ts';
-import { configPlatform, formatPlatform } from '../../core/image/platform.ts';
 import { putLeased, storeBlob } from '../../core/image/write.ts';
 import type { Annotation, AnnotationPlace, ImageOptions } from './image-options.ts';
 

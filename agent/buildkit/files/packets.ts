@@ -1,6 +1,6 @@
 import { invalid } from '#proto/base/errors.ts';
+import { decodeFileName } from '#proto/image/tar-entry.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
-import { decodeFileName } from '../../core/image/tar/entry.ts';
 
 /*
  * The exchange of files between a build client and a daemon (fsutil): one side lists its files with STAT, the other one

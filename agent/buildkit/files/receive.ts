@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { decodeFileName } from '../../core/image/tar/entry.ts';
+import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { countStreamed } from '../../core/linux/memory.ts';
 import { FETCH_FILES } from '../session/session-methods.ts';
 import type { ClientSession } from '../session/sessions.ts';

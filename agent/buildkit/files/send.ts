@@ -1,9 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
 import type { CallOpts, Exchange } from '#proto/rpc/h2/client.ts';
 import { chunksOf } from '../../core/image/blobs.ts';
-import { nameOf, pathOf } from '../../core/image/tar/entry.ts';
 import { itemsOf, type TreeItem } from '../../core/image/tree/tree-reader.ts';
 import { SEND_FILES } from '../session/session-methods.ts';
 import type { ClientSession } from '../session/sessions.ts';

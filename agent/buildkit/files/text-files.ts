@@ -1,5 +1,5 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import { nameOf } from '../../core/image/tar/entry.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import { resolveLinks } from '../../core/linux/files/root-path.ts';
 import { kindOf, type ListedFile } from './packets.ts';
 import type { FileTarget } from './receive.ts';

@@ -19,8 +19,8 @@ import {
 } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { invalid } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { DiskReserve, writeFailure } from '../../core/image/disk.ts';
-import { decodeFileName, nameOf, pathOf } from '../../core/image/tar/entry.ts';
 import { mknod } from '../../core/linux/sys.ts';
 import { checkPath, type FileKind, kindOf, type ListedFile, permissionsOf } from './packets.ts';
 import type { FileTarget } from './receive.ts';

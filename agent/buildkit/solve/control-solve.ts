@@ -1,7 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { errorOfStatus } from '#proto/rpc/h2/status.ts';
-import type { Digest } from '../../core/image/digest.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { BuildRecord } from '../builds/build-record.ts';

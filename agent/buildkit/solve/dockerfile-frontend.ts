@@ -1,8 +1,8 @@
 import { codeOf, invalid } from '#proto/base/errors.ts';
+import type { LintResult } from '#proto/dockerfile/lint/lint.ts';
+import { DockerfileError } from '#proto/dockerfile/parser.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
-import type { LintResult } from '../../core/build/language/lint/lint.ts';
-import { DockerfileError } from '../../core/build/language/parser.ts';
 import { StepFailed } from '../../core/build/output.ts';
 import { StepResults } from '../../core/build/step-results.ts';
 import type { BuildkitModules } from '../api/modules.ts';

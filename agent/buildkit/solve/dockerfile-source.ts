@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { ignorePatternsIn } from '#proto/dockerfile/ignore.ts';
 import { DOCKERFILE_BYTES_MAX, readContextFile } from '../../core/build/context.ts';
-import { ignorePatternsIn } from '../../core/build/tree/ignore.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { Vertex } from '../builds/vertex.ts';
 import type { ContextTrees } from '../files/context-trees.ts';

@@ -1,7 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
-import { type LintResult, lint } from '../../core/build/language/lint/lint.ts';
-import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
-import { DockerfileError } from '../../core/build/language/parser.ts';
+import { type LintResult, lint } from '#proto/dockerfile/lint/lint.ts';
+import { RULES, ruleUrl } from '#proto/dockerfile/lint/rules.ts';
+import { DockerfileError } from '#proto/dockerfile/parser.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import { findName } from '../../core/image/lookup.ts';
 import type { RunConfig } from '../../core/image/run-config.ts';

@@ -1,5 +1,5 @@
-import type { Platform } from '../../core/image/oci.ts';
-import { parsePlatform, samePlatform } from '../../core/image/platform.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { parsePlatform, samePlatform } from '#proto/image/platform.ts';
 import type { FrontendOptions } from './frontend.ts';
 import { withPrefix } from './options.ts';
 

@@ -1,8 +1,8 @@
+import { type Digest, isDigest } from '#proto/image/digest.ts';
+import { HOST_PLATFORM, type Platform, samePlatform } from '#proto/image/platform.ts';
 import type { NamedImage } from '../../core/build/build-sources.ts';
-import { type Digest, isDigest } from '../../core/image/digest.ts';
 import type { Images } from '../../core/image/images.ts';
-import { manifestTypeOf, type Platform } from '../../core/image/oci.ts';
-import { HOST_PLATFORM, samePlatform } from '../../core/image/platform.ts';
+import { manifestTypeOf } from '../../core/image/oci.ts';
 import type { Vertex } from '../builds/vertex.ts';
 import { ClientContent } from '../exporters/client-content.ts';
 import type { ClientSession } from '../session/sessions.ts';

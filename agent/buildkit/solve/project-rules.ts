@@ -1,11 +1,11 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
+import { familiarName } from '#proto/image/reference.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { defaultBuildProject, imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import { SAFE_ULIMITS } from '#proto/types/container-rules.ts';
-import { familiarName } from '../../core/image/reference.ts';
 import type { CacheOption } from '../caches/cache-options.ts';
 import { tagsIn } from '../exporters/image-exporter.ts';
 import { ANY, OFF, type SupportedOptions } from '../exporters/image-options.ts';

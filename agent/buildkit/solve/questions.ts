@@ -1,7 +1,7 @@
+import type { LintResult } from '#proto/dockerfile/lint/lint.ts';
+import { RULES, ruleUrl } from '#proto/dockerfile/lint/rules.ts';
+import { type OutlineMount, outlineOf, targetsOf } from '#proto/dockerfile/outline.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
-import type { LintResult } from '../../core/build/language/lint/lint.ts';
-import { RULES, ruleUrl } from '../../core/build/language/lint/rules.ts';
-import { type OutlineMount, outlineOf, targetsOf } from '../../core/build/language/outline.ts';
 import { type SourceFile, subrequestError } from './source-errors.ts';
 
 /** The result of `docker build --check` or `--call`, under BuildKit's keys. */

@@ -2,6 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import { percentDecoded } from '#proto/base/text.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import { type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { withInvalidArgument } from '../../core/build/build.ts';
 import { type CheckoutModules, checkOut } from '../../core/build/git/checkout.ts';
@@ -9,7 +10,6 @@ import { type GitSource, gitSourceOf, parseGitUrl } from '../../core/build/git/g
 import { downloadFile } from '../../core/build/steps/download.ts';
 import type { Images } from '../../core/image/images.ts';
 import type { ProgressSink } from '../../core/image/progress.ts';
-import { nameOf } from '../../core/image/tar/entry.ts';
 import { pathInRoot } from '../../core/linux/files/root-path.ts';
 import { parseWebUrl } from '../../core/registry/web.ts';
 

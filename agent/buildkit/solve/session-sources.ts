@@ -1,10 +1,10 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Platform } from '#proto/image/platform.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { BuildSources, NamedContext, NamedImage } from '../../core/build/build-sources.ts';
 import { withoutCredentials } from '../../core/build/git/git-url.ts';
 import type { Images } from '../../core/image/images.ts';
-import type { Platform } from '../../core/image/oci.ts';
 import { receiveFiles } from '../files/receive.ts';
 import { TreeUpdate } from '../files/tree-update.ts';
 import { GET_SECRET } from '../session/session-methods.ts';

@@ -1,7 +1,7 @@
+import type { Platform } from '#proto/image/platform.ts';
+import { formatPlatform, HOST_PLATFORM, parsePlatform } from '#proto/image/platform.ts';
 import type { BuildRequest } from '../../core/build/builder.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
-import type { Platform } from '../../core/image/oci.ts';
-import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../../core/image/platform.ts';
 import type { BuildkitModules } from '../api/modules.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import { VertexReport } from '../builds/build-report.ts';

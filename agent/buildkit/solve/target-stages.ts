@@ -1,6 +1,6 @@
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import { neededStages } from '#proto/dockerfile/needed.ts';
 import type { BuildOptions } from '../../core/build/build.ts';
-import { readDockerfile } from '../../core/build/language/instruction-parser.ts';
-import { neededStages } from '../../core/build/needed.ts';
 import { selectTarget, targetPlatform } from '../../core/build/target.ts';
 import type { FrontendOptions } from './frontend.ts';
 import { contextNamed } from './named-contexts.ts';

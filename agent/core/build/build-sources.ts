@@ -1,4 +1,4 @@
-import type { Platform } from '../image/oci.ts';
+import type { Platform } from '#proto/image/platform.ts';
 
 /** Files of a named context: a folder, or the name of an image. */
 export type NamedContext = { readonly folder: string } | NamedImage;

@@ -1,24 +1,24 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { BuildArgs } from '#proto/dockerfile/build-args.ts';
+import type { Dockerfile } from '#proto/dockerfile/instructions.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import type { Reference } from '#proto/image/reference.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { Images } from '../image/images.ts';
-import type { Platform } from '../image/oci.ts';
-import type { Reference } from '../image/reference.ts';
 import type { BuildSources } from './build-sources.ts';
 import type { BuildCache } from './cache/build-cache.ts';
 import type { CacheFolders } from './cache/folders.ts';
 import type { ImportedCaches } from './cache/imported-caches.ts';
 import type { CacheSources } from './cache-sources.ts';
 import type { BuildFolders } from './folders.ts';
-import type { BuildArgs } from './language/build-args.ts';
-import type { Dockerfile } from './language/instructions.ts';
 import type { BuildReport } from './report.ts';
 import type { Stages } from './stages.ts';
 import type { StepResults } from './step-results.ts';
 import type { StepRunner } from './steps/step-runner.ts';
-import type { BuildStyle } from './style.ts';
 
 /** The options of a `docker build`. */
 export interface BuildOptions {

@@ -1,7 +1,10 @@
 import { invalid } from '#proto/base/errors.ts';
-import { shortId } from '../image/digest.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import type { Dockerfile } from '#proto/dockerfile/instructions.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
+import { shortId } from '#proto/image/digest.ts';
+import { familiarName, type Reference, withDefaultTag } from '#proto/image/reference.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { familiarName, type Reference, withDefaultTag } from '../image/reference.ts';
 import { type BuilderModules, type BuildOptions, randomId } from './build.ts';
 import { type BuildSources, NO_SOURCES } from './build-sources.ts';
 import type { ImportedCaches } from './cache/imported-caches.ts';
@@ -9,14 +12,11 @@ import { CacheSources } from './cache-sources.ts';
 import { ClassicReport } from './classic-report.ts';
 import { prepareContext } from './context.ts';
 import { BuildFolders } from './folders.ts';
-import { readDockerfile } from './language/instruction-parser.ts';
-import type { Dockerfile } from './language/instructions.ts';
 import type { BuildOutput } from './output.ts';
 import { localImage, withPlatform } from './platform-images.ts';
 import type { BuildReport } from './report.ts';
 import { runStages } from './run-stages.ts';
 import { StepResults } from './step-results.ts';
-import type { BuildStyle } from './style.ts';
 import { selectTarget, targetPlatform } from './target.ts';
 
 export { remoteContext } from './remote-context.ts';

@@ -1,9 +1,9 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { expandInstruction } from '#proto/dockerfile/expand.ts';
+import { parseInstruction } from '#proto/dockerfile/instruction-parser.ts';
+import type { ExpandedInstruction, Instruction } from '#proto/dockerfile/instructions.ts';
+import { parseDockerfile } from '#proto/dockerfile/parser.ts';
 import type { RunConfig } from '../image/run-config.ts';
-import { expandInstruction } from './language/expand.ts';
-import { parseInstruction } from './language/instruction-parser.ts';
-import type { ExpandedInstruction, Instruction } from './language/instructions.ts';
-import { parseDockerfile } from './language/parser.ts';
 import { applyMetadata, type MetadataInstruction, type StageConfig } from './steps/metadata.ts';
 import { workdirIn } from './steps/workdir.ts';
 

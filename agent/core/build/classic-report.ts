@@ -1,4 +1,4 @@
-import { shortId } from '../image/digest.ts';
+import { shortId } from '#proto/image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { BuildOutput } from './output.ts';
 import type { BuildReport, BuildStep, StepReport } from './report.ts';

@@ -2,13 +2,13 @@ import { lstatSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { ignorePatternsIn, PathPatterns } from '#proto/dockerfile/ignore.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import type { Dockerfile } from '#proto/dockerfile/instructions.ts';
+import { plainPath } from '#proto/dockerfile/needed.ts';
 import { spoolToFile } from '../image/archives/spool.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import { pathInRoot } from '../linux/files/root-path.ts';
-import { readDockerfile } from './language/instruction-parser.ts';
-import type { Dockerfile } from './language/instructions.ts';
-import { ignorePatternsIn, PathPatterns } from './tree/ignore.ts';
-import { plainPath } from './tree/source-files.ts';
 
 const DEFAULT_DOCKERFILE = 'Dockerfile';
 const IGNORE_FILE = '.dockerignore';

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import { moveToTrash } from '../image/disk.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { nameOf } from '../image/tar/entry.ts';
 import { copyAttributes } from '../image/tree/attributes.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';
 import { mountOverlay, mountVolatileOverlay } from '../linux/files/overlay.ts';

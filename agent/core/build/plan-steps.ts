@@ -1,8 +1,8 @@
-import type { Dockerfile, Instruction, Stage } from './language/instructions.ts';
-import { type Environment, expandWord } from './language/shell-words.ts';
-import { dependenciesOf, FILE_STEPS } from './needed.ts';
+import type { Dockerfile, Instruction, Stage } from '#proto/dockerfile/instructions.ts';
+import { dependenciesOf, FILE_STEPS } from '#proto/dockerfile/needed.ts';
+import { type Environment, expandWord } from '#proto/dockerfile/shell-words.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import type { BuildStep } from './report.ts';
-import type { BuildStyle } from './style.ts';
 
 /** The announced steps by the instruction or stage that they run. */
 export type StepPlan = ReadonlyMap<Instruction | Stage, BuildStep>;

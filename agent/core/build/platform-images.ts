@@ -1,14 +1,20 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import {
+  canRunOn,
+  configPlatform,
+  formatPlatform,
+  type Platform,
+  samePlatform,
+} from '#proto/image/platform.ts';
+import { parseReference, type Reference, withDefaultTag } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { ContentLease } from '../image/content-leases.ts';
 import type { ImageStore } from '../image/image-store.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
 import { cameFromRegistry, findName } from '../image/lookup.ts';
-import { isIndexType, type Platform } from '../image/oci.ts';
-import { canRunOn, configPlatform, formatPlatform, samePlatform } from '../image/platform.ts';
+import { isIndexType } from '../image/oci.ts';
 import type { ProgressSink } from '../image/progress.ts';
-import { parseReference, type Reference, withDefaultTag } from '../image/reference.ts';
 import { sourceOfBlobs } from '../image/transfer/source.ts';
 import { writeImage } from '../image/write.ts';
 

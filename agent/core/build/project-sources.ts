@@ -1,11 +1,11 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { isDigest } from '#proto/image/digest.ts';
+import { parseReference, withDefaultTag, withoutTagIfDigest } from '#proto/image/reference.ts';
 import { projectOfImage } from '#proto/types/access/image-names.ts';
 import { nameInProject } from '../image/cluster/build-bases.ts';
 import { notInRegistry } from '../image/cluster/project-images.ts';
-import { isDigest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
-import { parseReference, withDefaultTag, withoutTagIfDigest } from '../image/reference.ts';
 import { imageForPlatform, type PlatformImageOpts, registryImage } from './platform-images.ts';
 
 /* What the build of a project may read: its own images, shared ones, and those that a registry gives to its client. */

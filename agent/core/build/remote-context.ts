@@ -1,11 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { chunksOf } from '../image/blobs.ts';
 import type { Images } from '../image/images.ts';
 import { compressionIn } from '../image/jobs/compression.ts';
 import type { ProgressSink } from '../image/progress.ts';
 import { isTarHeader } from '../image/tar/reader.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../image/tar/writer.ts';
 import { contentAt, parseWebUrl } from '../registry/web.ts';
 import { withInvalidArgument } from './build.ts';
 import { DOCKERFILE_BYTES_MAX } from './context.ts';

@@ -1,6 +1,6 @@
+import type { Written } from '#proto/dockerfile/instructions.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { ProgressSink } from '../image/progress.ts';
-import type { Written } from './language/instructions.ts';
 
 /** One step of a build: an instruction of the Dockerfile, or the base image of a stage. */
 export interface BuildStep {

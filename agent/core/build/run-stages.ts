@@ -1,9 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Instruction, Stage, Written } from '#proto/dockerfile/instructions.ts';
+import { areFilesNeededAfter, contextPaths, neededStages } from '#proto/dockerfile/needed.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { Build } from './build.ts';
 import { environmentOf } from './changes.ts';
-import type { Instruction, Stage, Written } from './language/instructions.ts';
-import { areFilesNeededAfter, contextPaths, neededStages } from './needed.ts';
 import { planSteps, type StepPlan } from './plan-steps.ts';
 import { type StepReport, UNSEEN_STEP } from './report.ts';
 import { StageBuild } from './stage-build.ts';

@@ -1,17 +1,17 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { plainPath } from '#proto/dockerfile/needed.ts';
+import { checkOrder, stageNamed } from '#proto/dockerfile/stage-references.ts';
+import { isDigest } from '#proto/image/digest.ts';
+import { configPlatform, HOST_PLATFORM, samePlatform } from '#proto/image/platform.ts';
+import { DEFAULT_DOMAIN, parseReference, type Reference } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '../engine.ts';
-import { isDigest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import { configPlatform, HOST_PLATFORM, samePlatform } from '../image/platform.ts';
 import type { ProgressSink } from '../image/progress.ts';
-import { DEFAULT_DOMAIN, parseReference, type Reference } from '../image/reference.ts';
 import { type Build, withInvalidArgument } from './build.ts';
 import type { NamedImage } from './build-sources.ts';
 import { imageForPlatform, localImage, suitsPlatform } from './platform-images.ts';
 import { projectImage } from './project-sources.ts';
 import type { StageBuild } from './stage-build.ts';
-import { checkOrder, stageNamed } from './stage-references.ts';
-import { plainPath } from './tree/source-files.ts';
 
 /** Name of the empty base image. */
 const SCRATCH = 'scratch';

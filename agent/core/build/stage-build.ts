@@ -1,3 +1,5 @@
+import { StageArgs } from '#proto/dockerfile/build-args.ts';
+import type { Environment } from '#proto/dockerfile/shell-words.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { RunConfig } from '../image/run-config.ts';
 import { withoutEmptyFields, writeLayer } from '../image/write.ts';
@@ -7,8 +9,6 @@ import { ClassicSteps } from './cache/classic-steps.ts';
 import type { LayerStep, ResolvedStep, StageSteps } from './cache/stage-steps.ts';
 import { environmentOf } from './changes.ts';
 import type { ExecuteStep } from './execute/step-tools.ts';
-import { StageArgs } from './language/build-args.ts';
-import type { Environment } from './language/shell-words.ts';
 import { type StepReport, UNSEEN_STEP } from './report.ts';
 import { type StageConfig, shellOf, withEnv } from './steps/metadata.ts';
 

@@ -1,6 +1,7 @@
+import type { StageArgs } from '#proto/dockerfile/build-args.ts';
+import type { Stage } from '#proto/dockerfile/instructions.ts';
+import { findStage, stageByName } from '#proto/dockerfile/stage-references.ts';
 import type { StoredImage } from '../image/image-table.ts';
-import type { StageArgs } from './language/build-args.ts';
-import type { Stage } from './language/instructions.ts';
 
 export interface BuiltStage {
   /** Undefined for a classic stage that started from scratch and added nothing. */
@@ -36,26 +37,4 @@ export class Stages {
   find(nameOrIndex: string, current: number): number | undefined {
     return findStage(this.#stages, nameOrIndex, current);
   }
-}
-
-export function stageByName(stages: readonly Stage[], wanted: string, current: number): number | undefined {
-  const index = stages.slice(0, current).findLastIndex(({ name }) => name === wanted.toLowerCase());
-  return index < 0 ? undefined : index;
-}
-
-/**
- * Finds a stage before `current` by name or number. Undefined if the text is neither; throws an Error if the number is
- * too high.
- */
-export function findStage(
-  stages: readonly Stage[],
-  nameOrIndex: string,
-  current: number,
-): number | undefined {
-  const named = stageByName(stages, nameOrIndex, current);
-  if (named !== undefined || !/^\d+$/.test(nameOrIndex)) return named;
-  const index = Number(nameOrIndex);
-  if (index === current) throw new Error('refers to current build stage');
-  if (index > current) throw new Error('index out of bounds');
-  return index;
 }

@@ -1,5 +1,5 @@
+import type { Digest } from '#proto/image/digest.ts';
 import type { ContentLease } from '../image/content-leases.ts';
-import type { Digest } from '../image/digest.ts';
 import type { StoredImage } from '../image/image-table.ts';
 import type { BuildCache, StepResult } from './cache/build-cache.ts';
 import type { StageLayers } from './cache/stage-layers.ts';

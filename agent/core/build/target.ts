@@ -1,12 +1,12 @@
 import { invalid } from '#proto/base/errors.ts';
-import type { Platform } from '../image/oci.ts';
-import { formatPlatform, HOST_PLATFORM, parsePlatform } from '../image/platform.ts';
+import { BuildArgs } from '#proto/dockerfile/build-args.ts';
+import type { Dockerfile, Instruction, Stage } from '#proto/dockerfile/instructions.ts';
+import { checkStages, type HasContext, withContexts } from '#proto/dockerfile/stage-references.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
+import { suggestion } from '#proto/dockerfile/suggestion.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { formatPlatform, HOST_PLATFORM, parsePlatform } from '#proto/image/platform.ts';
 import { type BuildOptions, withInvalidArgument } from './build.ts';
-import { BuildArgs } from './language/build-args.ts';
-import type { Dockerfile, Instruction, Stage } from './language/instructions.ts';
-import { suggestion } from './language/suggestion.ts';
-import { checkStages, type HasContext, withContexts } from './stage-references.ts';
-import type { BuildStyle } from './style.ts';
 
 export interface TargetOpts extends Pick<BuildOptions, 'target' | 'labels' | 'buildArgs'> {
   readonly style: BuildStyle;

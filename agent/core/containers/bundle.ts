@@ -2,7 +2,6 @@ import { closeSync, constants, existsSync, fchownSync, mkdirSync, writeFileSync 
 import { join } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
-import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import { withCdiEdits, withReadOnlyAfterHooks } from '../cdi/edits.ts';
 import { requestedEdits } from '../cdi/requests.ts';
 import type { CoreModules } from '../core-modules.ts';
@@ -17,6 +16,7 @@ import { applicableProfile, hasAppArmor } from '../linux/security/apparmor.ts';
 import { MS, mount } from '../linux/sys.ts';
 import { hostsFile, type NetworkFacts, resolvFile } from '../networks/etc-files.ts';
 import { linkedHosts, linkVariables, requireRunningLinks, runningLinks } from '../networks/links.ts';
+import type { AttachmentInfo, Sandbox } from '../networks/node-network.ts';
 import { machineResolvConf, RESOLV_CONF } from '../networks/resolv-conf.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { type ContainerPlan, ociConfig } from '../oci/config.ts';

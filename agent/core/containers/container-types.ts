@@ -1,17 +1,11 @@
+import type { HealthConfig } from '#proto/image/health-config.ts';
+import type { WithLogConfig } from '#proto/logs/options.ts';
+
 /*
  * Container settings as the Engine API defines them (POST /containers/create and GET /containers/{id}/json, API
  * 1.51). They are stored and returned as the client sent them, so these types use the API's names. Durations are
  * nanoseconds, sizes bytes.
  */
-
-export interface HealthConfig {
-  readonly Test?: readonly string[];
-  readonly Interval?: number;
-  readonly Timeout?: number;
-  readonly StartPeriod?: number;
-  readonly StartInterval?: number;
-  readonly Retries?: number;
-}
 
 export interface ContainerConfig {
   readonly Hostname?: string;
@@ -94,7 +88,7 @@ export interface DeviceRequest {
 export interface HostConfig {
   readonly Binds?: readonly string[] | null;
   readonly ContainerIDFile?: string;
-  readonly LogConfig?: { readonly Type?: string; readonly Config?: Readonly<Record<string, string>> | null };
+  readonly LogConfig?: Exclude<WithLogConfig['LogConfig'], undefined>;
   readonly NetworkMode?: string;
   readonly PortBindings?: Readonly<Record<string, readonly PortBindingConfig[] | null>> | null;
   readonly RestartPolicy?: { readonly Name?: string; readonly MaximumRetryCount?: number };

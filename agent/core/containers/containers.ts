@@ -1,4 +1,5 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { logOptions } from '#proto/logs/options.ts';
 import { imagePortsOf } from '#proto/types/ingress/task-target.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type {
@@ -21,7 +22,6 @@ import { countersOf } from '../execs/usage.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
 import { requestedSignal, signalNumber } from '../linux/processes/signals.ts';
 import { firstOutput } from '../logs/first-output.ts';
-import { logOptions } from '../logs/options.ts';
 import { readLog } from '../logs/reader.ts';
 import { checkedContainerName } from '../names.ts';
 import { type Container, notRunning } from './container.ts';

@@ -2,6 +2,8 @@ import { lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { canRunOn, formatPlatform, parsePlatform, platformWarnings } from '#proto/image/platform.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
@@ -10,8 +12,6 @@ import { checkPropagation, isPluginMount, type PlannedMount } from '../files/mou
 import { planMounts } from '../files/mount-points.ts';
 import { missingSource, subjectOf } from '../files/mount-sources.ts';
 import type { ImageForContainers } from '../files/rootfs.ts';
-import type { Platform } from '../image/oci.ts';
-import { canRunOn, formatPlatform, parsePlatform, platformWarnings } from '../image/platform.ts';
 import { isEmptyFolder } from '../linux/files/folder.ts';
 import { unlessMissing } from '../linux/files/handle.ts';
 import { isLocalPath } from '../linux/files/local-paths.ts';

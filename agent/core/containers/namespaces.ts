@@ -1,8 +1,8 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { Sandbox } from '../../net/node-network.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { namespaceFile } from '../linux/processes/process.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
+import type { Sandbox } from '../networks/node-network.ts';
 import type { Namespaces } from '../oci/config.ts';
 import type { Container } from './container.ts';
 import type { ContainerSet } from './container-set.ts';

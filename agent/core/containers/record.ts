@@ -1,7 +1,7 @@
-import type { Sandbox } from '../../net/node-network.ts';
 import type { CommandOutcome, TaskExtras } from '../engine.ts';
 import type { Descriptor } from '../image/oci.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
+import type { Sandbox } from '../networks/node-network.ts';
 import type {
   ContainerConfig,
   ContainerStatus,

@@ -1,18 +1,19 @@
 import { resolve } from 'node:path';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
+import type { HealthConfig } from '#proto/image/health-config.ts';
+import { checkLogOptions } from '#proto/logs/options.ts';
 import { checkSecurityOption, checkShmSize } from '#proto/types/container-rules.ts';
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { Machine } from '../linux/machine.ts';
 import { signalNumber } from '../linux/processes/signals.ts';
-import { checkLogOptions } from '../logs/options.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { MASKED_PATHS, READONLY_PATHS } from '../oci/config.ts';
 import { missingLimitWarnings, withoutMissingLimits } from '../oci/missing-limits.ts';
 import { NO_SECCOMP, refuseNamedSeccomp } from '../oci/security.ts';
 import { checkModes } from './conflicts.ts';
 import { withContainerDefaults } from './container-defaults.ts';
-import type { ContainerConfig, HealthConfig, HostConfig } from './container-types.ts';
+import type { ContainerConfig, HostConfig } from './container-types.ts';
 import { parseCpuList } from './cpu-list.ts';
 
 /*

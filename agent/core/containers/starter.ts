@@ -2,7 +2,7 @@ import { chmodSync, chownSync, existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
-import type { Sandbox, SandboxRequest } from '../../net/node-network.ts';
+import { logOptions } from '#proto/logs/options.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { resolverOf, storedCgroupParent } from '../defaults.ts';
 import type { ClusterAttachment, MemoryInputs } from '../engine.ts';
@@ -13,7 +13,6 @@ import { pathsIn, unmountIfMountedAsync } from '../linux/files/mounts.ts';
 import { isAlive, setOomScore, signalPid } from '../linux/processes/process.ts';
 import type { Supervised } from '../linux/processes/runtime.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
-import { logOptions } from '../logs/options.ts';
 import {
   attachmentSettings,
   dnsNames,
@@ -25,6 +24,7 @@ import {
 import { usesHostGateway } from '../networks/etc-files.ts';
 import { hasInterfaces } from '../networks/network-record.ts';
 import type { LocalNetworks } from '../networks/networks.ts';
+import type { Sandbox, SandboxRequest } from '../networks/node-network.ts';
 import { publishedPorts } from '../networks/ports.ts';
 import { setsNdots } from '../networks/resolv-conf.ts';
 import { SandboxCloser } from '../networks/sandbox-closer.ts';

@@ -1,5 +1,6 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import type { HealthConfig, HealthState } from '../containers/container-types.ts';
+import type { HealthConfig } from '#proto/image/health-config.ts';
+import type { HealthState } from '../containers/container-types.ts';
 
 const DEFAULT_INTERVAL_MS = 30_000;
 const DEFAULT_TIMEOUT_MS = 30_000;

@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs';
 import { basename, dirname, normalize } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { nameOf, type TarEntry, type TarSink } from '../image/tar/entry.ts';
-import { headerOf, paddingOf, TAR_END } from '../image/tar/writer.ts';
+import { nameOf, type TarEntry, type TarSink } from '#proto/image/tar-entry.ts';
+import { headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { contentOf, entryOf, itemsOf, typeOf } from '../image/tree/tree-reader.ts';
 import { Handle, unlessMissing } from '../linux/files/handle.ts';
 import { linkTarget, resolveLinks } from '../linux/files/root-path.ts';

@@ -1,8 +1,9 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, symlinkSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import type { Platform } from '#proto/image/platform.ts';
 import type { ContainerConfig } from '../containers/container-types.ts';
-import type { Descriptor, Platform } from '../image/oci.ts';
+import type { Descriptor } from '../image/oci.ts';
 import { syncToDisk } from '../linux/files/durable.ts';
 import { folderBytes } from '../linux/files/folder.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';

@@ -3,9 +3,9 @@ import { createReadStream, type Dirent, mkdirSync, type PathLike, readdirSync, s
 import { type FileHandle, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { algorithmOf, type Digest, hexOf, isDigest, sha256Of } from '#proto/image/digest.ts';
 import { renameFile } from '../linux/files/durable.ts';
 import { countStreamed, freeingBuffers } from '../linux/memory.ts';
-import { algorithmOf, type Digest, hexOf, isDigest, sha256Of } from './digest.ts';
 import { DiskReserve, moveToTrash, throwWriteFailure, uniquePath, writeFailure } from './disk.ts';
 import { DOCUMENT_BYTES_MAX } from './oci.ts';
 import { type BlobChunks, PartialBlob } from './partial-blob.ts';

@@ -1,4 +1,4 @@
-import type { Digest } from './digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
 
 /** Protects content from garbage collection until the lease is disposed. Use it with `using`. */
 export interface ContentLease extends Disposable {

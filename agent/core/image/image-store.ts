@@ -5,11 +5,12 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { familiarName, fullName, type Reference, withDefaultTag } from '#proto/image/reference.ts';
 import { unmountUnder } from '../linux/files/mounts.ts';
 import { spreadFolders } from '../linux/files/spread.ts';
 import { BlobStore } from './blobs.ts';
 import { type ContentLease, ContentLeases, ImageUsers } from './content-leases.ts';
-import type { Digest } from './digest.ts';
 import {
   blobsOfName,
   type ImageName,
@@ -23,7 +24,6 @@ import { WorkPool } from './jobs/pool.ts';
 import { LayerStore } from './layers.ts';
 import { findImage, findName } from './lookup.ts';
 import type { Descriptor } from './oci.ts';
-import { familiarName, fullName, type Reference, withDefaultTag } from './reference.ts';
 
 /** Delay before new layers are synced to disk, so that the sync does not slow down the response to a build. */
 const SYNC_AFTER_MS = 1_000;

@@ -2,22 +2,22 @@ import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { chainIds, type Digest } from '#proto/image/digest.ts';
+import { configPlatform, type Platform } from '#proto/image/platform.ts';
 import { replaceFile } from '../linux/files/durable.ts';
 import type { BlobStore } from './blobs.ts';
-import { chainIds, type Digest } from './digest.ts';
 import { readIfExists, throwWriteFailure } from './disk.ts';
 import {
   type Descriptor,
   type ImageConfig,
   type ImageManifest,
+  indexPlatforms,
   isIndexType,
   MEDIA_TYPES,
-  type Platform,
   parseImageConfig,
   parseIndex,
   parseManifest,
 } from './oci.ts';
-import { configPlatform, indexPlatforms } from './platform.ts';
 
 /** An image in the store. All its blobs are there; `ImageStore.unpacked` waits for the folders of its layers. */
 export interface StoredImage {

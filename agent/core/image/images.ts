@@ -1,4 +1,16 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import {
+  familiarName,
+  familiarRepository,
+  fullName,
+  parseReference,
+  type Reference,
+  tryParseReference,
+  withDefaultTag,
+  withoutTagIfDigest,
+} from '#proto/image/reference.ts';
 import { projectOfImage } from '#proto/types/access/image-names.ts';
 import type { PortableStep } from '../build/cache/cache-document.ts';
 import type {
@@ -16,22 +28,11 @@ import { KeptImages } from './cluster/kept-images.ts';
 import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
 import { workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
-import type { Digest } from './digest.ts';
 import type { ImageStore } from './image-store.ts';
 import { indexEntries, type StoredImage } from './image-table.ts';
 import { localTag, maybeFindImage } from './lookup.ts';
-import { type Descriptor, MEDIA_TYPES, type Platform } from './oci.ts';
+import { type Descriptor, MEDIA_TYPES } from './oci.ts';
 import { noProgress, type ProgressSink, WARNING } from './progress.ts';
-import {
-  familiarName,
-  familiarRepository,
-  fullName,
-  parseReference,
-  type Reference,
-  tryParseReference,
-  withDefaultTag,
-  withoutTagIfDigest,
-} from './reference.ts';
 import { type LookupOpts, Resolver } from './resolver.ts';
 import { DeclaredVolumes, volumePathsOf } from './transfer/declared-volumes.ts';
 import { DOWNLOADS_MAX, Fetcher, type FetchOpts } from './transfer/fetcher.ts';

@@ -1,9 +1,9 @@
 import { type Filters, flagFilter, lacksLabels, matchesLabels, parseMoment } from '#proto/http/filters.ts';
-import type { Digest } from './digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { matchesPattern } from '#proto/image/pattern.ts';
+import { familiarName, familiarRepository, parseReference } from '#proto/image/reference.ts';
 import type { ImageStore } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
-import { matchesPattern } from './pattern.ts';
-import { familiarName, familiarRepository, parseReference } from './reference.ts';
 import { isDigestName } from './remove.ts';
 
 /** Filters of GET /images/json. */

@@ -1,8 +1,6 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
-import type { LocalTag } from '../engine.ts';
-import type { Digest } from './digest.ts';
-import type { ImageName, ImageTable, StoredImage } from './image-table.ts';
-import { configPlatform } from './platform.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { configPlatform } from '#proto/image/platform.ts';
 import {
   familiarName,
   fullName,
@@ -11,7 +9,9 @@ import {
   tryParseReference,
   withDefaultTag,
   withoutTagIfDigest,
-} from './reference.ts';
+} from '#proto/image/reference.ts';
+import type { LocalTag } from '../engine.ts';
+import type { ImageName, ImageTable, StoredImage } from './image-table.ts';
 
 const WHOLE_ID = /^(sha256:)?[0-9a-f]{64}$/;
 const PART_OF_ID = /^(sha256:)?[0-9a-f]{1,64}$/;

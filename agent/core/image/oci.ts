@@ -1,6 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
-import { type Digest, isDigest } from './digest.ts';
+import { type Digest, isDigest } from '#proto/image/digest.ts';
+import type { Platform } from '#proto/image/platform.ts';
 import { parseRunConfig, type RunConfig } from './run-config.ts';
 
 /*
@@ -31,12 +32,6 @@ export const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Maximum number of layers in a manifest or of images in an index. Overlayfs allows no more layers. */
 const DESCRIPTORS_MAX = 500;
 const EPOCH = '1970-01-01T00:00:00Z';
-
-export interface Platform {
-  readonly architecture: string;
-  readonly os: string;
-  readonly variant?: string;
-}
 
 export interface Descriptor {
   readonly mediaType: string;
@@ -204,4 +199,10 @@ function parseJson(bytes: Uint8Array, what: string): Record<string, unknown> {
   }
   if (!isJsonObject(document)) throw invalid(`${what} is not a JSON object`);
   return document;
+}
+
+/** Returns the platforms of the images in an index. Attestations have the platform `unknown` and are left out. */
+export function indexPlatforms(index: Uint8Array): Platform[] {
+  const platforms = parseIndex(index).manifests.map(({ platform }) => platform);
+  return platforms.filter((platform) => platform !== undefined && platform.os !== 'unknown') as Platform[];
 }

@@ -1,11 +1,11 @@
 import { codeOf } from '#proto/base/errors.ts';
 import { type Filters, flagFilter } from '#proto/http/filters.ts';
+import { familiarName, parseReference } from '#proto/image/reference.ts';
 import type { ImageStore } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
 import { createdMs, labelTest, untilMs } from './list.ts';
 import { findName } from './lookup.ts';
 import { BUILDKIT_COMMENT } from './oci.ts';
-import { familiarName, parseReference } from './reference.ts';
 import { isDangling, isDigestName, type Removal, removeImage } from './remove.ts';
 
 export interface Pruned {

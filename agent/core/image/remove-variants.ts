@@ -1,11 +1,11 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { formatPlatform } from '#proto/image/platform.ts';
+import { familiarName, parseReference } from '#proto/image/reference.ts';
 import { type ImageStore, visible } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
 import { findName } from './lookup.ts';
-import type { Platform } from './oci.ts';
-import { formatPlatform } from './platform.ts';
 import { noProgress } from './progress.ts';
-import { familiarName, parseReference } from './reference.ts';
 import { checkDeletable, isDigestName, type Removal, type RemoveOpts, removeImage } from './remove.ts';
 import { Fetcher } from './transfer/fetcher.ts';
 import type { ContentSource } from './transfer/source.ts';

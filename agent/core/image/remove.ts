@@ -1,9 +1,9 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { type Digest, shortId } from './digest.ts';
+import { type Digest, shortId } from '#proto/image/digest.ts';
+import { familiarName, parseReference } from '#proto/image/reference.ts';
 import type { ImageStore } from './image-store.ts';
 import type { ImageName, StoredImage } from './image-table.ts';
 import { findName, isIdOf } from './lookup.ts';
-import { familiarName, parseReference } from './reference.ts';
 
 /** One item in the response to DELETE /images/{name}. */
 export type Removal = { readonly Untagged: string } | { readonly Deleted: string };

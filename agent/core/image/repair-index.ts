@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { hexOf, sha256Of } from '#proto/image/digest.ts';
 import { replaceFile } from '../linux/files/durable.ts';
-import { hexOf, sha256Of } from './digest.ts';
 import { readIfExists, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import { type Descriptor, MEDIA_TYPES, parseManifest } from './oci.ts';

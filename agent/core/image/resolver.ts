@@ -1,4 +1,12 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { configPlatform } from '#proto/image/platform.ts';
+import {
+  familiarName,
+  parseReference,
+  type Reference,
+  withDefaultTag,
+  withoutTagIfDigest,
+} from '#proto/image/reference.ts';
 import type { ContentPeers, LocalTag, PeerTags, RegistryAuth, ResolvedImage } from '../engine.ts';
 import { classifyRegistryError } from '../registry/errors.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
@@ -12,15 +20,7 @@ import {
 } from './cluster/tag-choice.ts';
 import type { ImageStore } from './image-store.ts';
 import { localTag } from './lookup.ts';
-import { isIndexType, parseImageConfig, parseManifest } from './oci.ts';
-import { configPlatform, indexPlatforms } from './platform.ts';
-import {
-  familiarName,
-  parseReference,
-  type Reference,
-  withDefaultTag,
-  withoutTagIfDigest,
-} from './reference.ts';
+import { indexPlatforms, isIndexType, parseImageConfig, parseManifest } from './oci.ts';
 import { once } from './transfer/single-flight.ts';
 
 export interface ResolverModules {

@@ -1,9 +1,10 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { choosePlatform, configPlatform, formatPlatform, isForPlatform } from '#proto/image/platform.ts';
 import type { ImageStore } from './image-store.ts';
 import { type ImageName, readImage, type StoredImage } from './image-table.ts';
 import { findName } from './lookup.ts';
-import type { Descriptor, ImageManifest, Platform } from './oci.ts';
-import { choosePlatform, configPlatform, formatPlatform, isForPlatform } from './platform.ts';
+import type { Descriptor, ImageManifest } from './oci.ts';
 
 /*
  * The variants of an image: the manifests, one for each platform, in the index that its name refers to. An image without an

@@ -1,21 +1,14 @@
 import { rm } from 'node:fs/promises';
+import { chainIds, type Digest, EMPTY_DIFF_ID, sha256Of } from '#proto/image/digest.ts';
+import { HOST_PLATFORM, type Platform } from '#proto/image/platform.ts';
 import { syncToDisk } from '../linux/files/durable.ts';
 import { settleBoth } from '../settle-both.ts';
 import type { ContentLease } from './content-leases.ts';
-import { chainIds, type Digest, EMPTY_DIFF_ID, sha256Of } from './digest.ts';
 import { DiskReserve, throwWriteFailure } from './disk.ts';
 import type { ImageStore } from './image-store.ts';
 import type { StoredImage } from './image-table.ts';
 import type { PackedTree, PackResult } from './jobs/job-context.ts';
-import {
-  type Descriptor,
-  type HistoryEntry,
-  type ImageConfig,
-  MEDIA_TYPES,
-  ociLayerOf,
-  type Platform,
-} from './oci.ts';
-import { HOST_PLATFORM } from './platform.ts';
+import { type Descriptor, type HistoryEntry, type ImageConfig, MEDIA_TYPES, ociLayerOf } from './oci.ts';
 import type { RunConfig } from './run-config.ts';
 
 export interface NewImage {

@@ -1,15 +1,12 @@
-import { invalid, messageOf } from '#proto/base/errors.ts';
-import { matchingTexts, parseUserPattern } from '#proto/base/user-pattern.ts';
+import { matchingTexts } from '#proto/base/user-pattern.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
-import { parseTemplate } from '#proto/go-template/parse.ts';
+import { shortId } from '#proto/image/digest.ts';
+import type { Options } from '#proto/logs/attribute-options.ts';
+import { patternOf, withTag } from '#proto/logs/attribute-options.ts';
 import type { ContainerSpec } from '../containers/record.ts';
-import { shortId } from '../image/digest.ts';
 
 /* What a log says of its container: the tag, and chosen labels and variables. */
 
-export const ATTRIBUTE_OPTIONS = ['tag', 'labels', 'labels-regex', 'env', 'env-regex'];
-
-type Options = Readonly<Record<string, string>>;
 export type LoggedContainer = Pick<
   ContainerSpec,
   'id' | 'name' | 'imageId' | 'path' | 'args' | 'config' | 'hostConfig'
@@ -30,12 +27,6 @@ const TAG_FUNCTIONS: TemplateFunctions = {
   truncate: (text = '', length = 0) => String(text).slice(0, Number(length)),
 };
 
-/** Throws INVALID_ARGUMENT for a tag that is no template, or a pattern that is no regular expression. */
-export function checkAttributeOptions(options: Options): void {
-  withTag(options.tag ?? '', parseTemplate);
-  for (const option of ['labels-regex', 'env-regex']) patternOf(options, option);
-}
-
 /** Returns the expanded `--log-opt tag`; by default the container's short id. */
 export function logTag(container: LoggedContainer, hostname: string): string {
   const { id, name, imageId, path, args, config, hostConfig } = container;
@@ -49,15 +40,6 @@ export function logTag(container: LoggedContainer, hostname: string): string {
   return withTag(hostConfig.LogConfig?.Config?.tag || '{{.ID}}', (tag) =>
     executeTemplate(tag, fields, TAG_FUNCTIONS),
   );
-}
-
-/** Names the option in the errors of its template. */
-function withTag<T>(tag: string, use: (tag: string) => T): T {
-  try {
-    return use(tag);
-  } catch (error) {
-    throw invalid(`invalid log option tag "${tag}": ${messageOf(error)}`);
-  }
 }
 
 /** Returns the labels and variables that the log options choose. A variable replaces a label of the same name. */
@@ -79,14 +61,4 @@ function chosenBy(options: Options, option: string, all: readonly Attribute[]): 
   const names = all.map(([name]) => name);
   const chosen = [...(options[option]?.split(',') ?? []), ...(pattern ? matchingTexts(pattern, names) : [])];
   return all.filter(([name]) => chosen.includes(name));
-}
-
-function patternOf(options: Options, option: string): RegExp | undefined {
-  const text = options[option];
-  if (!text) return undefined;
-  try {
-    return parseUserPattern(text);
-  } catch (error) {
-    throw invalid(`invalid value for ${option}: ${messageOf(error)}`);
-  }
 }

@@ -1,6 +1,6 @@
 import { existsSync, renameSync, statSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
-import type { LogSettings } from './options.ts';
+import type { LogSettings } from '#proto/logs/options.ts';
 
 const NEWLINE = 0x0a;
 const PIECE_BYTES = 1024 * 1024;

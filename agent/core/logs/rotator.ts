@@ -1,7 +1,7 @@
 import { KeyedMutex } from '#proto/base/mutex.ts';
+import { type LogSettings, logOptions } from '#proto/logs/options.ts';
 import type { Container } from '../containers/container.ts';
 import type { CoreModules } from '../core-modules.ts';
-import { type LogSettings, logOptions } from './options.ts';
 import { isHalfRotated, rotateIfLarge } from './rotation.ts';
 
 const CHECK_EVERY_MS = 1_000;

@@ -1,7 +1,7 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { AttachmentRequest, InterfaceSysctl } from '../../net/node-network.ts';
-import { isDeviceName } from '../../net/plan/names.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
+import type { AttachmentRequest, InterfaceSysctl } from './node-network.ts';
+import { isDeviceName } from './node-network.ts';
 
 const PREFIX = 'com.docker.network.endpoint.';
 const IFNAME = `${PREFIX}ifname`;

@@ -1,5 +1,4 @@
 import { codeOf, ShoalError } from '#proto/base/errors.ts';
-import type { AttachmentRequest } from '../../net/node-network.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
 import type { ContainerSpec, EndpointRecord } from '../containers/record.ts';
 import type { AttachableNetworks, ClusterAttachment, ClusterNetworkRequest } from '../engine.ts';
@@ -7,6 +6,7 @@ import { interfaceSettings } from './endpoint-options.ts';
 import { linkNames } from './links.ts';
 import type { NetworkRecord } from './network-record.ts';
 import type { LocalNetworks } from './networks.ts';
+import type { AttachmentRequest } from './node-network.ts';
 
 type Networks = Pick<LocalNetworks, 'find'>;
 

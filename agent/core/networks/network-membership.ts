@@ -1,5 +1,4 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { AttachmentInfo, Sandbox } from '../../net/node-network.ts';
 import type { BundleWriter } from '../containers/bundle.ts';
 import type { Container } from '../containers/container.ts';
 import type { EndpointConfig } from '../containers/container-types.ts';
@@ -16,6 +15,7 @@ import {
   requestedAddresses,
 } from './endpoints.ts';
 import type { NetworkRecord } from './network-record.ts';
+import type { AttachmentInfo, Sandbox } from './node-network.ts';
 
 type Modules = Pick<CoreModules, 'attachable' | 'containers' | 'events' | 'net' | 'networks'>;
 

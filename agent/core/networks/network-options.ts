@@ -1,9 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
 import { parseAddress, parseAddress6 } from '#proto/base/ip.ts';
 import { parseBoolean } from '#proto/base/text.ts';
-import type { GatewayMode, LocalNetwork } from '../../net/node-network.ts';
-import { MACVLAN_MODES } from '../../net/plan/local.ts';
-import { isDeviceName } from '../../net/plan/names.ts';
+import type { GatewayMode, LocalNetwork } from './node-network.ts';
+import { isDeviceName, MACVLAN_MODES } from './node-network.ts';
 
 /* The driver options of local networks (`docker network create --opt`). As in Docker, unknown ones are only stored. */
 

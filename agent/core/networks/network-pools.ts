@@ -1,6 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { formatSubnet, isIpv6, overlaps, parseSubnet, parseSubnet6, subnet6Of } from '#proto/base/ip.ts';
-import { addressText, familyOf, isIn, maybeNumber, rangeOf } from '../../net/plan/attachment/pools.ts';
+import { addressText, familyOf, isIn, maybeNumber, rangeOf } from './address-pools.ts';
 import { bridgeSettings } from './network-options.ts';
 import type { NetworkRecord, NetworkRequest, PoolRecord } from './network-record.ts';
 

@@ -1,5 +1,5 @@
-import type { AddressPool, LocalNetwork } from '../../net/node-network.ts';
 import { BRIDGE_OPTIONS, bridgeSettings, type DriverOptions } from './network-options.ts';
+import type { AddressPool, LocalNetwork } from './node-network.ts';
 
 /** A subnet of a network as the client sent it. */
 export interface IpamConfig {

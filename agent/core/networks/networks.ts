@@ -4,7 +4,6 @@ import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { formatSubnet, parseSubnets } from '#proto/base/ip.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { NodeNetwork } from '../../net/node-network.ts';
 import { timestamp } from '../containers/record.ts';
 import { type BridgeAddresses, configuredPool, type EngineDefaults, freePoolSubnet } from '../defaults.ts';
 import type { EventBus } from '../events.ts';
@@ -20,6 +19,7 @@ import {
   type PoolRecord,
   poolRecordsOf,
 } from './network-record.ts';
+import type { NodeNetwork } from './node-network.ts';
 
 const BUILT_IN = { bridge: 'bridge', host: 'host', none: 'null' } as const;
 

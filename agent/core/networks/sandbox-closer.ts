@@ -1,6 +1,6 @@
 import type { Log } from '#proto/base/log.ts';
-import type { NodeNetwork } from '../../net/node-network.ts';
 import type { AttachableNetworks } from '../engine.ts';
+import type { NodeNetwork } from './node-network.ts';
 
 export interface SandboxCloserModules {
   readonly net: Pick<NodeNetwork, 'closeSandbox'>;

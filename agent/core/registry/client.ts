@@ -1,8 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { type Digest, isDigest, sha256Of } from '#proto/image/digest.ts';
+import { isTag } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '../engine.ts';
-import { type Digest, isDigest, sha256Of } from '../image/digest.ts';
 import { type Descriptor, MEDIA_TYPES, manifestTypeOf } from '../image/oci.ts';
-import { isTag } from '../image/reference.ts';
 import type { Scope } from './auth.ts';
 import { parseJsonAnswer, RegistryError } from './errors.ts';
 import type { HttpRequest, HttpResponse } from './http.ts';

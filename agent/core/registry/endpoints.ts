@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { invalid } from '#proto/base/errors.ts';
 import { bareHost, isWithin, networksIn } from '#proto/http/outgoing/networks.ts';
-import { DEFAULT_DOMAIN } from '../image/reference.ts';
+import { DEFAULT_DOMAIN } from '#proto/image/reference.ts';
 
 export interface RegistryOpts {
   /** `--registry-mirror`: URLs of mirrors, which are tried before the default registry for pulls from it. */

@@ -1,9 +1,9 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
+import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '#proto/image/reference.ts';
 import { FAULT_WORDS, TaskFaultError } from '#proto/types/states.ts';
 import type { RegistryAuth } from '../engine.ts';
 import type { RegistryFailure } from '../image/cluster/tag-choice.ts';
-import { DEFAULT_DOMAIN, familiarName, familiarRepository, type Reference } from '../image/reference.ts';
 import type { HttpRequest, HttpResponse } from './http.ts';
 
 interface RegistryErrorDetails {

@@ -1,5 +1,5 @@
+import { type Digest, sha256Of } from '#proto/image/digest.ts';
 import type { BlobStore } from '../image/blobs.ts';
-import { type Digest, sha256Of } from '../image/digest.ts';
 import { DOCUMENT_BYTES_MAX } from '../image/oci.ts';
 
 export type StoredBlobs = Pick<BlobStore, 'size' | 'read'>;

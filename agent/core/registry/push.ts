@@ -1,17 +1,18 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import type { RegistryAuth } from '../engine.ts';
-import { type Digest, shortId } from '../image/digest.ts';
-import type { ImageStore } from '../image/image-store.ts';
-import { blobsOfName, type ImageName, readImage } from '../image/image-table.ts';
-import { type Descriptor, isIndexType, type Platform, parseIndex, parseManifest } from '../image/oci.ts';
-import type { ProgressSink } from '../image/progress.ts';
+import { type Digest, shortId } from '#proto/image/digest.ts';
+import type { Platform } from '#proto/image/platform.ts';
 import {
   familiarRepository,
   fullName,
   parseReference,
   type Reference,
   repositoryOf,
-} from '../image/reference.ts';
+} from '#proto/image/reference.ts';
+import type { RegistryAuth } from '../engine.ts';
+import type { ImageStore } from '../image/image-store.ts';
+import { blobsOfName, type ImageName, readImage } from '../image/image-table.ts';
+import { type Descriptor, isIndexType, parseIndex, parseManifest } from '../image/oci.ts';
+import type { ProgressSink } from '../image/progress.ts';
 import { Limiter } from '../image/transfer/limiter.ts';
 import { pauseToRetry } from '../image/transfer/retry.ts';
 import { findForPlatform, isAvailable, variantsOf } from '../image/variants.ts';

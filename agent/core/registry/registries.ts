@@ -1,10 +1,10 @@
 import { lookup } from 'node:dns/promises';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { DEFAULT_DOMAIN, type Reference } from '#proto/image/reference.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import type { RegistryAuth } from '../engine.ts';
-import type { Digest } from '../image/digest.ts';
-import { DEFAULT_DOMAIN, type Reference } from '../image/reference.ts';
 import { type ContentSource, readDocument } from '../image/transfer/source.ts';
 import { readCertificates } from './certificates.ts';
 import { type FetchedManifest, RegistryClient } from './client.ts';

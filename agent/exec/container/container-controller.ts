@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { tryParseReference } from '#proto/image/reference.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
@@ -7,9 +8,8 @@ import { TaskFaultError } from '#proto/types/states.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
 import type { FolderFills } from '../../core/files/folders/folder-fills.ts';
-import { tryParseReference } from '../../core/image/reference.ts';
 import type { NodeInstances } from '../../core/networks/node-instances.ts';
-import type { NodeNetwork } from '../../net/node-network.ts';
+import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import { exitError } from '../../task/status.ts';
 import {
   type RunInfo,

@@ -4,7 +4,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { RoutePort } from '#proto/types/assignments.ts';
 import { portOfTask, whyNoPort } from '#proto/types/ingress/task-target.ts';
 import type { ContainerSummary, Containers } from '../../core/engine.ts';
-import type { NodeNetwork } from '../../net/node-network.ts';
+import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import type { RunInfo, TaskContext, TaskRoutes } from '../executor.ts';
 import { DrainWait } from './drain-wait.ts';
 import { EXPLAIN_MS } from './port-waits.ts';

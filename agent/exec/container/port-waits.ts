@@ -4,7 +4,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import { servedPortsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { Containers } from '../../core/engine.ts';
-import type { NodeNetwork } from '../../net/node-network.ts';
+import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import type { TaskContext } from '../executor.ts';
 import { TASK_LABEL } from './spec.ts';
 

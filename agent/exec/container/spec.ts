@@ -1,3 +1,5 @@
+import type { HealthConfig } from '#proto/image/health-config.ts';
+import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -12,14 +14,8 @@ import type {
 } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
-import type {
-  ContainerConfig,
-  CreateRequest,
-  HealthConfig,
-  HostConfig,
-} from '../../core/containers/container-types.ts';
+import type { ContainerConfig, CreateRequest, HostConfig } from '../../core/containers/container-types.ts';
 import type { ClusterAttachment, TaskExtras } from '../../core/engine.ts';
-import { NODE_PLATFORM } from '../../core/image/platform.ts';
 import { resourceVariables } from '../../task/generic-resources.ts';
 import type { TaskContext } from '../executor.ts';
 import { mountOf } from './mounts.ts';

@@ -3,7 +3,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import { runProgram } from '../../core/linux/net/net-program.ts';
-import type { NodeNetwork } from '../node-network.ts';
+import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import { hasTap } from '../tunnel/tap.ts';
 
 /** Returns how this machine can encrypt overlay networks. */

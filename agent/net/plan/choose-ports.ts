@@ -1,7 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { formatAddress, isIpv6, parseAddress, parseAddress6 } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
-import type { LocalNetwork, PortBinding, SandboxRequest } from '../node-network.ts';
+import type { LocalNetwork, PortBinding, SandboxRequest } from '../../core/networks/node-network.ts';
 import { UNSPECIFIED_IPV6 } from './ipv6.ts';
 import { ingressPortsOf } from './published/ingress.ts';
 import { exitLocals, isUnspecifiedAddress, publishedAddress6 } from './sandbox.ts';

@@ -10,7 +10,7 @@ import {
 } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
-import type { AttachmentRequest, SandboxRequest } from '../node-network.ts';
+import type { AttachmentRequest, SandboxRequest } from '../../core/networks/node-network.ts';
 import { chooseAddresses, disablesIpv6 } from './attachment/addresses.ts';
 import { chooseDevice } from './attachment/devices.ts';
 import { byGatewayOrder } from './attachment/order.ts';

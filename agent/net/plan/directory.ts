@@ -1,7 +1,7 @@
 import { isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
-import type { LocalNetwork } from '../node-network.ts';
+import type { LocalNetwork } from '../../core/networks/node-network.ts';
 import { balancedEndpoints, namedEndpoints, replicaOf } from './balancing.ts';
 import { type MeshContext, planContextOf } from './context.ts';
 import { bothFamilies, type DualStack, ipv4For } from './ipv6.ts';

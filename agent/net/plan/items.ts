@@ -4,7 +4,7 @@
  */
 
 import { isIpv6 } from '#proto/base/ip.ts';
-import type { InterfaceSysctl } from '../node-network.ts';
+import type { InterfaceSysctl } from '../../core/networks/node-network.ts';
 import {
   type Link,
   type NetworkCommand,

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { addressNumber, formatSubnet, isIpv6, macOf, subnet6Of, subnetOf } from '#proto/base/ip.ts';
-import type { GatewayMode, LocalNetwork } from '../node-network.ts';
+import type { GatewayMode, LocalNetwork } from '../../core/networks/node-network.ts';
 import type { PlanContext } from './context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
 import {
@@ -144,9 +144,6 @@ function gatewayElements(
     ...(source === undefined ? [] : [{ set: 'sources', key: name, value: source }]),
   ];
 }
-
-/** Modes of macvlan, which determine whether containers on one parent device reach each other. */
-export const MACVLAN_MODES = ['bridge', 'private', 'vepa', 'passthru'];
 
 /**
  * Plans a container's macvlan device on a device of the node. The container appears as another machine in the outside

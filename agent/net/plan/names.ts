@@ -72,11 +72,6 @@ export function hash(text: string): number {
   return value;
 }
 
-/** Whether a device name is valid for the kernel, and safe in nftables rules and in the paths of kernel settings. */
-export function isDeviceName(name: string): boolean {
-  return /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$/.test(name) && name !== 'all' && name !== 'default';
-}
-
 /** Returns a MAC address for a device that has no IPv4 address to derive it from. */
 export function macOfId(id: string): string {
   return macOf(formatAddress(hash(id)), '02:44');

@@ -1,7 +1,7 @@
 import { changedRows, tableWith } from '#proto/base/changed-rows.ts';
 import { isIpv6 } from '#proto/base/ip.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
-import type { LocalNetwork } from '../node-network.ts';
+import type { LocalNetwork } from '../../core/networks/node-network.ts';
 import { type NodeFacts, type PlanContext, planContextOf } from './context.ts';
 import type { Fragment, Fragments } from './fragment.ts';
 import { hasIpv6, localFragment } from './local.ts';

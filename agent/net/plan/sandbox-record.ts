@@ -1,7 +1,7 @@
 import { addressNumber } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
-import type { InterfaceSysctl, PortBinding, Sandbox } from '../node-network.ts';
+import type { InterfaceSysctl, PortBinding, Sandbox } from '../../core/networks/node-network.ts';
 
 /** A container's connection to one network, with all assigned values. */
 export interface AttachmentRecord {

@@ -1,6 +1,6 @@
 import { formatSubnet, isIpv6, macOf, subnet6Of, subnetOf, withoutPrefixLength } from '#proto/base/ip.ts';
 import { MESH_BUCKETS, meshContainerAddress } from '#proto/types/mesh.ts';
-import type { LocalNetwork, PortBinding } from '../node-network.ts';
+import type { LocalNetwork, PortBinding } from '../../core/networks/node-network.ts';
 import type { MeshContext, PlanContext, RouterContext } from './context.ts';
 import { type Fragment, type FragmentPart, type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
 import { UNSPECIFIED_IPV6 } from './ipv6.ts';

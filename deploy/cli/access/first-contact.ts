@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { messageOf } from '#proto/base/errors.ts';
 import { isIpv4, isIpv6 } from '#proto/base/ip.ts';
+import { hostAndPort } from '#proto/http/hosts.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
-import { hostAndPort } from '../../node/config/hosts.ts';
 import { EngineClient } from '../engine-client.ts';
 
 /* Verifies a cluster before a secret is sent to it. Node's TLS is loaded on demand: most commands do not need it. */

@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeKind } from '#proto/api/access.ts';
+import { hostAndPort } from '#proto/http/hosts.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
-import { hostAndPort } from '../../node/config/hosts.ts';
 import { BY_JOB, BY_SSO } from '../oidc/methods.ts';
 import { minuteOf } from '../output.ts';
 import {
@@ -45,7 +45,7 @@ async function logIn(host: string, given: LoginOpts): Promise<void> {
   const login = await method.exchange({ client, host: hostAndPort(address).host, publicKey, opts });
   const earlier = storedLogin(context);
   writeContext(context, { address, login, key: privateKey }, env);
-  const { fingerprintOf } = await import('#manager/access/login/codes.ts');
+  const { fingerprintOf } = await import('#proto/api/login-codes.ts');
   rememberFingerprint(address, fingerprintOf(login.Authority), env);
   if (opts.use) useContext(context, env);
   // Its key is gone, so a failure leaves only a row that expires.
@@ -92,7 +92,7 @@ async function expectedFingerprint(address: string, opts: LoginOpts): Promise<st
 async function fingerprintIn(kind: CodeKind, text: string | undefined): Promise<string | undefined> {
   if (text === undefined) return undefined;
   // Loaded on demand, like all that needs node:crypto: every command would start later.
-  const { parseCode } = await import('#manager/access/login/codes.ts');
+  const { parseCode } = await import('#proto/api/login-codes.ts');
   const code = parseCode(text);
   if (code?.kind === kind) return code.fingerprint;
   throw new Error(`invalid ${kind}: expected the whole text, which begins with shoal_${kind}_`);

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { RightsView } from '#proto/api/access.ts';
 import { parseDuration } from '#proto/base/duration.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { ROLES, type Role } from '#proto/types/access/rights.ts';
 import { collectValues } from '../context.ts';
 

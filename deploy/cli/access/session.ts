@@ -1,6 +1,6 @@
 import { Command } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import { ApiError, callApi } from '#proto/api/client.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import { endpointOf, readContext } from '../endpoint.ts';
 import { EngineClient } from '../engine-client.ts';

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeView, UserView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';

@@ -1,5 +1,5 @@
-import { receiverScopeText } from '#manager/observe/alerts/receiver-text.ts';
 import type { ListedAlertView, ReceiverView, SilenceView } from '#proto/api/alerts.ts';
+import { receiverScopeText } from '#proto/text/alerts.ts';
 import type { ListForm } from '../list.ts';
 import { humanAge, minuteOf } from '../output.ts';
 

@@ -1,6 +1,6 @@
 import type { StackJson } from '#proto/api/stacks.ts';
-import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
+import { given, type Compose as Json } from './json.ts';
 import type { ComposeService } from './model.ts';
 import { type Project, type ServiceContext, serviceNameOf, servicesOf } from './project.ts';
 import { readFraction, readInteger, readNanoseconds } from './values.ts';

@@ -1,4 +1,4 @@
-import type { Compose as Json } from '../import-swarm/compose-values.ts';
+import type { Compose as Json } from './json.ts';
 import type { ComposeDevice, ComposeDeviceRequest } from './model.ts';
 import type { ServiceContext } from './project.ts';
 import { readInteger } from './values.ts';

@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
-import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { checkSocket } from '../route/socket-advice.ts';
 import { checkExtensions, insideProject, pathKindOf, projectPathOf } from './folders/binds.ts';
 import { folderMountsOf } from './folders/folder-mounts.ts';
+import { given, type Compose as Json } from './json.ts';
 import { type ComposeMount, entryOf } from './model.ts';
 import {
   type MountJson,

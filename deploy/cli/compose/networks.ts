@@ -1,9 +1,9 @@
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { filled, given, type Compose as Json } from '../import-swarm/compose-values.ts';
 import { sharesNamespace } from './container.ts';
 import { becomesJob } from './deploy.ts';
+import { filled, given, type Compose as Json } from './json.ts';
 import { type ComposeNetwork, type ComposeService, entryOf } from './model.ts';
 import {
   objectNameOf,

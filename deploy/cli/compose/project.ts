@@ -1,8 +1,8 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import type { Compose as Json } from '../import-swarm/compose-values.ts';
 import type { Place, StackState } from './folders/places.ts';
+import type { Compose as Json } from './json.ts';
 import type { ComposeModel, ComposeObject, ComposeService } from './model.ts';
 
 /** Everything that the translation reads. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
-import type { Compose as Json } from '../import-swarm/compose-values.ts';
+import type { Compose as Json } from './json.ts';
 import type { ComposeMount } from './model.ts';
 import { type LocalFile, type Project, type ServiceContext, withStackLabel } from './project.ts';
 import { type DataUse, dataFieldsOf, shownPath } from './secrets-and-configs.ts';

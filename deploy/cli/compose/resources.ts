@@ -1,4 +1,4 @@
-import { given, type Compose as Json } from '../import-swarm/compose-values.ts';
+import { given, type Compose as Json } from './json.ts';
 import type { ServiceContext } from './project.ts';
 import { readBytes, readInteger, readNanoCpus } from './values.ts';
 

@@ -1,8 +1,8 @@
 import { relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { LIMITS } from '#proto/base/limits.ts';
-import type { Compose as Json } from '../import-swarm/compose-values.ts';
 import { keysNamedByRoutes } from '../route/compose-labels.ts';
+import type { Compose as Json } from './json.ts';
 import { type ComposeData, type ComposeDataReference, entryOf } from './model.ts';
 import {
   objectNameOf,

@@ -1,13 +1,13 @@
-import { checkLogOptions, LOG_DRIVERS } from '#agent/core/logs/options.ts';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
-import { filled, type Compose as Json } from '../import-swarm/compose-values.ts';
-import { IMAGE_LABEL } from '../import-swarm/stack-names.ts';
+import { checkLogOptions, LOG_DRIVERS } from '#proto/logs/options.ts';
+import { IMAGE_LABEL } from '#proto/types/stacks.ts';
 import { routeLabelsOf } from '../route/compose-labels.ts';
 import { containerOf, hookLabelsOf } from './container.ts';
 import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
 import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
+import { filled, type Compose as Json } from './json.ts';
 import { mountsOf } from './mounts.ts';
 import { type AttachmentJson, attachmentsOf, nameLabelOf } from './networks.ts';
 import { loopbackLabelOf, type PortJson, portsOf } from './ports.ts';

@@ -1,5 +1,5 @@
-import { type EndpointPath, type PathFacts, servicePaths } from '#manager/observe/dashboard/service-paths.ts';
 import { ApiError, callApi } from '#proto/api/client.ts';
+import { type EndpointPath, type PathFacts, servicePaths } from '#proto/text/service-paths.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { HEADINGS, rowsOf } from '../route/text.ts';

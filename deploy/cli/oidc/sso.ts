@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { Loose } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { ProviderJson, ProviderView } from '#proto/api/single-sign-on.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { addRoleCommands, parseLifetime } from '../access/roles.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues } from '../context.ts';

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { ClaimView, RuleView } from '#proto/api/single-sign-on.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { type RoleOpts, rightsOf, withRoleOptions } from '../access/roles.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';

@@ -1,5 +1,5 @@
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { printJson } from '../output.ts';
 
 export function printPlan(plan: PlanView, json: boolean): void {

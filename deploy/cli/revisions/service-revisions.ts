@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { credentialHider } from '#manager/api/revisions/credentials.ts';
-import { specDifference } from '#manager/api/revisions/spec-difference.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { RevisionView } from '#proto/api/services.ts';
+import { credentialHider } from '#proto/text/credentials.ts';
+import { specDifference } from '#proto/text/spec-difference.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';

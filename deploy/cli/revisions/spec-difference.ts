@@ -1,6 +1,6 @@
-import { credentialHider, type Hider } from '#manager/api/revisions/credentials.ts';
-import type { SpecDifference } from '#manager/api/revisions/spec-difference.ts';
 import { withShortDigests } from '#proto/base/text.ts';
+import { credentialHider, type Hider } from '#proto/text/credentials.ts';
+import type { SpecDifference } from '#proto/text/spec-difference.ts';
 
 /* Describes the difference between two service specs as text. */
 

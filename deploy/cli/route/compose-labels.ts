@@ -1,4 +1,4 @@
-import { ROUTE_FILES } from '#manager/orchestrator/routes/files.ts';
+import { ROUTE_FILES } from '#proto/types/ingress/files.ts';
 import {
   ROUTE_PREFIX,
   ROUTE_SETTINGS,

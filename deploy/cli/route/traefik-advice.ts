@@ -1,14 +1,14 @@
-import { credentialHider } from '#manager/api/revisions/credentials.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { credentialHider } from '#proto/text/credentials.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { type ServiceContext, serviceNameOf } from '../compose/project.ts';
-import { shortName } from '../import-swarm/stack-names.ts';
-import { isTraefik } from '../import-swarm/traefik/entry-points.ts';
-import { settingsOfLabels } from '../import-swarm/traefik/settings.ts';
-import { type TranslatedService, translateTraefik } from '../import-swarm/traefik/translate.ts';
+import { isTraefik } from '../traefik/entry-points.ts';
+import { settingsOfLabels } from '../traefik/settings.ts';
+import { type TranslatedService, translateTraefik } from '../traefik/translate.ts';
 import { hasRouteLabels } from './compose-labels.ts';
 
 /** Warns each service that has labels of Traefik and no route, with the labels of the routes that would replace them. */

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import type { LoadOpts } from '../compose/compose-files.ts';
 import type { Upload } from '../compose/folders/places.ts';

@@ -1,6 +1,6 @@
-import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { StackPlanView } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Prints what a deployment changes, and below it the dangers, where the question follows. */

@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { DEFAULT_DOMAIN, tryParseReference } from '#agent/core/image/reference.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { DEFAULT_DOMAIN, tryParseReference } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { configFolder, readIfPresent } from '../endpoint.ts';
 

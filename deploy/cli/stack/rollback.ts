@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clientFor } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';

@@ -1,5 +1,5 @@
-import type { Finding } from '../doctor/finding.ts';
-import { checkNode } from '../doctor/node-checks.ts';
+import type { Finding } from '../findings/finding.ts';
+import { checkNode } from '../findings/node-checks.ts';
 
 /** What a plan for an upgrade depends on. */
 export interface UpgradeFacts {

@@ -1,7 +1,7 @@
 import type { ServiceJson } from '#proto/api/docker.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
-import type { Finding } from '../doctor/finding.ts';
+import type { Finding } from '../findings/finding.ts';
 import { followedVolumesOf } from './service-volumes.ts';
 
 const { label } = INHERITED_SETTINGS.onNodeLoss;

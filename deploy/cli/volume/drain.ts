@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isLost } from '#manager/volumes/text.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { patient } from '../stack/retry.ts';
 import { POLL_MS } from './follow.ts';

@@ -1,7 +1,7 @@
-import { cannotLeaveText } from '#manager/orchestrator/volumes/host-folders.ts';
 import { callApi } from '#proto/api/client.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import { cannotLeaveText } from '#proto/text/volumes.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { Client } from './requests.ts';

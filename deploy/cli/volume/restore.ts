@@ -1,5 +1,5 @@
-import { isLost } from '#manager/volumes/text.ts';
 import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
 import { unlessNotFound } from '../stack/retry.ts';

@@ -1,5 +1,5 @@
-import { isLost, operationText } from '#manager/volumes/text.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { isLost, operationText } from '#proto/text/volumes.ts';
 import { humanAge, humanSize } from '../output.ts';
 
 export const VOLUME_HEADINGS = [

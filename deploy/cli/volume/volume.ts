@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander';
-import { isGone, isLost } from '#manager/volumes/text.ts';
+import { isGone, isLost } from '#proto/text/volumes.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';

@@ -7,8 +7,8 @@ import type {
   ProblemSummary,
   ServiceSummary,
   TaskSummary,
-} from '#manager/observe/dashboard/cluster-summary.ts';
-import type { EndpointPath, ServicePaths } from '#manager/observe/dashboard/service-paths.ts';
+} from '#proto/api/live-page.ts';
+import type { EndpointPath, ServicePaths } from '#proto/text/service-paths.ts';
 import { html } from '../parts/html.ts';
 
 const RECONNECT_MS = 1_000;

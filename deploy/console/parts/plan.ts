@@ -1,7 +1,7 @@
 import { h } from 'preact';
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import type { Prepared } from '#proto/api/client.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { request } from '../client/api.ts';
 import { counted } from '../model/format.ts';
 import { type Content, html } from './html.ts';

@@ -1,6 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
-import { isAbsolute } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { addressOf, hostAndPort, USUAL_SOCKET } from '#proto/http/hosts.ts';
 import type { Listen } from '#proto/http/server.ts';
 import { passedDescriptors, STORED_PREFIX } from '../passed-descriptors.ts';
 
@@ -18,8 +18,6 @@ export interface HostOpts {
   };
 }
 
-const USUAL_SOCKET = '/run/shoal/docker.sock';
-
 /** Normalises a value of `-H` with `addressOf`. Throws INVALID_ARGUMENT if it is not an address. */
 export function parseHost(text: string, tls = false): string {
   const address = addressOf(text, tls);
@@ -27,26 +25,6 @@ export function parseHost(text: string, tls = false): string {
   throw invalid(
     `invalid bind address (${text}): expected unix:///PATH, tcp://ADDRESS:PORT or fd://, such as unix://${USUAL_SOCKET}`,
   );
-}
-
-/**
- * Returns an address as `unix:///PATH`, `tcp://HOST:PORT` or `fd://[NUMBER]`. As in Docker, an address without a
- * scheme is a TCP address; host and port default to localhost and Docker's port.
- */
-export function addressOf(text: string, tls = false): string | undefined {
-  const [, scheme = 'tcp', address = ''] = /^(?:([a-z]+):\/\/)?(.*)$/.exec(text.trim()) ?? [];
-  if (scheme === 'unix' && (address === '' || isAbsolute(address)))
-    return `unix://${address || USUAL_SOCKET}`;
-  if (scheme === 'fd' && /^\d*$|^\*$/.test(address)) return `fd://${address}`;
-  const tcp = scheme === 'tcp' ? tcpAddress(address, tls) : undefined;
-  return tcp === undefined ? undefined : `tcp://${tcp}`;
-}
-
-/** Parses `[::]:2375`, `0.0.0.0:2375`, `:2375` or `node1`. */
-function tcpAddress(text: string, tls: boolean): string | undefined {
-  const [, host, port] = /^(\[[0-9a-fA-F:.%\w]+\]|[^[\]:/?#]*)(?::(\d{1,5}))?\/?$/.exec(text) ?? [];
-  if (host === undefined || Number(port ?? 0) > 65_535) return undefined;
-  return `${host || 'localhost'}:${port ?? (tls ? 2376 : 2375)}`;
 }
 
 /** Returns the sockets on which the API listens. FAILED_PRECONDITION for `fd://` if systemd passed no such socket. */
@@ -59,12 +37,6 @@ export function listensOf(opts: HostOpts): Listen[] {
       return passedSockets(address).map((fd) => ({ kind: 'fd', fd, ...(isUnix(fd) ? {} : tls) }));
     return [{ kind: 'tcp', ...hostAndPort(address), ...tls }];
   });
-}
-
-/** Splits `HOST:PORT`; removes the brackets of an IPv6 address. */
-export function hostAndPort(address: string): { readonly host: string; readonly port: number } {
-  const colon = address.lastIndexOf(':');
-  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) };
 }
 
 function tlsOf({ tls }: HostOpts): Pick<Extract<Listen, { kind: 'tcp' }>, 'tls'> {

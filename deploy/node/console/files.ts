@@ -7,7 +7,7 @@ import type { CompleteReply } from '#proto/http/types.ts';
 import { packageFile } from './modules.ts';
 import { openSite, type Site } from './site.ts';
 
-const APP = join(import.meta.dirname, 'app');
+const APP = join(import.meta.dirname, '../../console');
 /** The styles of views come after these, so that they can override them. */
 const FIRST_STYLES = ['tokens.css', 'base.css', 'parts.css'];
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import type { LoadSummary } from '#manager/observe/dashboard/cluster-summary.ts';
 import type { Feed, LocalBalancing } from '#manager/observe/dashboard/feed.ts';
+import type { LoadSummary } from '#proto/api/live-page.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { type AccessCheck, ADMINISTRATOR } from '#proto/http/access.ts';
@@ -57,7 +57,7 @@ function dashboardRoutes(modules: DashboardModules): Route[] {
 async function openPage(): Promise<Site> {
   // Loaded on demand: most daemons only send metrics.
   const { openSite } = await import('./site.ts');
-  const page = join(import.meta.dirname, 'page');
+  const page = join(import.meta.dirname, '../../console/live-page');
   return openSite({ script: join(page, 'app.ts'), styles: [join(page, 'style.css')] });
 }
 

@@ -13,7 +13,7 @@ export interface BrowserModule {
 /** The beginning of the URLs of all files of a page. No route of the API has it. */
 export const ASSETS = '/assets/';
 
-const ROOT = join(import.meta.dirname, '../..');
+const ROOT = join(import.meta.dirname, '../../..');
 /** The ES module of each package that pages may import, relative to the file that `require` finds. */
 const PACKAGES: Readonly<Record<string, string>> = {
   preact: 'preact.mjs',

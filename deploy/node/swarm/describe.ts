@@ -1,6 +1,6 @@
 import { availableParallelism, totalmem } from 'node:os';
-import { NODE_PLATFORM } from '#agent/core/image/platform.ts';
-import { LOG_DRIVERS } from '#agent/core/logs/options.ts';
+import { NODE_PLATFORM } from '#proto/image/platform.ts';
+import { LOG_DRIVERS } from '#proto/logs/options.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
 import { engineVersionOf, SHOAL_VERSION } from '#proto/types/version.ts';

@@ -1,7 +1,7 @@
 import type { Membership } from '#manager/consensus/consensus.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
-import { pacingFor } from '#manager/dispatcher/pacing.ts';
+import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import type { Store } from '#manager/store/view.ts';
 
 export interface LeaderGraceModules {

@@ -1,8 +1,8 @@
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { completionScript } from '../../cli/completion/completion.ts';
-import { clientCommand } from '../../cli/program.ts';
+import { completionScript } from '../../machine/completion/completion.ts';
+import { clientCommand } from '../../machine/program.ts';
 import { manPages } from './man-pages.ts';
 
 const COMPLETIONS = {

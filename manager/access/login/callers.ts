@@ -1,11 +1,11 @@
 import type { CodeKind } from '#proto/api/access.ts';
+import { codeDigest, parseCode, sameDigest, sessionDigest } from '#proto/api/login-codes.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { ACCESS_PORT_ID, type Credential } from '#proto/types/access/login.ts';
 import { commonRights, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { externalRights } from '../oidc/rights.ts';
-import { codeDigest, parseCode, sameDigest, sessionDigest } from './codes.ts';
 
 /* Finds the caller that a credential stands for. Nothing is cached, so a change of the store applies to the next request. */
 

@@ -1,21 +1,9 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { ADMINISTRATOR, anonymousAt } from '#proto/http/access.ts';
 import { ALL_PROJECTS, DEFAULT_PROJECT, type Rights } from '#proto/types/access/rights.ts';
 import type { StoreView } from '../../store/view.ts';
 
-const NAME = /^[a-z0-9][a-z0-9._@-]{0,63}$/;
-const RESERVED_NAMES = [ADMINISTRATOR.name, anonymousAt('').name];
 const GRANTS_MAX = 200;
 export const DAY_MS = 86_400_000;
-
-/** Names have no colon: that marks the callers that are not users, such as `token:ci`. */
-export function checkName(kind: 'user' | 'token' | 'rule', name: string): void {
-  if (!NAME.test(name))
-    throw invalid(
-      `invalid ${kind} name: expected up to 64 small letters, digits and . _ @ -, beginning with a letter or digit`,
-    );
-  if (RESERVED_NAMES.includes(name)) throw invalid(`the name ${name} is reserved: choose another`);
-}
 
 export function checkRights(view: StoreView, { grants }: Rights): void {
   if (grants.length > GRANTS_MAX)

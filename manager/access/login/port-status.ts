@@ -1,13 +1,13 @@
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import type { ManagerPortView, PortView } from '#proto/api/access.ts';
+import { fingerprintOf } from '#proto/api/login-codes.ts';
 import { ConditionKind } from '#proto/base/conditions.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
-import { fingerprintOf } from './codes.ts';
 
 const PROBE_MS_MAX = 2_000;
 

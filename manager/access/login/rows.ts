@@ -1,4 +1,5 @@
 import type { CodeKind } from '#proto/api/access.ts';
+import { codeDigest, fingerprintOf, newCode } from '#proto/api/login-codes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
@@ -8,7 +9,6 @@ import { newId } from '#proto/types/ids.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import type { NewCredential } from './callers.ts';
-import { codeDigest, fingerprintOf, newCode } from './codes.ts';
 
 /* The changes of the table `credential`. */
 

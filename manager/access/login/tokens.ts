@@ -1,10 +1,11 @@
+import { checkName } from '#proto/api/user-names.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Credential } from '#proto/types/access/login.ts';
 import { includesRights, type Rights } from '#proto/types/access/rights.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ownerCheck, userOf } from './callers.ts';
-import { checkName, checkRights, DAY_MS, endOf } from './checks.ts';
+import { checkRights, DAY_MS, endOf } from './checks.ts';
 import {
   additionOf,
   credentialsWhere,

@@ -1,8 +1,8 @@
+import { checkName } from '#proto/api/user-names.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { defaultAudience, type TrustRule } from '#proto/types/access/oidc.ts';
 import { newId } from '#proto/types/ids.ts';
 import type { Stored } from '#proto/types/objects.ts';
-import { checkName } from '../login/checks.ts';
 import { requirePort } from '../login/rows.ts';
 import { changedRights } from '../login/users.ts';
 import type { RuleRequest } from './bodies.ts';

@@ -1,8 +1,8 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { problemAt } from '#proto/text/deployment-problems.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
-import { problemAt } from '../control/problems.ts';
 import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
 import { normalTaskOf } from '../plan/normal-spec.ts';
 import type { Outline } from './outline.ts';

@@ -1,10 +1,10 @@
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { FieldChange } from '#proto/api/stacks.ts';
+import { credentialHider, type Hider } from '#proto/text/credentials.ts';
+import { specDifference } from '#proto/text/spec-difference.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { credentialHider, type Hider } from '../../api/revisions/credentials.ts';
-import { specDifference } from '../../api/revisions/spec-difference.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';

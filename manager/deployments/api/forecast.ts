@@ -1,8 +1,10 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { problemAt } from '#proto/text/deployment-problems.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
@@ -14,7 +16,6 @@ import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
-import { problemAt, shortName } from '../control/problems.ts';
 import { forecast } from '../forecast/forecast.ts';
 import { type Outline, removalOf, type ServiceWrite } from './outline.ts';
 

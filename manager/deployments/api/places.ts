@@ -3,6 +3,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { hostFoldersOf, hostFoldersText, isWithin, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
@@ -13,7 +14,6 @@ import type { StoreView } from '../../store/view.ts';
 import { gathersAt, isFollowable } from '../control/places/shared-volumes.ts';
 import { nodesOfTasks } from '../control/places/ties.ts';
 import type { PreparedStack } from '../control/prepare.ts';
-import { shortName } from '../control/problems.ts';
 import type { Outline } from './outline.ts';
 
 /* Says in a plan which services share a node for the sake of their data, and which do not share their data. */

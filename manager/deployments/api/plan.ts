@@ -1,7 +1,8 @@
 import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
+import { Findings } from '#proto/text/deployment-problems.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { withoutQuotedCredentials } from '../../api/revisions/credentials.ts';
 import { certificateWarnings } from '../../control/certificates/status.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
@@ -11,7 +12,6 @@ import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/grou
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
-import { Findings } from '../control/problems.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
 import { withSourcesOf } from '../history/built-images.ts';

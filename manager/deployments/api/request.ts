@@ -15,13 +15,13 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
+import { Findings, type Place } from '#proto/text/deployment-problems.ts';
 import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
-import { checkStackName, STACK_LABEL } from '#proto/types/stacks.ts';
+import { checkStackName, STACK_LABEL, shortName } from '#proto/types/stacks.ts';
 import { networkRequest } from '../../api/convert/network.ts';
 import { secretOrConfigSpec } from '../../api/convert/secret-or-config.ts';
 import { withAuth } from '../../control/registry-auth.ts';
-import { Findings, type Place, shortName } from '../control/problems.ts';
 import type { StackRequest, UnsetVariable } from '../control/request.ts';
 
 /** For services, networks, secrets and configs each. */

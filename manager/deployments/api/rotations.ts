@@ -1,8 +1,8 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
-import { shortName } from '../control/problems.ts';
 import { isRotated } from '../control/rotated.ts';
 
 /** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */

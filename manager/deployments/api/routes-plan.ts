@@ -1,5 +1,6 @@
 import type { RoutePlan } from '#proto/api/ingress.ts';
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { problemAt } from '#proto/text/deployment-problems.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -9,7 +10,6 @@ import { addressOf } from '../../ingress/address.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
-import { problemAt } from '../control/problems.ts';
 
 /* What a deployment does with the routes of its stack. */
 

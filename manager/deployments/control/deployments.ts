@@ -1,5 +1,6 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { type Deployment, type DeploymentId, firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, newId } from '#proto/types/ids.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
@@ -12,7 +13,6 @@ import type { StoreView } from '../../store/view.ts';
 import { withImageVolumes } from './image-volumes.ts';
 import { type Lookup, withPinnedImages } from './images.ts';
 import { type PreparedStack, prepareStack } from './prepare.ts';
-import { formatProblem } from './problems.ts';
 import type { StackRequest } from './request.ts';
 
 /** The deployment in progress, and those that wait for it. */

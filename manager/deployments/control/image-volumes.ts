@@ -2,9 +2,9 @@ import { posix } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
 import { parseImageName } from '#proto/types/image-name.ts';
 import { type ServiceSpec, withPinnedImage } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { inTime, type PinModules, RESOLVE_MS_MAX } from '../../control/image-pin.ts';
 import type { StoreView } from '../../store/view.ts';
-import { shortName } from './problems.ts';
 import { type ImageVolumes, ownerOf, type StackRequest } from './request.ts';
 
 /** Each path becomes a volume for each replica. */

@@ -1,4 +1,5 @@
 import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { Findings } from '#proto/text/deployment-problems.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { parseImageName, pinnedName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -8,7 +9,6 @@ import { type ImageResolver, type PinModules, pinExistingImage } from '../../con
 import { checkImages } from '../../control/images/use.ts';
 import { keptAuth, withAuth } from '../../control/registry-auth.ts';
 import type { StoreView } from '../../store/view.ts';
-import { Findings } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 
 export interface Lookup {

@@ -3,8 +3,8 @@ import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { NetworkSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { newNetwork } from '../../control/networks.ts';
-import { shortName } from './problems.ts';
 import { ownerOf, ownerText } from './request.ts';
 import { addChange, type StackDraft } from './stack-draft.ts';
 

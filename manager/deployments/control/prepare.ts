@@ -1,4 +1,5 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { Findings } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -11,7 +12,6 @@ import type { Draft } from '../../store/view.ts';
 import { prepareNetworks } from './networks.ts';
 import { withPlaces } from './places/prepare.ts';
 import { checkPorts } from './ports.ts';
-import { Findings } from './problems.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';

@@ -1,10 +1,10 @@
+import { Findings } from '#proto/text/deployment-problems.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import type { Draft } from '../../store/view.ts';
 import { prepareNetworks } from './networks.ts';
 import type { PreparedStack } from './prepare.ts';
-import { Findings } from './problems.ts';
 import type { StackDraft } from './stack-draft.ts';
 
 /**

@@ -3,6 +3,7 @@ import { newId, type SecretOrConfigId } from '#proto/types/ids.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { checkSecretOrConfigSpec } from '../../control/secrets-and-configs.ts';
 import {
   answersToName,
@@ -11,7 +12,6 @@ import {
   type SecretOrConfigKind,
   versionOf,
 } from '../../orchestrator/secret-versions.ts';
-import { shortName } from './problems.ts';
 import { ownerOf, ownerText } from './request.ts';
 import { isRotatedAway } from './rotated.ts';
 import { addChange, type StackDraft } from './stack-draft.ts';

@@ -1,7 +1,7 @@
+import type { Findings } from '#proto/text/deployment-problems.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
-import type { Findings } from './problems.ts';
 
 /** The state that the steps which prepare a deployment share. */
 export interface StackDraft extends CreationContext {

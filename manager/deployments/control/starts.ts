@@ -1,4 +1,5 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
 import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
@@ -15,7 +16,6 @@ import {
   unnamedPathsOf,
   withLastingVolumes,
 } from './lasting-volumes.ts';
-import { formatProblem, problemAt } from './problems.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 

@@ -1,3 +1,4 @@
+import { unsetVariableText } from '#proto/text/deployment-problems.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { normalSpecOf } from '../plan/normal-spec.ts';
 import { ownerOf, type StackRequest, type UnsetVariable } from './request.ts';
@@ -30,10 +31,6 @@ const FIELDS: readonly (readonly [key: string, field: Field])[] = [
   ['volumes', ({ task }) => task.container.mounts?.map(({ target }) => target).sort()],
   ['ports', ({ endpoint }) => endpoint?.ports?.flatMap(({ publishedPort }) => publishedPort ?? []).sort()],
 ];
-
-export function unsetVariableText(name: string, reason = ''): string {
-  return `the variable ${name} is not set${reason}: set it in the shell or in .env, or write \${${name}:-} if it may be empty`;
-}
 
 /** Refuses each unset variable at a place where the running stack has a value. `specs` are the prepared services. */
 export function checkUnsetVariables(

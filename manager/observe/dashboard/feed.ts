@@ -1,12 +1,13 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
+import type { LoadSummary } from '#proto/api/live-page.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { answerPings } from '#proto/http/pings.ts';
+import type { ServicePaths, TaskConnections } from '#proto/text/service-paths.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Store } from '../../store/view.ts';
-import { type LoadSummary, summarize } from './cluster-summary.ts';
-import type { ServicePaths, TaskConnections } from './service-paths.ts';
+import { summarize } from './cluster-summary.ts';
 import { pathsOf } from './store-paths.ts';
 
 /** Minimum time between two updates. */

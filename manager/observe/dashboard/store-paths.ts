@@ -1,9 +1,14 @@
+import {
+  type PathFacts,
+  type ServicePaths,
+  servicePaths,
+  type TaskConnections,
+} from '#proto/text/service-paths.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import { serviceView } from '../../api/convert/service-view.ts';
 import { taskView } from '../../api/convert/task-view.ts';
 import type { StoreView } from '../../store/view.ts';
-import { type PathFacts, type ServicePaths, servicePaths, type TaskConnections } from './service-paths.ts';
 
 /** Tasks that the page shows for one service. */
 const TASKS_MAX = 200;

@@ -1,4 +1,5 @@
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
+import { ROUTE_FILES } from '#proto/types/ingress/files.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
@@ -16,14 +17,6 @@ export interface RouteFile {
   readonly name: string;
   readonly label: string;
 }
-
-/** The settings of a route that name a secret or config. */
-export const ROUTE_FILES = [
-  ['secret', 'certificateSecret'],
-  ['secret', 'keySecret'],
-  ['secret', 'basicAuthSecret'],
-  ['config', 'maintenanceConfig'],
-] as const;
 
 const SWARM_FILES = [
   ['secret', 'acmeEabSecret'],

@@ -1,6 +1,7 @@
+import { cannotLeaveText, WAY_OFF } from '#proto/text/volumes.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { isJob } from '#proto/types/specs.ts';
 import { hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -9,8 +10,6 @@ import { isGone, nodeNameOf } from '../slots.ts';
 /* Shoal cannot move a folder of the host, so its tasks stay on a drained node, and wait for one that is down. */
 
 export const FREEING_LABEL = `${PLACE_SETTINGS.followsHostFolders.label}=false`;
-
-const WAY_OFF = 'copy the folder, and deploy with a constraint for the other node';
 
 /** Returns the node for a pending task that host folders tie, or why it must wait; undefined for other tasks. */
 export function hostFolderPinOf(
@@ -44,8 +43,4 @@ export function drainWarnings(before: StoreView, after: StoreView): string[] {
     if (nodeId === undefined || is !== 'drain' || was === 'drain') return [];
     return cannotLeaveText(spec, nodeNameOf(after.nodes, nodeId));
   });
-}
-
-export function cannotLeaveText(spec: ServiceSpec, node: string): string {
-  return `service ${spec.name} cannot leave ${node}, which has its ${hostFoldersText(spec)}. To move it, ${WAY_OFF}`;
 }

@@ -17,3 +17,11 @@ export const DEFAULT_CERTIFICATE_KEY = 'default-certificate';
 export function routeFileKey(kind: 'secret' | 'config', name: string, labels: LabelMap | undefined): string {
   return `${kind}/${JSON.stringify([labels?.[STACK_LABEL], name])}`;
 }
+
+/** The settings of a route that name a secret or config. */
+export const ROUTE_FILES = [
+  ['secret', 'certificateSecret'],
+  ['secret', 'keySecret'],
+  ['secret', 'basicAuthSecret'],
+  ['config', 'maintenanceConfig'],
+] as const;

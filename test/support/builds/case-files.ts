@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { posix } from 'node:path';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
-import { nameOf, pathOf, type TarEntry } from '#agent/core/image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/image/tar/writer.ts';
+import { nameOf, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import type { CaseFile, CaseFiles, Compression } from './build-case.ts';
 
 /** Modification time of all files of a case, in seconds. */

@@ -2,8 +2,8 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { decodeFileName, pathOf, type TarEntry, type TarSink } from '#agent/core/image/tar/entry.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
+import { decodeFileName, pathOf, type TarEntry, type TarSink } from '#proto/image/tar-entry.ts';
 
 /** What two images must have in common to count as equal, without times and ids of the build. */
 export interface ImageSummary {

@@ -135,7 +135,7 @@ async function onlyLooks(scene: Scene): Promise<void> {
   t.deepEqual(tabs, ['Overview', 'Charts', 'Requests', 'Revisions']);
   // The console's own client sends them, so that the requests have the viewer's session.
   const statusOf = (method: string, path: string): Promise<unknown> =>
-    page.evaluate(`import('/assets/manager/console/app/client/api.js')
+    page.evaluate(`import('/assets/deploy/console/client/api.js')
       .then(({ request }) => request('${method}', '${path}')).then(() => 200, (error) => error.status)`);
   t.is(await statusOf('GET', '/services/shop'), 200);
   t.is(await statusOf('POST', '/shoal/services/shop/rollback?revision=1'), 403);

@@ -5,8 +5,8 @@ import { type BackupModules, backupRunners } from '#agent/volumes/backup/back-up
 import { Repositories, type RepositoriesModules } from '#agent/volumes/backup/repositories.ts';
 import { restoreRunner } from '#agent/volumes/backup/restore.ts';
 import type { StepJob } from '#agent/volumes/step-runner.ts';
-import { findProgram } from '#deploy/node/find-program.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { LabelMap } from '#proto/types/specs.ts';

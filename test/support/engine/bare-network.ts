@@ -9,7 +9,7 @@ import {
   mount,
   rawSocket,
 } from '#agent/core/linux/sys.ts';
-import type { NodeNetwork, Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import type { NodeNetwork, Sandbox, SandboxRequest } from '#agent/core/networks/node-network.ts';
 
 /**
  * A data plane for tests of the engine: each sandbox is a network namespace with only a loopback device and invented

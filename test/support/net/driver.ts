@@ -1,7 +1,7 @@
 /* Runs the network of one node in its own process within the node's namespace. Calls arrive by IPC. */
 
+import type { NodeNetwork } from '#agent/core/networks/node-network.ts';
 import { linuxNetMachine, type NetMachine } from '#agent/net/net-machine.ts';
-import type { NodeNetwork } from '#agent/net/node-network.ts';
 import { type NodeNetworkOpts, openNodeNetwork, teardownNodeNetwork } from '#agent/net/open.ts';
 import { commandText } from '#agent/net/plan/network-command.ts';
 import { systemClock } from '#proto/base/clock.ts';

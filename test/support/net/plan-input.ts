@@ -1,4 +1,4 @@
-import type { LocalNetwork } from '#agent/net/node-network.ts';
+import type { LocalNetwork } from '#agent/core/networks/node-network.ts';
 import type { Item } from '#agent/net/plan/items.ts';
 import { instanceNames } from '#agent/net/plan/names.ts';
 import { commandText } from '#agent/net/plan/network-command.ts';

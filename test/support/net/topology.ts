@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNamespace, removeNamespace } from '#agent/core/linux/net/netns.ts';
-import type { NodeNetwork, Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import type { NodeNetwork, Sandbox, SandboxRequest } from '#agent/core/networks/node-network.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { type Cluster, lanAddress, NETWORK } from './cluster.ts';
 import { Remote } from './remote.ts';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
+import { configPlatform, formatPlatform } from '#proto/image/platform.ts';
 import type { StoredImage } from '../../image/image-table.ts';
 import { BUILDKIT_COMMENT, type HistoryEntry } from '../../image/oci.ts';
-import { configPlatform, formatPlatform } from '../../image/platform.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
 import type { StepReport } from '../report.ts';

@@ -1,6 +1,6 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
-import { type Digest, hexOf, isDigest } from '../../image/digest.ts';
+import { type Digest, hexOf, isDigest } from '#proto/image/digest.ts';
 import type { Descriptor } from '../../image/oci.ts';
 
 /** Media type of the document that describes a build cache, as BuildKit names it. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { shortId } from '../../image/digest.ts';
+import { shortId } from '#proto/image/digest.ts';
+import { configPlatform, samePlatform } from '#proto/image/platform.ts';
 import type { StoredImage } from '../../image/image-table.ts';
-import { configPlatform, samePlatform } from '../../image/platform.ts';
 import { type NewImage, withoutEmptyFields, writeImage } from '../../image/write.ts';
 import { type Build, randomId } from '../build.ts';
 import type { StepReport } from '../report.ts';

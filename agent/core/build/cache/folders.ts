@@ -15,10 +15,10 @@ import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { KeyedMutex } from '#proto/base/mutex.ts';
+import { type CacheAttributes, DEFAULT_CACHE_ATTRIBUTES } from '#proto/dockerfile/run-mounts.ts';
 import { replaceFile } from '../../linux/files/durable.ts';
 import { entryNames } from '../../linux/files/maybe-read.ts';
 import { syncFileSystem } from '../../linux/sys.ts';
-import { type CacheAttributes, DEFAULT_CACHE_ATTRIBUTES } from '../language/run-mounts.ts';
 import type { KeptFolder, KeptFolders } from './build-cache.ts';
 import { chooseFolder, type FolderUse, type Sharing } from './folder-choice.ts';
 

@@ -1,4 +1,4 @@
-import type { Digest } from '../../image/digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import type { ImageStore } from '../../image/image-store.ts';
 import type { StoredImage } from '../../image/image-table.ts';
 import { createdMs } from '../../image/list.ts';

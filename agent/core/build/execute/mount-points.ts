@@ -1,7 +1,7 @@
 import { chmodSync, rmdirSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import type { MountPoint } from '../../containers/record.ts';
-import { nameOf } from '../../image/tar/entry.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { isEmptyFolder } from '../../linux/files/folder.ts';
 import { Handle } from '../../linux/files/handle.ts';

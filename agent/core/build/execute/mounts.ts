@@ -1,13 +1,13 @@
 import { chmodSync, chownSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import type { RunMount, SecretMount, SshMount } from '#proto/dockerfile/run-mounts.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import type { MemoryFile } from '../../engine.ts';
-import { nameOf } from '../../image/tar/entry.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { CacheRequest } from '../cache/folders.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
-import type { RunMount, SecretMount, SshMount } from '../language/run-mounts.ts';
 import type { RunStep } from '../steps/step-runner.ts';
 import type { StepTools } from './step-tools.ts';
 

@@ -1,12 +1,12 @@
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
+import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import type { MemoryFile } from '../../engine.ts';
-import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '../../image/platform.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
 import type { WritableOverlay } from '../folders.ts';
 import { StepFailed } from '../output.ts';
 import type { RunStep, StepResult } from '../steps/step-runner.ts';
-import type { BuildStyle } from '../style.ts';
 import { missingMountPoints, removeMountPoints, withTmpfsModes } from './mount-points.ts';
 import { prepareMounts, type ResolvedMount } from './mounts.ts';
 import type { ChangedFiles, StepTools } from './step-tools.ts';

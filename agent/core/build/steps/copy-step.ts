@@ -1,14 +1,13 @@
 import { invalid } from '#proto/base/errors.ts';
+import { checkPatterns } from '#proto/dockerfile/ignore.ts';
+import type { CopyInstruction } from '#proto/dockerfile/instructions.ts';
+import { copiedPaths, isRemote } from '#proto/dockerfile/needed.ts';
 import { keyOf } from '../cache/step-key.ts';
 import { type CopyInput, executeCopy } from '../execute/copy.ts';
-import type { CopyInstruction } from '../language/instructions.ts';
-import { copiedPaths } from '../needed.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
-import { checkPatterns } from '../tree/ignore.ts';
 import { parseMode } from '../tree/mode.ts';
 import { findSources, keepsOwners } from './copy-sources.ts';
-import { isRemote } from './remote.ts';
 import { destinationIn } from './workdir.ts';
 
 /** Runs a COPY or ADD instruction. Its files come from the build context, another stage, an image or a heredoc. */

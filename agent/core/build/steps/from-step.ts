@@ -1,9 +1,9 @@
 import { invalid } from '#proto/base/errors.ts';
-import { parsePlatform } from '../../image/platform.ts';
+import type { Stage } from '#proto/dockerfile/instructions.ts';
+import { expandWord } from '#proto/dockerfile/shell-words.ts';
+import { parsePlatform } from '#proto/image/platform.ts';
 import type { ProgressSink } from '../../image/progress.ts';
 import { type Build, withInvalidArgument } from '../build.ts';
-import type { Stage } from '../language/instructions.ts';
-import { expandWord } from '../language/shell-words.ts';
 import { contextOrImage } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
 import type { BuiltStage } from '../stages.ts';

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net';
 import { constants } from 'node:os';
 import { invalid } from '#proto/base/errors.ts';
+import { quotedHealthcheck, quotedList } from '#proto/dockerfile/format.ts';
+import type { CommandLine, Instruction, KeyValue } from '#proto/dockerfile/instructions.ts';
 import type { RunConfig } from '../../image/run-config.ts';
-import { quotedHealthcheck, quotedList } from '../language/format.ts';
-import type { CommandLine, Instruction, KeyValue } from '../language/instructions.ts';
 
 /** The container defaults of the image that a stage builds. */
 export interface StageConfig {

@@ -1,8 +1,8 @@
 import { invalid } from '#proto/base/errors.ts';
+import type { RunMount } from '#proto/dockerfile/run-mounts.ts';
 import { imagePrefixOf } from '#proto/types/access/image-names.ts';
 import { unkeyed } from '../cache/step-key.ts';
 import type { MountedFiles, ResolvedMount } from '../execute/mounts.ts';
-import type { RunMount } from '../language/run-mounts.ts';
 import { contextFolder, filesFrom } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { workdirIn } from './workdir.ts';

@@ -1,9 +1,9 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { contentOf, heredocOf, withHeredocs } from '#proto/dockerfile/heredoc.ts';
+import type { CommandLine, RunInstruction } from '#proto/dockerfile/instructions.ts';
 import { keyOf, unkeyed } from '../cache/step-key.ts';
 import { environmentOf } from '../changes.ts';
 import { executeRun, type RunInput } from '../execute/run.ts';
-import { contentOf, heredocOf, withHeredocs } from '../language/heredoc.ts';
-import type { CommandLine, RunInstruction } from '../language/instructions.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { commandArguments, shellOf } from './metadata.ts';
 import { resolveMounts } from './run-mounts.ts';

@@ -1,11 +1,11 @@
 import { invalid } from '#proto/base/errors.ts';
+import { expandInstruction } from '#proto/dockerfile/expand.ts';
+import { parseInstruction } from '#proto/dockerfile/instruction-parser.ts';
+import type { ArgDeclaration, Instruction } from '#proto/dockerfile/instructions.ts';
+import { parseDockerfile } from '#proto/dockerfile/parser.ts';
 import { withInvalidArgument } from '../build.ts';
 import { environmentOf } from '../changes.ts';
 import { executeWorkdir } from '../execute/copy.ts';
-import { expandInstruction } from '../language/expand.ts';
-import { parseInstruction } from '../language/instruction-parser.ts';
-import type { ArgDeclaration, Instruction } from '../language/instructions.ts';
-import { parseDockerfile } from '../language/parser.ts';
 import type { StageBuild } from '../stage-build.ts';
 import { withBuildkitHistory } from './buildkit-metadata.ts';
 import { copyStep } from './copy-step.ts';

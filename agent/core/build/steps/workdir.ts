@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
-import type { BuildStyle } from '../style.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
 
 /** Returns the working directory that WORKDIR sets. BuildKit keeps an absolute path as written, such as `/app/`. */
 export function workdirOf(current: string | undefined, requested: string, style: BuildStyle): string {

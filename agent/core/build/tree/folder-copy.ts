@@ -1,10 +1,10 @@
 import { lstatSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
+import { headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
 import { packChunks } from '../../image/jobs/pack.ts';
-import { decodeFileName, nameOf, pathOf, type TarEntry } from '../../image/tar/entry.ts';
-import { headerOf, paddingOf, TAR_END } from '../../image/tar/writer.ts';
 import { clampedTime, setTime } from '../../image/tree/attributes.ts';
 import { archiveOf, contentOf, READ_BYTES } from '../../image/tree/tree-reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, type Stats } from 'node:fs';
 import { invalid } from '#proto/base/errors.ts';
-import { decodeFileName, pathOf, type TarEntry } from '../../image/tar/entry.ts';
+import { decodeFileName, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
 import { lstatIfExists, xattrsOf } from '../../image/tree/attributes.ts';
 import { type SelectedFile, type Selection, selectedFiles } from './selection.ts';
 

@@ -1,8 +1,9 @@
 import { readdirSync, readlinkSync, type Stats } from 'node:fs';
 import { posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
-import { hasWildcards, patternOf } from '../../image/pattern.ts';
-import { decodeFileName, nameOf, pathOf } from '../../image/tar/entry.ts';
+import { plainPath } from '#proto/dockerfile/needed.ts';
+import { hasWildcards, patternOf } from '#proto/image/pattern.ts';
+import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { entryOf, type TreeItem, typeOf } from '../../image/tree/tree-reader.ts';
 import { resolveLinks } from '../../linux/files/root-path.ts';
@@ -11,11 +12,6 @@ import { resolveLinks } from '../../linux/files/root-path.ts';
  * Finds the files and folders that a source of COPY or ADD names. Names are in latin1 form (tar/entry.ts), as they need not
  * be UTF-8. Symbolic links are resolved as if the root were the whole file system, so they never lead out of it.
  */
-
-/** Returns a source path relative to its root, without `.` and `..`; '' for the root. `..` in the root is the root. */
-export function plainPath(path: string): string {
-  return posix.resolve('/', path).slice(1);
-}
 
 /**
  * Splits a source of `COPY --parents` into the folder that is copied from, which may have wildcards, and the pattern of the

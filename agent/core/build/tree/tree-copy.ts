@@ -1,14 +1,15 @@
 import { chmodSync, lchownSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { plainPath } from '#proto/dockerfile/needed.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
+import { decodeFileName, nameOf, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
-import { decodeFileName, nameOf, pathOf, type TarEntry } from '../../image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY } from '../../image/tar/writer.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { contentOf } from '../../image/tree/tree-reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';
 import { Handle } from '../../linux/files/handle.ts';
-import type { BuildStyle } from '../style.ts';
 import {
   type CopiedLayer,
   copiedEntry,
@@ -21,7 +22,7 @@ import { planMerge, requireSameKind } from './merge.ts';
 import { parseMode } from './mode.ts';
 import { buildkitOwner, type Owner, resolveOwner } from './owner.ts';
 import type { Selection } from './selection.ts';
-import { plainPath, resolvedIn, sourceItem } from './source-files.ts';
+import { resolvedIn, sourceItem } from './source-files.ts';
 import { isArchive, unpackArchive } from './unpack.ts';
 
 export type CopySourceFile =

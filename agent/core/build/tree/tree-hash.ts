@@ -1,13 +1,14 @@
 import { createHash, type Hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { plainPath } from '#proto/dockerfile/needed.ts';
+import { hasWildcards } from '#proto/image/pattern.ts';
+import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import type { JobContext } from '../../image/jobs/job-context.ts';
-import { hasWildcards } from '../../image/pattern.ts';
-import { decodeFileName, nameOf } from '../../image/tar/entry.ts';
 import { contentOf, READ_BYTES, type TreeItem } from '../../image/tree/tree-reader.ts';
 import { FileDigests } from './file-digests.ts';
 import { type Selection, selectedItems } from './selection.ts';
-import { plainPath, resolvedIn, sourceItem, sourceNames } from './source-files.ts';
+import { resolvedIn, sourceItem, sourceNames } from './source-files.ts';
 
 export interface HashSource extends Partial<Selection> {
   /** Folder of the build context, or root of a mounted image. */

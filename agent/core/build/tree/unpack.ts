@@ -1,8 +1,8 @@
 import { readlinkSync } from 'node:fs';
 import { codeOf } from '#proto/base/errors.ts';
+import { pathOf } from '#proto/image/tar-entry.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
 import type { JobContext } from '../../image/jobs/job-context.ts';
-import { pathOf } from '../../image/tar/entry.ts';
 import { isTarHeader, TarReader } from '../../image/tar/reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';
 import { Handle } from '../../linux/files/handle.ts';

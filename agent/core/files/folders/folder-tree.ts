@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { lchownSync, mkdirSync, readlinkSync, renameSync, rmdirSync, type Stats, unlinkSync } from 'node:fs';
 import { posix } from 'node:path';
+import { pathOf } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import type { FolderOwner } from '#proto/types/settings/folder-table.ts';
-import { pathOf } from '../../image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY } from '../../image/tar/writer.ts';
 import { lstatIfExists, setMode } from '../../image/tree/attributes.ts';
 import { contentOf } from '../../image/tree/tree-reader.ts';
 import { Handle } from '../../linux/files/handle.ts';

@@ -11,10 +11,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import type { FolderOwner } from '#proto/types/settings/folder-table.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
-import { decodeFileName, nameOf, pathOf } from '../../image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY } from '../../image/tar/writer.ts';
 import { setTime } from '../../image/tree/attributes.ts';
 import { contentOf, filesOf } from '../../image/tree/tree-reader.ts';
 import { syncFileSystemNow } from '../../linux/sys.ts';

@@ -1,4 +1,4 @@
-import { nameOf } from '../../image/tar/entry.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import { FolderMap } from '../../image/tree/folder-map.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
 import { makeSlave } from '../../linux/files/mounts.ts';

@@ -1,10 +1,10 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import { DiskReserve } from '../../image/disk.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
-import { decodeFileName, nameOf } from '../../image/tar/entry.ts';
 import { TarReader } from '../../image/tar/reader.ts';
 import { isWhiteout, lstatIfExists } from '../../image/tree/attributes.ts';
 import { findInLayers } from '../../image/tree/folder-map.ts';

@@ -10,8 +10,8 @@ import {
   renameSync,
 } from 'node:fs';
 import type { MergeReply } from '#proto/api/node.ts';
+import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { decompressed } from '../../image/jobs/compression.ts';
-import { decodeFileName, pathOf } from '../../image/tar/entry.ts';
 import { TarReader } from '../../image/tar/reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';
 import { Handle } from '../../linux/files/handle.ts';

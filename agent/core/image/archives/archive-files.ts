@@ -1,9 +1,9 @@
 import { lstatSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { invalid } from '#proto/base/errors.ts';
+import { algorithmOf, type Digest, hexOf, isDigest } from '#proto/image/digest.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import { chunksOf } from '../blobs.ts';
-import { algorithmOf, type Digest, hexOf, isDigest } from '../digest.ts';
 import { DOCUMENT_BYTES_MAX } from '../oci.ts';
 import type { ContentSource } from '../transfer/source.ts';
 

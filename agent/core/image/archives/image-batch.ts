@@ -1,5 +1,5 @@
+import type { Digest } from '#proto/image/digest.ts';
 import type { ContentLease } from '../content-leases.ts';
-import type { Digest } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
 import { isDangling } from '../remove.ts';

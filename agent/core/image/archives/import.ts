@@ -1,10 +1,10 @@
 import { invalid } from '#proto/base/errors.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { HOST_PLATFORM } from '#proto/image/platform.ts';
+import type { Reference } from '#proto/image/reference.ts';
 import type { ContentLease } from '../content-leases.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
-import type { Platform } from '../oci.ts';
-import { HOST_PLATFORM } from '../platform.ts';
-import type { Reference } from '../reference.ts';
 import type { RunConfig } from '../run-config.ts';
 import { writeArchiveLayer, writeImage } from '../write.ts';
 import { spoolToFile } from './spool.ts';

@@ -1,14 +1,7 @@
 import { invalid } from '#proto/base/errors.ts';
-import {
-  type Descriptor,
-  isIndexType,
-  type Platform,
-  parseImageConfig,
-  parseIndex,
-  parseManifest,
-} from '../oci.ts';
-import { choosePlatform, HOST_PLATFORM, isForPlatform } from '../platform.ts';
-import { type Reference, tryParseReference } from '../reference.ts';
+import { choosePlatform, HOST_PLATFORM, isForPlatform, type Platform } from '#proto/image/platform.ts';
+import { type Reference, tryParseReference } from '#proto/image/reference.ts';
+import { type Descriptor, isIndexType, parseImageConfig, parseIndex, parseManifest } from '../oci.ts';
 import { type ArchiveFiles, archiveSource, blobPath, readDocument, sizeOf } from './archive-files.ts';
 
 /** An entry of an OCI layout's `index.json`, with the manifests of it that are to be loaded. */

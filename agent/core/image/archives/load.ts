@@ -1,13 +1,13 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { chainIds, type Digest, hexOf, shortId } from '#proto/image/digest.ts';
+import { configPlatform, formatPlatform, type Platform } from '#proto/image/platform.ts';
+import { familiarName, type Reference, tryParseReference, withDefaultTag } from '#proto/image/reference.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { ContentLease } from '../content-leases.ts';
-import { chainIds, type Digest, hexOf, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
-import { type Descriptor, MEDIA_TYPES, type Platform, parseImageConfig } from '../oci.ts';
-import { configPlatform, formatPlatform } from '../platform.ts';
+import { type Descriptor, MEDIA_TYPES, parseImageConfig } from '../oci.ts';
 import type { ProgressSink } from '../progress.ts';
-import { familiarName, type Reference, tryParseReference, withDefaultTag } from '../reference.ts';
 import { Fetcher } from '../transfer/fetcher.ts';
 import { type NewLayer, putLeased, writeArchiveLayer } from '../write.ts';
 import { type ArchiveFiles, archiveSource, readDocument, readJson, sizeOf } from './archive-files.ts';

@@ -1,13 +1,14 @@
 import { invalid } from '#proto/base/errors.ts';
-import { algorithmOf, type Digest, hexOf } from '../digest.ts';
+import { algorithmOf, type Digest, hexOf } from '#proto/image/digest.ts';
+import type { Platform } from '#proto/image/platform.ts';
+import { familiarName, parseReference, repositoryOf } from '#proto/image/reference.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { ImageName, StoredImage } from '../image-table.ts';
 import { createdMs } from '../list.ts';
 import { findName, isIdOf } from '../lookup.ts';
-import { type Descriptor, MEDIA_TYPES, type Platform } from '../oci.ts';
-import { familiarName, parseReference, repositoryOf } from '../reference.ts';
+import { type Descriptor, MEDIA_TYPES } from '../oci.ts';
 import { isDigestName, repositoryOfName } from '../remove.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts';
 import { availableVariants, describingName, exactVariant } from '../variants.ts';
 
 type Content = Pick<StoredImage, 'manifest' | 'content'>;

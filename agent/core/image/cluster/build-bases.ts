@@ -1,6 +1,7 @@
+import type { Digest } from '#proto/image/digest.ts';
+import { choosePlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import { imagePrefixOf, nameBelow } from '#proto/types/access/image-names.ts';
 import type { RegistryAuth } from '../../engine.ts';
-import type { Digest } from '../digest.ts';
 import type { ImageTable } from '../image-table.ts';
 import { findName } from '../lookup.ts';
 import {
@@ -11,7 +12,6 @@ import {
   parseIndex,
   parseManifest,
 } from '../oci.ts';
-import { choosePlatform, HOST_PLATFORM } from '../platform.ts';
 
 /* Tells which image a build would start from, without fetching its layers. */
 

@@ -2,6 +2,7 @@ import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { ResolveReply } from '#proto/gen/shoal.ts';
+import { isDigest } from '#proto/image/digest.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type {
   ContentPeers as ContentPeersOfEngine,
@@ -10,7 +11,6 @@ import type {
   PeerTag,
   PeerTags,
 } from '../../engine.ts';
-import { isDigest } from '../digest.ts';
 import { FetchCoordinators, type Peer } from './fetch-coordinators.ts';
 import { type FetchLeases, NOOP_LEASE } from './fetch-leases.ts';
 import { readInParallel } from './parallel-read.ts';

@@ -1,7 +1,7 @@
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { isDigest } from '#proto/image/digest.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Images, LocalTag } from '../../engine.ts';
-import { isDigest } from '../digest.ts';
 import type { FetchLeases } from './fetch-leases.ts';
 
 /**

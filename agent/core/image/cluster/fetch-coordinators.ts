@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { FetchLease } from '../../engine.ts';
-import type { Digest } from '../digest.ts';
 import { FETCH_LEASE_MS, type FetchLeaseReply, type FetchLeases, NOOP_LEASE } from './fetch-leases.ts';
 
 /** Another node of the cluster and the address of its content service. */

@@ -1,6 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import type { FetchLease } from '../../engine.ts';
-import type { Digest } from '../digest.ts';
 
 /** A fetch lease without a coordinator: its calls have no effect. */
 export const NOOP_LEASE: FetchLease = { renew: () => undefined, fail: () => undefined };

@@ -1,6 +1,7 @@
 import { Coalescer } from '#proto/base/coalescer.ts';
 import type { ImageUse } from '#proto/gen/shoal.ts';
-import type { Digest } from '../digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
+import { fullName, tryParseReference, withoutTagIfDigest } from '#proto/image/reference.ts';
 import type { ImageStore } from '../image-store.ts';
 import {
   type ImageName,
@@ -10,7 +11,6 @@ import {
   platformsOf,
   type StoredImage,
 } from '../image-table.ts';
-import { fullName, tryParseReference, withoutTagIfDigest } from '../reference.ts';
 import { isDigestName } from '../remove.ts';
 
 /** Asks the managers which of these images are in use. Rejects after a few seconds without an answer. */

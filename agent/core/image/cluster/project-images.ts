@@ -1,16 +1,16 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
-import { CLUSTER_DOMAIN, imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
-import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
-import type { RegistryAuth, ResolvedImage } from '../../engine.ts';
-import type { Registries } from '../../registry/registries.ts';
-import type { ImageStore } from '../image-store.ts';
 import {
   fullName,
   type Reference,
   tryParseReference,
   withDefaultTag,
   withoutTagIfDigest,
-} from '../reference.ts';
+} from '#proto/image/reference.ts';
+import { CLUSTER_DOMAIN, imagePrefixOf, projectOfImage } from '#proto/types/access/image-names.ts';
+import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
+import type { RegistryAuth, ResolvedImage } from '../../engine.ts';
+import type { Registries } from '../../registry/registries.ts';
+import type { ImageStore } from '../image-store.ts';
 
 /*
  * Decides whether a caller who is not an administrator may use an image. What a node has stored never counts: the name must

@@ -1,4 +1,4 @@
-import type { Digest } from '../digest.ts';
+import type { Digest } from '#proto/image/digest.ts';
 
 /** Lets a running job report its progress and notice its cancellation. */
 export interface JobContext {

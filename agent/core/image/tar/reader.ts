@@ -1,4 +1,4 @@
-import type { EntryType, TarSink } from './entry.ts';
+import type { EntryType, TarSink } from '#proto/image/tar-entry.ts';
 import { BLOCK_BYTES, invalidArchiveError, numberAt, octalAt, textAt, textBeforeZero } from './fields.ts';
 import { type SparseFile, type SparseRecords, sparseIn, sparsePairsIn, takeSparseRecord } from './sparse.ts';
 

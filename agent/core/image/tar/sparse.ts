@@ -1,5 +1,5 @@
 import type { ShoalError } from '#proto/base/errors.ts';
-import type { TarSink } from './entry.ts';
+import type { TarSink } from '#proto/image/tar-entry.ts';
 import { BLOCK_BYTES, invalidArchiveError, numberAt } from './fields.ts';
 
 /*

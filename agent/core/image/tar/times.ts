@@ -1,6 +1,6 @@
-import type { TarEntry, TarSink } from './entry.ts';
+import type { TarEntry, TarSink } from '#proto/image/tar-entry.ts';
+import { headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { TarReader } from './reader.ts';
-import { headerOf, paddingOf, TAR_END } from './writer.ts';
 
 /** Maps an old modification time to the new one, both in seconds since the epoch. */
 export type TimeChange = (mtime: number) => number;

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { invalid } from '#proto/base/errors.ts';
-import { algorithmOf, type Digest, hexOf } from '../digest.ts';
+import { algorithmOf, type Digest, hexOf } from '#proto/image/digest.ts';
+import { choosePlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import {
   type ImageConfig,
   isIndexType,
@@ -9,7 +10,6 @@ import {
   parseIndex,
   parseManifest,
 } from '../oci.ts';
-import { choosePlatform, HOST_PLATFORM } from '../platform.ts';
 import type { ContentSource } from './source.ts';
 
 const REMEMBERED_MAX = 2_000;

@@ -1,7 +1,8 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { chainIds, type Digest, isDigest, shortId } from '#proto/image/digest.ts';
+import { choosePlatform, formatPlatform, HOST_PLATFORM, type Platform } from '#proto/image/platform.ts';
 import { singleChunk } from '../blobs.ts';
 import type { ContentLease } from '../content-leases.ts';
-import { chainIds, type Digest, isDigest, shortId } from '../digest.ts';
 import type { ImageStore } from '../image-store.ts';
 import type { StoredImage } from '../image-table.ts';
 import {
@@ -10,12 +11,10 @@ import {
   type ImageManifest,
   isIndexType,
   manifestTypeOf,
-  type Platform,
   parseImageConfig,
   parseIndex,
   parseManifest,
 } from '../oci.ts';
-import { choosePlatform, formatPlatform, HOST_PLATFORM } from '../platform.ts';
 import type { ProgressSink } from '../progress.ts';
 import { Limiter } from './limiter.ts';
 import { pauseToRetry } from './retry.ts';

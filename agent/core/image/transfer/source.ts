@@ -1,7 +1,7 @@
 import { codeOf, FAILURES, invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Digest } from '#proto/image/digest.ts';
 import type { ContentPeers, FetchLease } from '../../engine.ts';
 import type { BlobStore } from '../blobs.ts';
-import type { Digest } from '../digest.ts';
 import { DOCUMENT_BYTES_MAX } from '../oci.ts';
 import type { BlobChunks } from '../partial-blob.ts';
 

@@ -1,7 +1,7 @@
 import { chmodSync, lchownSync, lstatSync, lutimesSync, type Stats } from 'node:fs';
+import { pathOf } from '#proto/image/tar-entry.ts';
 import { Handle } from '../../linux/files/handle.ts';
 import { getXattr, listXattrs, SyscallError, setXattr } from '../../linux/sys.ts';
-import { pathOf } from '../tar/entry.ts';
 
 /** Overlayfs keeps its own state in these attributes. They are not part of a file, and an archive must not set them. */
 const OVERLAY_PRIVATE = /^(trusted|user)\.overlay\./;

@@ -1,5 +1,5 @@
 import { copyFileSync, linkSync, lstatSync, readlinkSync, symlinkSync } from 'node:fs';
-import { pathOf } from '../tar/entry.ts';
+import { pathOf } from '#proto/image/tar-entry.ts';
 import { copyAttributes, isWhiteout, setTime } from './attributes.ts';
 import type { FolderMap } from './folder-map.ts';
 

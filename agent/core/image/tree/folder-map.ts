@@ -1,7 +1,7 @@
 import { lchownSync, mkdirSync, readlinkSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { Handle } from '../../linux/files/handle.ts';
-import { decodeFileName, pathOf } from '../tar/entry.ts';
 import { invalidArchiveError } from '../tar/fields.ts';
 import { copyAttributes, lstatIfExists, setMode } from './attributes.ts';
 

@@ -1,6 +1,6 @@
 import { readdirSync, rmdirSync, unlinkSync } from 'node:fs';
+import { pathOf } from '#proto/image/tar-entry.ts';
 import { Handle } from '../../linux/files/handle.ts';
-import { pathOf } from '../tar/entry.ts';
 
 /** Removes a file, or a folder with its content. Follows no symbolic link, even if one replaces a folder meanwhile. */
 export function removeTree(path: string): void {

@@ -1,8 +1,8 @@
 import { closeSync, openSync, readdirSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName, type EntryType, nameOf, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
-import { decodeFileName, type EntryType, nameOf, pathOf, type TarEntry } from '../tar/entry.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '../tar/writer.ts';
 import { isOpaque, isWhiteout, lstatIfExists, xattrsOf } from './attributes.ts';
 
 /** Size of a buffer for `contentOf`. */

@@ -14,9 +14,16 @@ import {
   writeSync,
 } from 'node:fs';
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
+import {
+  decodeFileName,
+  type EntryType,
+  nameOf,
+  pathOf,
+  type TarEntry,
+  type TarSink,
+} from '#proto/image/tar-entry.ts';
 import { mkfifo, mknod } from '../../linux/sys.ts';
 import { DiskReserve } from '../disk.ts';
-import { decodeFileName, type EntryType, nameOf, pathOf, type TarEntry, type TarSink } from '../tar/entry.ts';
 import { invalidArchiveError } from '../tar/fields.ts';
 import {
   clampedTime,

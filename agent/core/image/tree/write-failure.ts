@@ -1,6 +1,6 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { writeFailure } from '../disk.ts';
-import { decodeFileName } from '../tar/entry.ts';
 
 /** System call errors caused by the archive's content, with their usual messages. */
 const REASONS: Readonly<Record<string, string>> = {

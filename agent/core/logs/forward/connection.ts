@@ -4,9 +4,9 @@ import { readFile } from 'node:fs/promises';
 import { connect, isIPv6, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { messageOf } from '#proto/base/errors.ts';
+import type { LogAddress, TlsFiles } from '#proto/logs/syslog-options.ts';
 import { PacketSocket } from '../../linux/processes/seqpacket.ts';
 import { caLocations, TrustStore } from '../../registry/trust-store.ts';
-import type { LogAddress, TlsFiles } from './syslog-options.ts';
 
 /** A connection to a journal or a syslog server. */
 export interface LogConnection extends Disposable {

@@ -1,8 +1,8 @@
+import { shortId } from '#proto/image/digest.ts';
+import { logOptions } from '#proto/logs/options.ts';
+import { type LogAddress, type SyslogSettings, syslogSettings } from '#proto/logs/syslog-options.ts';
 import type { LogRecord } from '../../engine.ts';
-import { shortId } from '../../image/digest.ts';
 import { type LoggedContainer, logAttributes, logTag } from '../attributes.ts';
-import { logOptions } from '../options.ts';
-import { type LogAddress, type SyslogSettings, syslogSettings } from './syslog-options.ts';
 
 /* The messages of the log drivers that forward lines, with the fields and formats of Docker's. */
 

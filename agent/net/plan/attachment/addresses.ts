@@ -7,9 +7,6 @@ import {
   subnetOf,
   withoutPrefixLength,
 } from '#proto/base/ip.ts';
-import type { AddressPool, AttachmentRequest, LocalNetwork } from '../../node-network.ts';
-import { hash, macOfId } from '../names.ts';
-import type { AttachmentRecord } from '../sandbox-record.ts';
 import {
   addressText,
   type Family,
@@ -19,7 +16,10 @@ import {
   rangeOf,
   takenIn,
   unusableEnds,
-} from './pools.ts';
+} from '../../../core/networks/address-pools.ts';
+import type { AddressPool, AttachmentRequest, LocalNetwork } from '../../../core/networks/node-network.ts';
+import { hash, macOfId } from '../names.ts';
+import type { AttachmentRecord } from '../sandbox-record.ts';
 
 type Addresses = Pick<AttachmentRecord, 'address' | 'withoutIpv4' | 'gateway' | 'mac' | 'ipv6' | 'linkLocal'>;
 

@@ -1,5 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { AttachmentRequest } from '../../node-network.ts';
+import type { AttachmentRequest } from '../../../core/networks/node-network.ts';
 import { ROUTE_DEVICE } from '../names.ts';
 import { type AttachmentRecord, deviceOf } from '../sandbox-record.ts';
 

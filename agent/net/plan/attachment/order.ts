@@ -1,4 +1,4 @@
-import type { LocalNetwork } from '../../node-network.ts';
+import type { LocalNetwork } from '../../../core/networks/node-network.ts';
 import type { AttachmentRecord } from '../sandbox-record.ts';
 
 /**

@@ -2,7 +2,7 @@ import { isIpv6 } from '#proto/base/ip.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import type { NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
 import { bindingOf, type LoopbackPort } from '#proto/types/settings/loopback-ports.ts';
-import type { PortBinding } from '../../node-network.ts';
+import type { PortBinding } from '../../../core/networks/node-network.ts';
 import { meets } from '../choose-ports.ts';
 import type { PlanContext } from '../context.ts';
 import { type Fragment, fragmentPart, NODE_NAMESPACE } from '../fragment.ts';

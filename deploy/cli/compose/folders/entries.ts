@@ -9,9 +9,9 @@ import {
   type Stats,
   statSync,
 } from 'node:fs';
-import { decodeFileName, nameOf, pathOf } from '#agent/core/image/tar/entry.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { isDatabaseFile, isDatabaseFolder } from './databases.ts';
 
 /* Lists the files of a folder that is sent to the cluster. The messages of errors continue a sentence that begins with the folder. */

@@ -1,7 +1,7 @@
 import { relative, resolve } from 'node:path';
-import { decodeFileName, nameOf } from '#agent/core/image/tar/entry.ts';
 import type { MountJson } from '#proto/api/docker.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import { FILES, filesTag } from '#proto/types/volumes/folders.ts';
 import type { ComposeMount } from '../model.ts';

@@ -1,5 +1,5 @@
-import { decodeFileName } from '#agent/core/image/tar/entry.ts';
 import { humanSize } from '#proto/base/bytes.ts';
+import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { parseFilesTag } from '#proto/types/volumes/folders.ts';
 import { counted } from '../../stack/terminal.ts';
 import { type Entry, totalSizeOf } from './entries.ts';

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path';
-import { nameOf } from '#agent/core/image/tar/entry.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
 import { type Entry, isAtOrBelow, isOfDatabase, type Listing, list } from './entries.ts';
 import { ignoredIn, isIgnored } from './git-ignored.ts';
 import type { PathKind } from './places.ts';

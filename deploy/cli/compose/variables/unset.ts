@@ -1,6 +1,6 @@
-import { unsetVariableText } from '#manager/deployments/control/unset-variables.ts';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import { unsetVariableText } from '#proto/text/deployment-problems.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
 import { type Findings, withoutDots } from '../project.ts';
 import type { Assignment } from './files.ts';

@@ -1,4 +1,4 @@
-import { fullName, tryParseReference, withDefaultTag } from '#agent/core/image/reference.ts';
+import { fullName, tryParseReference, withDefaultTag } from '#proto/image/reference.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { type Recipe, SERVICE_CONTEXT, tagsOf } from './recipe.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { tryParseReference } from '#agent/core/image/reference.ts';
 import type { StackProblem } from '#proto/api/stacks.ts';
+import { tryParseReference } from '#proto/image/reference.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { type BuildOrder, buildOrder, buildsInCycles, servicesNamedBy } from './build-order.ts';

@@ -1,8 +1,8 @@
 import { createHash, type Hash } from 'node:crypto';
 import { closeSync, lstatSync, openSync, readdirSync, readlinkSync, readSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
-import { type PathMatch, PathPatterns } from '#agent/core/build/tree/ignore.ts';
-import { patternOf } from '#agent/core/image/pattern.ts';
+import { type PathMatch, PathPatterns } from '#proto/dockerfile/ignore.ts';
+import { patternOf } from '#proto/image/pattern.ts';
 
 /** The files of a folder that a build can read. */
 export interface ContextFiles {

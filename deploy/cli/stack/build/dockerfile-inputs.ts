@@ -1,11 +1,9 @@
-import { BuildArgs } from '#agent/core/build/language/build-args.ts';
-import { readDockerfile } from '#agent/core/build/language/instruction-parser.ts';
-import type { Dockerfile, Instruction, Stage } from '#agent/core/build/language/instructions.ts';
-import { expandWord } from '#agent/core/build/language/shell-words.ts';
-import { contextPaths, neededStages } from '#agent/core/build/needed.ts';
-import { sourcesOf, stageNamed } from '#agent/core/build/stage-references.ts';
-import { stageByName } from '#agent/core/build/stages.ts';
-import { isRemote } from '#agent/core/build/steps/remote.ts';
+import { BuildArgs } from '#proto/dockerfile/build-args.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import type { Dockerfile, Instruction, Stage } from '#proto/dockerfile/instructions.ts';
+import { contextPaths, isRemote, neededStages } from '#proto/dockerfile/needed.ts';
+import { expandWord } from '#proto/dockerfile/shell-words.ts';
+import { sourcesOf, stageByName, stageNamed } from '#proto/dockerfile/stage-references.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 
 /** What the stages of a target read. */

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { ignorePatternsIn } from '#agent/core/build/tree/ignore.ts';
 import type { BaseJson } from '#proto/api/stacks.ts';
+import { ignorePatternsIn } from '#proto/dockerfile/ignore.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { readIfPresent } from '../../endpoint.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';

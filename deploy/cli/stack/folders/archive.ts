@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync, type Stats, statSync } from 'node:fs';
-import { decodeFileName, type EntryType, pathOf } from '#agent/core/image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/image/tar/writer.ts';
+import { decodeFileName, type EntryType, pathOf } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
 import { type Entry, linkOf, sizeOf } from '../../compose/folders/entries.ts';
 

@@ -1,7 +1,7 @@
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeView, CredentialView, IdentityView, RightsView } from '#proto/api/access.ts';
 import { prepared } from '#proto/api/client.ts';
 import type { ProjectView } from '#proto/api/projects.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { ALL_PROJECTS, hasRole, ROLES, type Role } from '#proto/types/access/rights.ts';
 import { bytesText, commandLine, numberText } from '../format.ts';
 import { type Change, secondsOf, shoalCommand } from './changes.ts';

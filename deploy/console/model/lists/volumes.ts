@@ -1,7 +1,7 @@
-import { isGone, isLost } from '#manager/volumes/text.ts';
 import { prepared } from '#proto/api/client.ts';
 import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { humanSize } from '#proto/base/bytes.ts';
+import { isGone, isLost } from '#proto/text/volumes.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
 

@@ -1,5 +1,5 @@
-import { INCOMPLETE, volumeLine } from '#manager/api/plans/plan-lines.ts';
 import type { PlanView, TaskPlan, VolumePlan } from '#proto/api/plans.ts';
+import { INCOMPLETE, volumeLine } from '#proto/text/plans/plan-lines.ts';
 import { objectHref } from '../address.ts';
 import { counted } from '../format.ts';
 import type { State } from '../tones.ts';

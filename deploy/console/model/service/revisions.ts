@@ -1,8 +1,8 @@
-import { credentialHider } from '#manager/api/revisions/credentials.ts';
-import { specDifference } from '#manager/api/revisions/spec-difference.ts';
 import type { RevisionView } from '#proto/api/services.ts';
 import type { FieldChange } from '#proto/api/stacks.ts';
 import { withShortDigests } from '#proto/base/text.ts';
+import { credentialHider } from '#proto/text/credentials.ts';
+import { specDifference } from '#proto/text/spec-difference.ts';
 import type { State } from '../tones.ts';
 
 export interface RevisionRow extends RevisionView {

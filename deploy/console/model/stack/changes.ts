@@ -1,6 +1,6 @@
-import { IMAGE_LABEL_FIELD } from '#manager/api/plans/stack-plan-lines.ts';
 import type { RevisionView } from '#proto/api/services.ts';
 import type { FieldChange } from '#proto/api/stacks.ts';
+import { IMAGE_LABEL_FIELD } from '#proto/text/plans/stack-plan-lines.ts';
 import { changesBetween } from '../service/revisions.ts';
 
 /** Returns how a revision differs from the one before it; undefined unless both are kept. */

@@ -1,9 +1,9 @@
-import { shortName } from '#manager/deployments/control/problems.ts';
 import type { ServiceJson } from '#proto/api/docker.ts';
 import type { RouteView } from '#proto/api/ingress.ts';
 import type { ServiceStatusView } from '#proto/api/observing.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { DEPENDENCIES } from '#proto/types/settings/value-types.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { hrefOf, objectHref } from '../address.ts';
 import { bytesText } from '../format.ts';
 import { routeState } from '../lists/routes.ts';

@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { checkName } from '#manager/access/login/checks.ts';
 import type { CodeView, RightsView } from '#proto/api/access.ts';
+import { checkName } from '#proto/api/user-names.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import { send } from '../../client/api.ts';
 import { creationChange, creationLines, type GrantValues, grantableRoles } from '../../model/lists/access.ts';

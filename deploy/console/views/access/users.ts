@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { rolesText } from '#manager/access/login/roles-text.ts';
 import type { CodeView, UserView } from '#proto/api/access.ts';
+import { rolesText } from '#proto/text/access.ts';
 import { send } from '../../client/api.ts';
 import { useProjects } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';

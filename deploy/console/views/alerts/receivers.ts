@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { receiverScopeText } from '#manager/observe/alerts/receiver-text.ts';
 import type { ReceiverView } from '#proto/api/alerts.ts';
+import { receiverScopeText } from '#proto/text/alerts.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';

@@ -1,7 +1,7 @@
 import { h } from 'preact';
-import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { request } from '../../client/api.ts';
 import { counted } from '../../model/format.ts';
 import { abortCommand, rollBackCommand } from '../../model/stack/commands.ts';

@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { operationText } from '#manager/volumes/text.ts';
 import type { OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { operationText } from '#proto/text/volumes.ts';
 import { type Loading, useApi } from '../../client/use-api.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';

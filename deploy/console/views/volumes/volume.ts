@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { isLost } from '#manager/volumes/text.ts';
 import type { CopyView, OutcomeView, VolumeView } from '#proto/api/volumes.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { hrefOf } from '../../model/address.ts';
 import {

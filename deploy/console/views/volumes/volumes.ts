@@ -1,6 +1,6 @@
 import { h } from 'preact';
-import { operationText } from '#manager/volumes/text.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { operationText } from '#proto/text/volumes.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hasFailedBackup, listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
 import { Badge } from '../../parts/badge.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { Repositories, type RepositoriesModules } from '#agent/volumes/backup/repositories.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import type { DaemonOpts } from '../../config/flags.ts';
-import { findProgram } from '../../find-program.ts';
 
 interface Modules extends Omit<RepositoriesModules, 'findRestic'> {
   /** Undefined while this node is in no swarm. */

@@ -5,10 +5,10 @@ import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
 import type { TransferModules, TransferOpts } from '#agent/volumes/transfer/modules.ts';
 import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
 import { transferService } from '#agent/volumes/transfer/service.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import type { RpcDialer, RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { spaceAboveDiskFull } from '../../data-root/disk-space.ts';
-import { findProgram } from '../../find-program.ts';
 
 interface Modules extends Pick<TransferModules, 'clock' | 'log'> {
   readonly dialer: RpcDialer;

@@ -2,6 +2,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { hostFoldersText, tieConstraintOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
@@ -9,7 +10,6 @@ import { isWhollyBound, managersKnowSharing, sharesVolumes } from '../../../orch
 import { commonMountsOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { normalTaskOf } from '../../plan/normal-spec.ts';
-import { shortName } from '../problems.ts';
 import type { StackDraft } from '../stack-draft.ts';
 
 /* Under Compose, all containers that name a volume have the same files. On a cluster they must run on one node for that. */

@@ -1,11 +1,11 @@
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import { hostFoldersOf, isWithin, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../../orchestrator/stacks.ts';
 import { FREEING_LABEL } from '../../../orchestrator/volumes/host-folders.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { shortName } from '../problems.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { volumeMountsOf } from '../volumes.ts';
 import type { PlainContainer, Survey } from './survey.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
+import { HOST_PLATFORM } from '#proto/image/platform.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { tarOf } from '../../../integration/agent/core/image/support.ts';
 import type { Query } from '../description.ts';

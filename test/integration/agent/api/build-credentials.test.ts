@@ -1,9 +1,9 @@
 import test from 'ava';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { push } from '#agent/core/registry/push.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { contextOf } from '../core/build/support.ts';
 import { makeImage } from '../core/image/support.ts';
 import { bcrypt, startRegistry } from '../core/registry/registry-process.ts';

@@ -8,9 +8,9 @@ import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { removeImage } from '#agent/core/image/remove.ts';
 import { push } from '#agent/core/registry/push.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import {
   openSession,
   openSessionByCall,

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { nameOf, pathOf } from '#agent/core/image/tar/entry.ts';
+import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 import { folderWith, openBuildServer } from './build-server.ts';
 

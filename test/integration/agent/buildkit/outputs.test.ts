@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { parseReference } from '#agent/core/image/reference.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';
 import { folderWith, openBuildServer } from './build-server.ts';

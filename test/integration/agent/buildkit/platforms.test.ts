@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { parseIndex } from '#agent/core/image/oci.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';

@@ -1,8 +1,8 @@
 import test, { type ExecutionContext } from 'ava';
 import type { Images } from '#agent/core/image/images.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { push } from '#agent/core/registry/push.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { CallbackClient } from '#proto/rpc/h2/client.ts';
 import { upgradedSocket } from '#test/support/builds/api-client/session-peer.ts';
 import type { DockerAnswer } from '#test/support/docker-cli.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { MEDIA_TYPES, parseManifest } from '#agent/core/image/oci.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { sha256, temporaryFolder } from '../core/image/support.ts';
 import { startRegistry } from '../core/registry/registry-process.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { formatPlatform, HOST_PLATFORM } from '#agent/core/image/platform.ts';
+import { formatPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
 

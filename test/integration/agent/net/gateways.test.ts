@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { LocalNetwork, Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import type { LocalNetwork, Sandbox, SandboxRequest } from '#agent/core/networks/node-network.ts';
 import { lanAddress } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, OUTSIDE_CLIENT, Topology } from '#test/support/net/topology.ts';

@@ -1,5 +1,5 @@
 import test, { type ExecutionContext } from 'ava';
-import type { Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import type { Sandbox, SandboxRequest } from '#agent/core/networks/node-network.ts';
 import { lanAddress, NETWORK } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, OUTSIDE_CLIENT, Topology } from '#test/support/net/topology.ts';

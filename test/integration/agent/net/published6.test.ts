@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { PortBinding, Sandbox } from '#agent/net/node-network.ts';
+import type { PortBinding, Sandbox } from '#agent/core/networks/node-network.ts';
 import { lanAddress } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, Topology } from '#test/support/net/topology.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { LocalNetwork, Sandbox, SandboxRequest } from '#agent/net/node-network.ts';
+import type { LocalNetwork, Sandbox, SandboxRequest } from '#agent/core/networks/node-network.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import { addressOfTask } from '#proto/types/ingress/task-target.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { LocalNetwork } from '#agent/net/node-network.ts';
+import type { LocalNetwork } from '#agent/core/networks/node-network.ts';
 import { Cluster } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, startTask, type Task, Topology, tellAll } from '#test/support/net/topology.ts';

@@ -3,8 +3,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { findIngressProblems } from '#deploy/cli/doctor/ingress.ts';
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
+import { findIngressProblems } from '#deploy/machine/doctor/ingress.ts';
 
 /** Returns a manager whose swarm has these ports. Nothing listens on ports as low as the defaults. */
 function managerWith(httpPort = 2, httpsPort = 3): Pick<EngineClient, 'call'> {

@@ -2,13 +2,13 @@ import { on, once } from 'node:events';
 import test from 'ava';
 import { WebSocket } from 'ws';
 import { serveDashboard } from '#deploy/node/console/live-page.ts';
-import type { ClusterSummary } from '#manager/observe/dashboard/cluster-summary.ts';
 import { Feed } from '#manager/observe/dashboard/feed.ts';
-import type { ServicePaths } from '#manager/observe/dashboard/service-paths.ts';
 import type { Change } from '#manager/store/changes.ts';
+import type { ClusterSummary } from '#proto/api/live-page.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { mayTake } from '#proto/http/access.ts';
+import type { ServicePaths } from '#proto/text/service-paths.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
@@ -169,7 +169,7 @@ test('dashboard: serves the page, its script and all imported modules itself', a
     }
   }
   t.true(scripts.includes('/assets/packages/preact/hooks.js'));
-  t.is((await fetch(`${dashboard.url}/assets/manager/dashboard/server.js`)).status, 404);
+  t.is((await fetch(`${dashboard.url}/assets/deploy/node/console/live-page.js`)).status, 404);
 });
 
 test('dashboard: metrics have the Prometheus text format', async (t) => {

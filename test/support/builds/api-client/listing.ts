@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http2';
 import { goMode } from '#agent/buildkit/files/packets.ts';
-import { PathPatterns } from '#agent/core/build/tree/ignore.ts';
-import { decodeFileName } from '#agent/core/image/tar/entry.ts';
+import { PathPatterns } from '#proto/dockerfile/ignore.ts';
+import { decodeFileName } from '#proto/image/tar-entry.ts';
 import type { BuildCase, CaseFiles } from '../build-case.ts';
 import { entriesOf, FILE_TIME, type TimeOf } from '../case-files.ts';
 import type { PeerFile } from './session-peer.ts';

@@ -1,4 +1,4 @@
-import { readDockerfile } from '#agent/core/build/language/instruction-parser.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
 import type { BuildCase } from '../build-case.ts';
 
 /** An instruction of a Dockerfile. */

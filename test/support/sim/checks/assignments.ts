@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { applyDiff, NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
-import { completeAssignments } from '#manager/dispatcher/assignments.ts';
-import { DataPlaneRows } from '#manager/dispatcher/data-plane.ts';
+import { completeAssignments } from '#manager/dispatcher/plan/assignments.ts';
+import { DataPlaneRows } from '#manager/dispatcher/plan/data-plane.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { SimNode } from '../cluster/node.ts';

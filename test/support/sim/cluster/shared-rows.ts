@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
-import { DataPlaneRows, type SharedTable } from '#manager/dispatcher/data-plane.ts';
-import { changedRows } from '#manager/dispatcher/touched.ts';
+import { DataPlaneRows, type SharedTable } from '#manager/dispatcher/plan/data-plane.ts';
+import { changedRows } from '#manager/dispatcher/plan/touched.ts';
 import type { Store, StoreView } from '#manager/store/view.ts';
 
 /** A wrong row stays wrong until it changes, so not every entry needs a comparison. */

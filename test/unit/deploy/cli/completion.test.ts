@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import test from 'ava';
-import { completionScript, SHELLS } from '#deploy/cli/completion/completion.ts';
-import { clientCommand } from '#deploy/cli/program.ts';
+import { completionScript, SHELLS } from '#deploy/machine/completion/completion.ts';
+import { clientCommand } from '#deploy/machine/program.ts';
 
 /** Returns what bash would offer for the last of these words. */
 function offered(...words: readonly string[]): string[] {

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { KERNEL_FEATURES } from '#agent/net/plan/state/kernel-features.ts';
-import { diagnose, type MachineFacts } from '#deploy/cli/doctor/checks.ts';
-import { parseRouteFacts } from '#deploy/cli/doctor/mesh-range.ts';
+import { diagnose, type MachineFacts } from '#deploy/machine/doctor/checks.ts';
+import { parseRouteFacts } from '#deploy/machine/doctor/mesh-range.ts';
 
 const GOOD: MachineFacts = {
   kernel: '6.1.0-18-amd64',

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { containerRequest, inOrder, nameOf } from '#deploy/cli/import-docker/container-request.ts';
-import type { ApiContainer, DockerObjects } from '#deploy/cli/import-docker/docker-objects.ts';
-import { planImport } from '#deploy/cli/import-docker/plan.ts';
+import { containerRequest, inOrder, nameOf } from '#deploy/machine/import-docker/container-request.ts';
+import type { ApiContainer, DockerObjects } from '#deploy/machine/import-docker/docker-objects.ts';
+import { planImport } from '#deploy/machine/import-docker/plan.ts';
 
 const NONE: DockerObjects = { daemonId: 'a', images: [], volumes: [], networks: [], containers: [] };
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { parse } from 'yaml';
-import { type ImportedStack, stackFilesOf } from '#deploy/cli/import-swarm/stack-files.ts';
-import type { SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
+import { type ImportedStack, stackFilesOf } from '#deploy/machine/import-swarm/stack-files.ts';
+import type { SwarmObjects } from '#deploy/machine/import-swarm/swarm-objects.ts';
 import type { ServiceJson } from '#proto/api/docker.ts';
 
 const NONE: SwarmObjects = {

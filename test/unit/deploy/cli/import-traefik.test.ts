@@ -1,8 +1,8 @@
 import test from 'ava';
 import { parse } from 'yaml';
-import { stackFilesOf } from '#deploy/cli/import-swarm/stack-files.ts';
-import type { SwarmObjects } from '#deploy/cli/import-swarm/swarm-objects.ts';
-import { parseRule } from '#deploy/cli/import-swarm/traefik/rules.ts';
+import { parseRule } from '#deploy/cli/traefik/rules.ts';
+import { stackFilesOf } from '#deploy/machine/import-swarm/stack-files.ts';
+import type { SwarmObjects } from '#deploy/machine/import-swarm/swarm-objects.ts';
 import type { ServiceJson } from '#proto/api/docker.ts';
 import { invalidRoutesOf } from '#proto/types/ingress/labels.ts';
 import type { LabelMap } from '#proto/types/specs.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { historyRows } from '#deploy/cli/revisions/service-revisions.ts';
 import { differenceLines, differenceSummary } from '#deploy/cli/revisions/spec-difference.ts';
-import { specDifference } from '#manager/api/revisions/spec-difference.ts';
+import { specDifference } from '#proto/text/spec-difference.ts';
 
 const BEFORE = {
   Name: 'web',

@@ -4,11 +4,11 @@ import {
   completeAssignments,
   DirtyRows,
   type SentState,
-} from '#manager/dispatcher/assignments.ts';
-import { DataPlaneRows } from '#manager/dispatcher/data-plane.ts';
-import { Resumptions } from '#manager/dispatcher/resume.ts';
+} from '#manager/dispatcher/plan/assignments.ts';
+import { DataPlaneRows } from '#manager/dispatcher/plan/data-plane.ts';
+import { Resumptions } from '#manager/dispatcher/plan/resume.ts';
+import { changedRows } from '#manager/dispatcher/plan/touched.ts';
 import { isEmpty } from '#manager/dispatcher/split-diff.ts';
-import { changedRows } from '#manager/dispatcher/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';

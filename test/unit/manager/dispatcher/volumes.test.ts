@@ -1,5 +1,5 @@
 import test from 'ava';
-import { changedRows } from '#manager/dispatcher/touched.ts';
+import { changedRows } from '#manager/dispatcher/plan/touched.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { clusterRow } from '#test/support/certificates.ts';

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { addressLines } from '#deploy/cli/stack/plan-text.ts';
-import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
+import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { file, publishing, StackLab, service } from '../deployments/api/stack-lab.ts';
 import { outcomeOf, put, routed, USERS } from './routed.ts';

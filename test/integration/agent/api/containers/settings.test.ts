@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import type { HostConfig } from '#agent/core/containers/container-types.ts';
 import { watchHealth } from '#agent/core/execs/health.ts';
-import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
+import { HOST_PLATFORM } from '#proto/image/platform.ts';
 import { leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';

@@ -16,7 +16,6 @@ import type { ImageStore } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { Images } from '#agent/core/image/images.ts';
 import type { Progress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { fixHybridCgroups, holdHybridCgroups } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
 import { mountOverlay } from '#agent/core/linux/files/overlay.ts';
@@ -26,6 +25,7 @@ import { Registries, type RegistriesOpts } from '#agent/core/registry/registries
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { type Item, makeImage, openStore, tarOf, temporaryFolder } from '../image/support.ts';
 
 const CAPABILITIES = [

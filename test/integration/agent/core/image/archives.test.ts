@@ -7,8 +7,8 @@ import { saveImages } from '#agent/core/image/archives/save.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
 import { pruneImages } from '#agent/core/image/prune.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { makeImage, openStore, sha256, tarOf, temporaryFolder } from './support.ts';
 
 const FILES = [{ name: 'app', content: 'app', mode: 0o755 }];

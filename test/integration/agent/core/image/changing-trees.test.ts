@@ -13,9 +13,9 @@ import test, { type ExecutionContext } from 'ava';
 import { removeMountPoints } from '#agent/core/build/execute/mount-points.ts';
 import { buildkitOwner, resolveOwner } from '#agent/core/build/tree/owner.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
-import { EMPTY_FILE_ENTRY } from '#agent/core/image/tar/writer.ts';
 import { archiveOf } from '#agent/core/image/tree/tree-reader.ts';
 import { TreeWriter } from '#agent/core/image/tree/tree-writer.ts';
+import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import { tarOf, temporaryFolder } from './support.ts';
 
 /** Returns a tree with the folder `a`, and a folder beside the tree. */

@@ -6,14 +6,14 @@
 import { loadImages } from '#agent/core/image/archives/load.ts';
 import { saveImages } from '#agent/core/image/archives/save.ts';
 import { spoolToFile } from '#agent/core/image/archives/spool.ts';
-import { chainIds } from '#agent/core/image/digest.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { removeImage } from '#agent/core/image/remove.ts';
 import { writeArchiveLayer, writeImage } from '#agent/core/image/write.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { chainIds } from '#proto/image/digest.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { tarOf } from './support.ts';
 
 const [, , root = '', run = ''] = process.argv;

@@ -7,10 +7,10 @@ import { loadImages } from '#agent/core/image/archives/load.ts';
 import { saveImages } from '#agent/core/image/archives/save.ts';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { Fetcher } from '#agent/core/image/transfer/fetcher.ts';
 import type { ContentSource } from '#agent/core/image/transfer/source.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { makeImage, openStore, sha256, tarOf, temporaryFolder } from './support.ts';
 
 const MIB = 1024 * 1024;

@@ -1,9 +1,9 @@
 import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { ScriptedRegistry } from '../registry/scripted-registry.ts';

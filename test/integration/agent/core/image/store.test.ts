@@ -5,12 +5,12 @@ import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { LIST_FILTERS, listImages, PRUNE_FILTERS } from '#agent/core/image/list.ts';
 import { pruneImages } from '#agent/core/image/prune.ts';
-import { familiarName, parseReference } from '#agent/core/image/reference.ts';
 import { type Removal, removeImage } from '#agent/core/image/remove.ts';
 import { commit } from '#agent/core/image/write.ts';
 import type { FailureCode } from '#proto/base/errors.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { type Filters, parseFilters } from '#proto/http/filters.ts';
+import { familiarName, parseReference } from '#proto/image/reference.ts';
 import { makeImage, openStore, sha256, tarOf, temporaryFolder } from './support.ts';
 
 const BASE = [

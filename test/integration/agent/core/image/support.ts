@@ -11,19 +11,19 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { chainIds } from '#agent/core/image/digest.ts';
 import { ImageStore, type ImageStoreModules } from '#agent/core/image/image-store.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
 import { WorkPool } from '#agent/core/image/jobs/pool.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import type { RunConfig } from '#agent/core/image/run-config.ts';
-import type { TarEntry } from '#agent/core/image/tar/entry.ts';
-import { nameOf } from '#agent/core/image/tar/entry.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/image/tar/writer.ts';
 import { xattrsOf } from '#agent/core/image/tree/attributes.ts';
 import { writeArchiveLayer, writeImage } from '#agent/core/image/write.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { chainIds } from '#proto/image/digest.ts';
+import { parseReference } from '#proto/image/reference.ts';
+import type { TarEntry } from '#proto/image/tar-entry.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 
 /** Starting a thread takes longer than most tests. Without its timer, an idle pool does not keep the process alive. */
 const pool = new WorkPool({}, { clock: { ...systemClock, timer: () => () => undefined } });

@@ -2,14 +2,14 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
-import { sha256Of } from '#agent/core/image/digest.ts';
 import { Images } from '#agent/core/image/images.ts';
 import { MEDIA_TYPES } from '#agent/core/image/oci.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { sha256Of } from '#proto/image/digest.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { openStore, tarOf } from '../image/support.ts';
 
 interface Content {

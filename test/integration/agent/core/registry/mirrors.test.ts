@@ -2,10 +2,10 @@ import test, { type ExecutionContext } from 'ava';
 import type { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
 import { noProgress } from '#agent/core/image/progress.ts';
-import { parseReference } from '#agent/core/image/reference.ts';
 import { Registries } from '#agent/core/registry/registries.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import { parseReference } from '#proto/image/reference.ts';
 import { SmallRegistry, type SmallRegistryOpts } from '#test/support/servers/small-registry.ts';
 import { openStore, tarOf } from '../image/support.ts';
 

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { fetchAuths } from '#agent/buildkit/session/credentials.ts';
 import type { StoredImage } from '#agent/core/image/image-table.ts';
-import { HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { HOST_PLATFORM } from '#proto/image/platform.ts';
 
 const session = {
   offers: () => true,

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { readDockerfile } from '#agent/core/build/language/instruction-parser.ts';
-import { areFilesNeededAfter, neededStages } from '#agent/core/build/needed.ts';
 import { planSteps } from '#agent/core/build/plan-steps.ts';
-import type { BuildStyle } from '#agent/core/build/style.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import { areFilesNeededAfter, neededStages } from '#proto/dockerfile/needed.ts';
+import type { BuildStyle } from '#proto/dockerfile/style.ts';
 
 const DOCKERFILE = readDockerfile(`ARG BASE=tools
 FROM busybox AS tools

@@ -1,9 +1,9 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: Dockerfiles have placeholders of their own
 import test from 'ava';
-import { StageArgs } from '#agent/core/build/language/build-args.ts';
-import { readDockerfile } from '#agent/core/build/language/instruction-parser.ts';
-import { neededStages } from '#agent/core/build/needed.ts';
 import { selectTarget, type TargetOpts } from '#agent/core/build/target.ts';
+import { StageArgs } from '#proto/dockerfile/build-args.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
+import { neededStages } from '#proto/dockerfile/needed.ts';
 
 function select(text: string, opts: Partial<TargetOpts> = {}): ReturnType<typeof selectTarget> {
   const platform = { os: 'linux', architecture: 'riscv64' };

@@ -3,7 +3,7 @@ import { checkConflicts, checkModes, checkUserNamespace } from '#agent/core/cont
 import type { ContainerConfig, EndpointConfig, HostConfig } from '#agent/core/containers/container-types.ts';
 import { parseCpuList } from '#agent/core/containers/cpu-list.ts';
 import { goDuration } from '#agent/core/durations.ts';
-import { checkLogOptions } from '#agent/core/logs/options.ts';
+import { checkLogOptions } from '#proto/logs/options.ts';
 
 function conflictOf(
   hostConfig: HostConfig,

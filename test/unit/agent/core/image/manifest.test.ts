@@ -1,8 +1,8 @@
 import test from 'ava';
 import { parseArchiveManifest } from '#agent/core/image/archives/docker-manifest.ts';
 import { ociLayerOf, parseImageConfig, parseIndex, parseManifest } from '#agent/core/image/oci.ts';
-import { choosePlatform, configPlatform, HOST_PLATFORM } from '#agent/core/image/platform.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { choosePlatform, configPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import fc from '#test/support/fast-check.ts';
 
 const DIGEST = `sha256:${'ab'.repeat(32)}`;

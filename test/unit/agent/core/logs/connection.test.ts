@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { connectFailureText, connectToLog } from '#agent/core/logs/forward/connection.ts';
-import { syslogSettings } from '#agent/core/logs/forward/syslog-options.ts';
+import { syslogSettings } from '#proto/logs/syslog-options.ts';
 import { testCa } from '#test/support/certificates.ts';
 
 const NEVER = new AbortController().signal;

@@ -2,9 +2,9 @@ import test from 'ava';
 import { type LoggedContainer, logAttributes, logTag } from '#agent/core/logs/attributes.ts';
 import type { ParsedRecord } from '#agent/core/logs/format.ts';
 import { logTargetOf } from '#agent/core/logs/forward/messages.ts';
-import { syslogSettings } from '#agent/core/logs/forward/syslog-options.ts';
 import { LOG_START, type LogMark, unsentLines } from '#agent/core/logs/forward/unsent-lines.ts';
-import { checkLogOptions, logOptions } from '#agent/core/logs/options.ts';
+import { checkLogOptions, logOptions } from '#proto/logs/options.ts';
+import { syslogSettings } from '#proto/logs/syslog-options.ts';
 
 const SENDER = { hostname: 'n1', pid: 7, journalSocket: '/journal' };
 const AT = '2026-03-04T05:06:07.123456789Z';

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { LogOpts } from '#agent/core/engine.ts';
 import { LineCutter, nanosecondsOf, parseRecord } from '#agent/core/logs/format.ts';
-import { logOptions } from '#agent/core/logs/options.ts';
 import { followLog, readLog } from '#agent/core/logs/reader.ts';
 import { rotateIfLarge } from '#agent/core/logs/rotation.ts';
+import { logOptions } from '#proto/logs/options.ts';
 
 let folder: string;
 

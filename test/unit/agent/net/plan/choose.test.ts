@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { LocalNetwork, PortBinding, SandboxRequest } from '#agent/net/node-network.ts';
+import type { LocalNetwork, PortBinding, SandboxRequest } from '#agent/core/networks/node-network.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange } from '#agent/net/plan/choose.ts';
 import { conflictsWithSocket } from '#agent/net/plan/choose-ports.ts';
 import { deviceOf } from '#agent/net/plan/sandbox-record.ts';

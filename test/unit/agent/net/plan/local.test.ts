@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { LocalNetwork } from '#agent/net/node-network.ts';
+import type { LocalNetwork } from '#agent/core/networks/node-network.ts';
 import { dnatRule } from '#agent/net/plan/balancing.ts';
 import { planDifference } from '#agent/net/plan/change.ts';
 import { type ChoiceFacts, chooseSandbox } from '#agent/net/plan/choose.ts';

@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
+import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 
 const SHOAL = join(import.meta.dirname, '../../../../../deploy/bin/shoal');

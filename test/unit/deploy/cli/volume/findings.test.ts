@@ -1,8 +1,8 @@
 import test from 'ava';
-import { checkVolumes } from '#deploy/cli/doctor/volumes.ts';
 import { followedVolumesOf } from '#deploy/cli/volume/service-volumes.ts';
-import { isGone } from '#manager/volumes/text.ts';
+import { checkVolumes } from '#deploy/machine/doctor/volumes.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { isGone } from '#proto/text/volumes.ts';
 import { AT, outcome, serviceWith, volumeView } from './support.ts';
 
 const replicas = (Replicas: number) => ({ Replicated: { Replicas } });

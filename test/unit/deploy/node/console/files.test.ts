@@ -30,7 +30,7 @@ test('files: every import of every module, also on demand, leads to a file of th
       .matchAll(/(?:^import[^;'"]*from\s*|\bimport\(\s*)['"]([^'"]+)/gm))
       urls.add(target);
   }
-  t.true(urls.has('/assets/manager/console/app/views/lists/services.js'));
+  t.true(urls.has('/assets/deploy/console/views/lists/services.js'));
 });
 
 test('files: other files of the program are not sent', async (t) => {

@@ -11,7 +11,6 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { hexOf, sha256Of } from '#agent/core/image/digest.ts';
 import { MEDIA_TYPES } from '#agent/core/image/oci.ts';
 import { maybeRepairIndex } from '#agent/core/image/repair-index.ts';
 import { NodeIdentity } from '#agent/session/identity.ts';
@@ -21,6 +20,7 @@ import { checkLayout } from '#deploy/node/data-root/layout.ts';
 import { SwarmFolder } from '#deploy/node/swarm/swarm-settings.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import { hexOf, sha256Of } from '#proto/image/digest.ts';
 import { FILE_DAMAGES } from '#test/support/damages.ts';
 
 const modules = { random: systemRandom, log: nullLog };

@@ -1,12 +1,12 @@
 import test from 'ava';
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import { decodeStackRequest } from '#manager/deployments/api/request.ts';
 import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
 import type { PreparedStack } from '#manager/deployments/control/prepare.ts';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { changeLines } from '#manager/api/plans/stack-plan-lines.ts';
 import type { NamedJson, StackPlanView } from '#proto/api/stacks.ts';
+import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { publishing, StackLab, service, volume } from './stack-lab.ts';
 
 async function linesBetween(before: NamedJson[], after: NamedJson[]): Promise<string[]> {

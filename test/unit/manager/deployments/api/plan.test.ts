@@ -1,5 +1,5 @@
 import test from 'ava';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { file, publishing, StackLab, secretReference, service, volume } from './stack-lab.ts';
 
 const JOB = { Mode: { ReplicatedJob: {} } };

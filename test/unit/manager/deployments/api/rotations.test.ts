@@ -1,6 +1,6 @@
 import test from 'ava';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { configReference, file, StackLab, secretReference, service } from './stack-lab.ts';
 

@@ -1,9 +1,9 @@
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import { forecast } from '#manager/deployments/forecast/forecast.ts';
 import type { StoreCopy, StoreView } from '#manager/store/view.ts';
 import type { DeploymentRequest, NamedJson, StackPlanView, SubmittedView } from '#proto/api/stacks.ts';
 import { assert } from '#proto/base/assert.ts';
 import { seededRandom } from '#proto/base/random.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { type Answer, ApiLab } from '../../api/lab.ts';
 

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { formatProblem } from '#manager/deployments/control/problems.ts';
 import { oneOffOf } from '#manager/orchestrator/one-offs/spec.ts';
 import type { DeploymentRequest } from '#proto/api/stacks.ts';
+import { formatProblem } from '#proto/text/deployment-problems.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { file, StackLab, secretReference, service } from './stack-lab.ts';
 

@@ -1,11 +1,11 @@
 import test from 'ava';
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import { forecast } from '#manager/deployments/forecast/forecast.ts';
 import { serviceDifference } from '#manager/orchestrator/plan-difference.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { TablesCopy } from '#manager/store/store-copy.ts';
 import { Tables } from '#manager/store/tables.ts';
 import type { StoreCopy } from '#manager/store/view.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
 import { ApiLab, membersOf, node, SELF, web } from '../../api/lab.ts';

@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
-import { formatLine, formatLineAsJson } from '#deploy/cli/state/raft-lines.ts';
+import { formatLine, formatLineAsJson } from '#deploy/machine/state/raft-lines.ts';
 import { encodeTransaction, entryOfTransactions } from '#manager/store/log-entry.ts';
 import type { AddedReceiverView } from '#proto/api/alerts.ts';
 import type { AlertReceiver } from '#proto/types/alert.ts';

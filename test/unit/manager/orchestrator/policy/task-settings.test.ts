@@ -1,7 +1,7 @@
 import test from 'ava';
-import { credentialHider } from '#manager/api/revisions/credentials.ts';
 import { serviceViolations } from '#manager/orchestrator/policy/violations.ts';
 import { REDACTED } from '#manager/projects/redaction.ts';
+import { credentialHider } from '#proto/text/credentials.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { ShopCluster, specOf } from './shop.ts';
 

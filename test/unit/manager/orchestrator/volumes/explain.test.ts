@@ -1,6 +1,5 @@
 import test from 'ava';
 import { explanationLines } from '#deploy/cli/service/explain.ts';
-import { planLines } from '#manager/api/plans/plan-lines.ts';
 import { forecast } from '#manager/deployments/forecast/forecast.ts';
 import { newObstacles } from '#manager/deployments/forecast/volumes.ts';
 import { countedUsage } from '#manager/leader/usage-counters.ts';
@@ -10,6 +9,7 @@ import { volumeDifferences } from '#manager/orchestrator/volumes/difference.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { TablesCopy } from '#manager/store/store-copy.ts';
 import type { TablesView } from '#manager/store/tables-view.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';

@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import { decodeFileName, type EntryType, nameOf, type TarEntry } from '#agent/core/image/tar/entry.ts';
+import { decodeFileName, type EntryType, nameOf, type TarEntry } from '#proto/image/tar-entry.ts';
 import { type Item, tarOf } from '../../image/support.ts';
 
 /**

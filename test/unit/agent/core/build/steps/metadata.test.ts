@@ -1,8 +1,8 @@
 import test from 'ava';
 import { applyChanges } from '#agent/core/build/changes.ts';
-import { duration, goQuoted, quotedHealthcheck, quotedList } from '#agent/core/build/language/format.ts';
 import { destinationIn, workdirIn } from '#agent/core/build/steps/workdir.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { duration, goQuoted, quotedHealthcheck, quotedList } from '#proto/dockerfile/format.ts';
 
 test("history: values have the format of Go's fmt package", (t) => {
   t.is(goQuoted('a "b"\n'), '"a \\"b\\"\\n"');

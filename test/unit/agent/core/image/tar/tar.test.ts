@@ -1,8 +1,8 @@
 import test from 'ava';
-import { nameOf, type TarEntry } from '#agent/core/image/tar/entry.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#agent/core/image/tar/writer.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { nameOf, type TarEntry } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import fc from '#test/support/fast-check.ts';
 
 interface Read {

@@ -1,0 +1,92 @@
+import { existsSync } from 'node:fs';
+import { callApi, requestOf } from '#proto/api/client.ts';
+import type { VolumeJson } from '#proto/api/docker.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import type { EngineClient } from '../../cli/engine-client.ts';
+import { apiLines } from '../../cli/engine-client.ts';
+import { withProgress } from '../../cli/progress/waiting.ts';
+import { copyFiles, copyOnce, unpack } from './copy-volume.ts';
+import type { ImportPlan } from './plan.ts';
+
+/** The source and the target of an import. Nothing is changed in `docker`. */
+export interface Daemons {
+  readonly docker: EngineClient;
+  readonly shoal: EngineClient;
+}
+
+type Say = (line: string) => void;
+
+/** Creates the objects of the plan. A step that fails is reported and does not stop the others. Returns the failures. */
+export async function carryOut(
+  plan: ImportPlan,
+  daemons: Daemons,
+  start: boolean,
+  say: Say,
+): Promise<string[]> {
+  const { shoal } = daemons;
+  const failures: string[] = [];
+  const step = async (what: string, work: () => Promise<unknown>): Promise<void> => {
+    try {
+      if ((await withProgress(`importing: ${what}`, work())) !== false) say(what);
+    } catch (error) {
+      failures.push(`${what}: ${messageOf(error)}`);
+    }
+  };
+  for (const { name } of plan.images) await step(`image ${name}`, () => copyImage(name, daemons));
+  for (const volume of plan.volumes) await step(`volume ${volume.Name}`, () => importVolume(volume, daemons));
+  for (const { name, request: body } of plan.networks)
+    await step(`network ${name}`, () => callApi(shoal, 'POST /networks/create', { body }));
+  for (const { name, request: body } of plan.containers)
+    await step(`container ${name}`, () =>
+      callApi(shoal, 'POST /containers/create', { query: { name }, body }),
+    );
+  for (const name of start ? plan.starts : [])
+    await step(`started ${name}`, () => startContainer(name, shoal));
+  return failures;
+}
+
+/** Streams the image from one daemon to the other. */
+async function copyImage(name: string, { docker, shoal }: Daemons): Promise<void> {
+  const data = await docker.open(...requestOf('GET /images/get', { query: { names: name } }));
+  const content = { type: 'application/x-tar', data };
+  for await (const { error } of apiLines(shoal, 'POST /images/load', { content }))
+    if (error !== undefined) throw new Error(error);
+}
+
+/** Creates the volume if it is missing, and copies its files. Returns false if it was copied before or has other files. */
+async function importVolume(volume: VolumeJson, { docker, shoal }: Daemons): Promise<boolean> {
+  const { Name, Options: DriverOpts, Labels, Mountpoint: from } = volume;
+  const body = { Name, Driver: 'local', DriverOpts, Labels };
+  const { Mountpoint: to } = await callApi(shoal, 'POST /volumes/create', { body });
+  // The files of a volume with options are elsewhere, such as on a file server.
+  if (Object.keys(DriverOpts ?? {}).length > 0) return true;
+  for (const path of docker.isLocal ? [from, to] : [to])
+    if (!existsSync(path))
+      throw new Error(`${path} is missing: run this command as root on the daemon's machine`);
+  return copyOnce(to, () => (docker.isLocal ? copyFiles(from, to) : fetchFiles(Name, docker, to)));
+}
+
+/** Copies the files of a volume on another machine, through a container that mounts it. */
+async function fetchFiles(volume: string, docker: EngineClient, to: string): Promise<void> {
+  const query = { all: true, filters: { volume: [volume] } };
+  const [user] = await callApi(docker, 'GET /containers/json', { query });
+  const mount = user?.Mounts.find(({ Name }) => Name === volume);
+  if (user === undefined || mount === undefined)
+    throw new Error(
+      'no container there has this volume: "docker create -v" makes one, then repeat this command',
+    );
+  const path = `${mount.Destination}/.`;
+  await unpack(
+    await docker.open(...requestOf('GET /containers/{id}/archive', { id: user.Id, query: { path } })),
+    to,
+  );
+}
+
+const NOT_MODIFIED = 304;
+
+/** Returns false if the container runs already. */
+async function startContainer(name: string, shoal: EngineClient): Promise<boolean> {
+  const response = await shoal.open(...requestOf('POST /containers/{id}/start', { id: name }));
+  response.resume();
+  return response.statusCode !== NOT_MODIFIED;
+}

@@ -1,0 +1,59 @@
+import { Command, InvalidArgumentError } from 'commander';
+import { errorText } from '../cli/context.ts';
+import { ProgressDisplay } from '../cli/progress/display.ts';
+import { withProgress } from '../cli/progress/waiting.ts';
+import type { LocalNode } from '../local/daemon.ts';
+
+const loadClusters = (): Promise<typeof import('../local/cluster.ts')> => import('../local/cluster.ts');
+
+/** `shoal up` and `shoal down`: start and remove a cluster on this machine. */
+export function localCommands(): Command[] {
+  const upCommand = new Command('up')
+    .description('Start a cluster on this machine, with a network namespace for each node')
+    .option('--managers <count>', 'nodes that manage', count, 3)
+    .option('--workers <count>', 'nodes that only run tasks', count, 2)
+    .option('--name <name>', 'of the cluster', 'local')
+    .action(async (opts: { managers: number; workers: number; name: string }) => {
+      const { startLocalCluster } = await loadClusters();
+      using display = new ProgressDisplay();
+      display.show(['starting the daemons']);
+      const cluster = await startLocalCluster({ ...opts, progress: (step) => display.show([step]) });
+      display.show([]);
+      for (const { name, address, socket } of cluster.nodes)
+        console.log(`${name}  ${address}  unix://${socket}`);
+      await offerConsole(cluster.nodes[0] as LocalNode);
+      console.log(`\nTry it:  DOCKER_HOST=unix://${cluster.nodes[0]?.socket} docker node ls`);
+    });
+  const downCommand = new Command('down')
+    .description('Remove a cluster on this machine with everything that belongs to it')
+    .option('--name <name>', 'of the cluster', 'local')
+    .action(async ({ name }: { name: string }) => {
+      const { findLocalCluster, removeLocalCluster } = await loadClusters();
+      if ((await findLocalCluster(name)) === undefined) throw new Error(await notUp(name));
+      await withProgress(`removing the cluster ${name}`, removeLocalCluster(name));
+    });
+  return [upCommand, downCommand];
+}
+
+/** The cluster is of use without its console, so a failure is only reported. */
+async function offerConsole(manager: LocalNode): Promise<void> {
+  const { consoleText, enableConsole } = await import('../local/console.ts');
+  try {
+    await enableConsole(manager);
+    console.log(`\n${await consoleText(manager)}`);
+  } catch (error) {
+    console.error(`\nThe cluster is up, but its console is not: ${errorText(error)}`);
+  }
+}
+
+async function notUp(name: string): Promise<string> {
+  const { localClusters } = await loadClusters();
+  const names = await localClusters();
+  const others = names.length === 0 ? 'nor is any other' : `up: ${names.join(', ')}`;
+  return `no local cluster named ${name} is up (${others})`;
+}
+
+function count(text: string): number {
+  if (!/^\d{1,3}$/.test(text)) throw new InvalidArgumentError('a whole number below 1000 is expected.');
+  return Number(text);
+}

@@ -1,0 +1,150 @@
+import { readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { readBackup } from '#manager/api/backup.ts';
+import { callApi, requestOf } from '#proto/api/client.ts';
+import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
+import { systemRandom } from '#proto/base/random.ts';
+import { clientFor } from '../../cli/context.ts';
+import type { EngineClient } from '../../cli/engine-client.ts';
+import { humanAge, humanSize } from '../../cli/output.ts';
+import { withProgress } from '../../cli/progress/waiting.ts';
+import { checkNewFile, readBackupFile, writeBackupFile } from './backup-file.ts';
+import { backupToRepository, type RepositoryOpts, restoreFromRepository } from './repository.ts';
+
+export interface BackupOpts {
+  readonly passphraseFile?: string;
+  readonly stale: boolean;
+}
+
+/** Writes the state of the running cluster to a file, or without one to the swarm's repository. */
+export async function backupSwarm(
+  file: string | undefined,
+  opts: BackupOpts,
+  command: Command,
+): Promise<void> {
+  if (file !== undefined) return await backupToFile(file, opts, command);
+  if (opts.passphraseFile !== undefined || opts.stale)
+    throw new Error('--passphrase-file and --stale are for a backup in a file: name the file');
+  await backupToRepository(clientFor(command));
+}
+
+/** Writes a new file and checks that it can be read. */
+async function backupToFile(file: string, opts: BackupOpts, command: Command): Promise<void> {
+  const path = resolve(file);
+  const passphrase = passphraseIn(opts.passphraseFile);
+  checkNewFile(path);
+  const query = { stale: String(opts.stale), secrets: String(passphrase !== undefined) };
+  const response = await clientFor(command).open(...requestOf('GET /shoal/backup', { query }));
+  const bytes = await withProgress(
+    `writing ${path}`,
+    writeBackupFile(path, response, { passphrase, random: systemRandom }),
+  );
+  const header = await withProgress(`checking ${path}`, checkedHeader(path, passphrase));
+  console.log(`${path}: ${humanSize(bytes)}, ${describeBackup(header)}.`);
+  if (passphrase === undefined) {
+    console.log(
+      'It is not encrypted, and anyone who can read it can become a manager of this cluster: protect it like a key.',
+    );
+    console.log('Registry credentials of services are left out.');
+  }
+  if (header.Secrets === 'left out')
+    console.log(
+      'The data of secrets is left out, and so are the certificates of routes: use --passphrase-file to include them.',
+    );
+}
+
+export interface RestoreOpts extends RepositoryOpts {
+  readonly passphraseFile?: string;
+  readonly advertiseAddr: string;
+  readonly listenAddr: string;
+  readonly availability: string;
+}
+
+/** Creates a cluster from a backup in a file or in a repository. */
+export async function restoreSwarm(
+  file: string | undefined,
+  opts: RestoreOpts,
+  command: Command,
+): Promise<void> {
+  checkSource(file, opts);
+  const client = clientFor(command);
+  const nodeId = await (file === undefined
+    ? restoreRepository(client, opts)
+    : restoreFile(client, file, opts));
+  if (nodeId === undefined) return;
+  console.log(`\nThe cluster is restored: node ${nodeId} is its only manager.`);
+  console.log('Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".');
+  console.log(
+    'Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".',
+  );
+  const { AutoLock } = await callApi(client, 'GET /shoal/raft');
+  if (AutoLock)
+    console.log('Autolock is on: save the output of "docker swarm unlock-key" before this node restarts.');
+}
+
+function checkSource(file: string | undefined, opts: RestoreOpts): void {
+  const ofFile = file ?? opts.passphraseFile;
+  const ofRepository = opts.repository ?? opts.passwordFile ?? opts.keysFile ?? opts.backup;
+  if ((file ?? opts.repository) === undefined || (ofFile !== undefined && ofRepository !== undefined))
+    throw new Error(
+      'name either a file, with --passphrase-file, or --repository, with --password-file, --keys-file and --backup',
+    );
+}
+
+/** Returns the id of the new manager; undefined in a dry run. */
+async function restoreFile(
+  client: EngineClient,
+  file: string,
+  opts: RestoreOpts,
+): Promise<string | undefined> {
+  const path = resolve(file);
+  const passphrase = passphraseIn(opts.passphraseFile);
+  const header = await withProgress(`checking ${path}`, checkedHeader(path, passphrase));
+  console.log(`${path}: ${describeBackup(header)}.`);
+  if (opts.dryRun) return undefined;
+  const { NodeID } = await withProgress(
+    'restoring the cluster',
+    callApi(client, 'POST /shoal/restore', {
+      query: restoreQueryOf(opts),
+      content: { type: BACKUP_TYPE, data: readBackupFile(path, passphrase) },
+    }),
+  );
+  return NodeID;
+}
+
+/** Returns the id of the new manager; undefined in a dry run. */
+async function restoreRepository(client: EngineClient, opts: RestoreOpts): Promise<string | undefined> {
+  const { BackupID, Header, NodeID } = await restoreFromRepository(client, opts, restoreQueryOf(opts));
+  const age = humanAge(Date.parse(Header.CreatedAt), Date.now()).toLowerCase();
+  console.log(`Backup ${BackupID}, ${age} old: ${describeBackup(Header)}.`);
+  return NodeID;
+}
+
+function restoreQueryOf({ advertiseAddr, listenAddr, availability }: RestoreOpts): Record<string, string> {
+  return {
+    ...(advertiseAddr !== '' && { AdvertiseAddr: advertiseAddr }),
+    ListenAddr: listenAddr,
+    Availability: availability,
+  };
+}
+
+/** Reads the whole file first, so that a damaged backup is found before the cluster is created. */
+async function checkedHeader(path: string, passphrase: string | undefined): Promise<BackupHeader> {
+  const { header, chunks } = await readBackup(readBackupFile(path, passphrase));
+  for await (const _chunk of chunks);
+  return header;
+}
+
+function describeBackup({ ClusterID, CreatedAt, Index, Version, Counts }: BackupHeader): string {
+  const { Nodes, Services, Networks, Tasks } = Counts;
+  const counts = `${Nodes} nodes, ${Services} services, ${Networks} networks, ${Tasks} tasks`;
+  return `cluster ${ClusterID} at ${CreatedAt} (entry ${Index}, Shoal ${Version}): ${counts}`;
+}
+
+function passphraseIn(file: string | undefined): string | undefined {
+  if (file === undefined) return undefined;
+  const passphrase = readFileSync(file, 'utf8').trim();
+  if (passphrase === '') throw new Error(`${file} is empty: expected a passphrase`);
+  return passphrase;
+}

@@ -1,0 +1,52 @@
+import type { ObjectPlan, PlanView, ServicePlan, TaskPlan, VolumePlan } from '../../api/plans.ts';
+import { humanSize } from '../../base/bytes.ts';
+
+export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
+
+/** Returns a plan as text, one line for each object, task and volume that changes. */
+export function planLines({ Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView): string[] {
+  const lines = [
+    ...Warnings,
+    ...Objects.map(objectLine),
+    ...Services.flatMap(serviceLines),
+    ...Volumes.map(volumeLine),
+    ...(Complete ? [] : [INCOMPLETE]),
+  ];
+  return lines.length === 0 ? ['Nothing changes.'] : lines;
+}
+
+export function objectLine({ Kind, Name, Action }: ObjectPlan): string {
+  return `${Kind} ${Name}: ${Action}`;
+}
+
+function serviceLines({ Name, Action, Tasks, Kept }: ServicePlan): string[] {
+  const inPlace = Action === 'update' && Tasks.length === 0 ? ' in place' : '';
+  const kept =
+    Kept === 0 ? [] : [`  ${Kept} ${Kept === 1 ? 'task stays as it is' : 'tasks stay as they are'}`];
+  const action = Action === 'none' ? 'same settings' : Action;
+  return [`service ${Name}: ${action}${inPlace}`, ...Tasks.map(taskLine), ...kept];
+}
+
+export function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
+  if (Action === 'remove' && Reason !== undefined) return `  ${Name}: lost with ${From}: ${Reason}`;
+  if (Reason !== undefined) return `  ${Name}: ${Action}, finds no node: ${Reason}`;
+  if (Action === 'remove') return `  ${Name}: remove${From === undefined ? '' : ` from ${From}`}`;
+  const from = From === undefined || From === To ? '' : ` from ${From}`;
+  return `  ${Name}: ${Action}${from} ${from === '' ? 'on' : 'to'} ${To}`;
+}
+
+export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: VolumePlan): string {
+  const texts: Record<VolumePlan['Action'], string> = {
+    create: `create on ${To}`,
+    adopt: `use the folder on ${To}`,
+    unfollow: `tasks no longer follow it; its folder stays on ${From}`,
+    move: `move from ${From} to ${To}`,
+    restore: `restore a backup on ${To}; newer data stays on ${From}`,
+    reset: `start empty on ${To}; the data stays on ${From}`,
+    keep: `no service uses it; the data stays on ${To}`,
+    stay: `cannot leave ${To}`,
+    lose: `unavailable until ${To} returns`,
+  };
+  const size = SizeBytes === undefined ? '' : ` (${humanSize(SizeBytes)})`;
+  return `volume ${Name}${size}: ${texts[Action]}${Reason === undefined ? '' : `: ${Reason}`}`;
+}

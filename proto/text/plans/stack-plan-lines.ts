@@ -1,0 +1,86 @@
+import type { RoutePlan } from '../../api/ingress.ts';
+import type { ServicePlan, TaskPlan } from '../../api/plans.ts';
+import type { FieldChange, StackPlanView } from '../../api/stacks.ts';
+import { withShortDigests } from '../../base/text.ts';
+import { inFileWords } from './file-words.ts';
+import { INCOMPLETE, objectLine, taskLine, volumeLine } from './plan-lines.ts';
+
+/** A line names at most this many nodes and counts the rest. */
+const NODES_NAMED_MAX = 5;
+/** This label of `docker stack` only repeats the image. */
+export const IMAGE_LABEL_FIELD = 'Labels.com.docker.stack.image';
+
+/** Returns a line for each object, service, field, route and volume that changes. */
+export function changeLines(plan: StackPlanView): string[] {
+  const { Objects, Services, Volumes = [], Routes = [], Complete, Jobs } = plan;
+  const listed = new Set(Services.map(({ Name }) => Name));
+  const lines = [
+    ...Objects.map(objectLine),
+    ...Services.flatMap((service) => serviceLines(service, plan)),
+    ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
+    ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
+    ...Volumes.map(volumeLine),
+    ...(plan.Places ?? []),
+    ...(Complete ? [] : [INCOMPLETE]),
+  ];
+  return lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run'];
+}
+
+function routeLine({ Address, Service, Action, From }: RoutePlan): string {
+  return `route ${Address}: ${From === undefined ? `${Action} (${Service})` : `move from ${From} to ${Service}`}`;
+}
+
+function serviceLines({ Name, Action, Tasks }: ServicePlan, plan: StackPlanView): string[] {
+  const { Stack, Fields, Jobs, Interrupted = [] } = plan;
+  const changes = (Fields[Name] ?? []).filter(({ Field }) => Field !== IMAGE_LABEL_FIELD);
+  const fields = changes.flatMap((change) => inFileWords(change, Stack)).flatMap(fieldLines);
+  const waiting = Tasks.filter(({ Reason }) => Reason !== undefined).map(taskLine);
+  if (Jobs.includes(Name)) return [`job ${Name}: run`, ...fields, ...waiting];
+  const action = Action === 'none' ? 'same settings' : Action;
+  const placed = Map.groupBy(
+    Tasks.filter(({ Reason }) => Reason === undefined),
+    (task) => task.Action,
+  );
+  const isPlacedAnew = changes.some(({ Field }) => Field.startsWith('TaskTemplate.Placement.'));
+  const tasks = [...placed].map(([kind, group]) => tasksText(kind, group, isPlacedAnew));
+  const gap = Interrupted.includes(Name) ? [interruptionLine(Tasks)] : [];
+  if (Action === 'update' && Tasks.length === 0) tasks.push('no task restarts');
+  return [`service ${Name}: ${[action, ...tasks].join(', ')}`, ...gap, ...fields, ...waiting];
+}
+
+function interruptionLine(tasks: readonly TaskPlan[]): string {
+  const stopping = tasks.filter(({ From }) => From !== undefined).length;
+  const which = stopping > 1 ? 'all its tasks stop' : 'its only task stops';
+  return `  ${which} first: the service does not answer until a new one is ready`;
+}
+
+const TASK_VERBS: Readonly<Record<TaskPlan['Action'], string>> = {
+  create: 'start',
+  start: 'start',
+  replace: 'replace',
+  move: 'move',
+  remove: 'stop',
+};
+
+/**
+ * Returns a text such as `replace 3 tasks (m1, w1)`, with the nodes that the tasks have now. The nodes of their successors are
+ * named only if the tasks must move: otherwise the choice depends on the order and the load during the deployment.
+ */
+function tasksText(action: TaskPlan['Action'], tasks: readonly TaskPlan[], isPlacedAnew: boolean): string {
+  const [from, to] = [nodesText(tasks.map(({ From }) => From)), nodesText(tasks.map(({ To }) => To))];
+  const moves = (action === 'move' || isPlacedAnew) && from !== '' && to !== '' && from !== to;
+  const where = moves ? `from ${from} to ${to}` : from || to;
+  const count = tasks.length === 1 ? '1 task' : `${tasks.length} tasks`;
+  return `${TASK_VERBS[action]} ${count}${where === '' ? '' : ` (${where})`}`;
+}
+
+function nodesText(names: readonly (string | undefined)[]): string {
+  const nodes = [...new Set(names.filter((name) => name !== undefined))].sort();
+  return nodes.length > NODES_NAMED_MAX ? `${nodes.length} nodes` : nodes.join(', ');
+}
+
+function fieldLines({ Field, Removed, Added }: FieldChange): string[] {
+  const line = (sign: string, value: string): string =>
+    `  ${sign} ${Field}: ${withShortDigests(value).replaceAll('\n', '\\n')}`;
+  return [...Removed.map((value) => line('-', value)), ...Added.map((value) => line('+', value))];
+}
