@@ -29,7 +29,7 @@ export function keptAuth(
 }
 
 /** Returns one spelling for all images of a repository. */
-export function repositoryOf(image: string): string {
+function repositoryOf(image: string): string {
   return pinnedName({ name: parseImageName(image)?.name ?? image }, '');
 }
 

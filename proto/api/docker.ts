@@ -73,7 +73,7 @@ export interface ServiceSpecJson {
   readonly EndpointSpec?: { readonly Mode?: string; readonly Ports?: readonly PublishedPortJson[] };
 }
 
-export interface TaskSpecJson {
+interface TaskSpecJson {
   readonly ContainerSpec: ContainerSpecJson;
   readonly ForceUpdate?: number;
   readonly Networks?: readonly { readonly Target: string }[];
@@ -179,7 +179,7 @@ export interface ImageJson {
   readonly Size: number;
 }
 
-export interface ListedContainerJson {
+interface ListedContainerJson {
   readonly Id: string;
   readonly Names: readonly string[];
   readonly Image: string;
@@ -189,7 +189,7 @@ export interface ListedContainerJson {
   readonly Mounts: readonly { readonly Name?: string; readonly Destination: string }[];
 }
 
-export interface InfoJson {
+interface InfoJson {
   readonly ID: string;
   readonly Name: string;
   readonly ServerVersion: string;
@@ -203,7 +203,7 @@ export interface InfoJson {
   };
 }
 
-export interface SwarmJson extends Meta {
+interface SwarmJson extends Meta {
   readonly Spec: { readonly Labels?: LabelMap };
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
   readonly DefaultAddrPool?: List<string>;

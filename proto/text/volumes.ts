@@ -1,7 +1,5 @@
 import type { OperationView, VolumeView } from '../api/volumes.ts';
 import { humanSize } from '../base/bytes.ts';
-import type { ServiceSpec } from '../types/specs.ts';
-import { hostFoldersText } from '../types/volumes/host-folders.ts';
 import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
 
 /* What commands and the console say about a volume. Pure. */
@@ -42,10 +40,4 @@ function amountText({ CopiedBytes, TotalBytes }: OperationView): string {
   if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${humanSize(CopiedBytes)}`;
   const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
   return `, ${humanSize(CopiedBytes)} of ${humanSize(TotalBytes)} (${percent}%)`;
-}
-
-export const WAY_OFF = 'copy the folder, and deploy with a constraint for the other node';
-
-export function cannotLeaveText(spec: ServiceSpec, node: string): string {
-  return `service ${spec.name} cannot leave ${node}, which has its ${hostFoldersText(spec)}. To move it, ${WAY_OFF}`;
 }

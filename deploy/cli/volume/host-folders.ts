@@ -1,9 +1,8 @@
 import { callApi } from '#proto/api/client.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import { cannotLeaveText } from '#proto/text/volumes.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { cannotLeaveText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { Client } from './requests.ts';
 
 /** Returns a line for each service that host folders keep on a node. */

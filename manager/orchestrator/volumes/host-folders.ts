@@ -1,8 +1,7 @@
-import { cannotLeaveText, WAY_OFF } from '#proto/text/volumes.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { cannotLeaveText, hostFoldersText, tiedNodeOf, WAY_OFF } from '#proto/types/volumes/host-folders.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';

@@ -72,3 +72,9 @@ export function hostFoldersText(spec: Pick<ServiceSpec, 'task'>): string {
   const named = all.some(({ writes }) => writes) ? all.filter(({ writes }) => writes) : all;
   return `host folder ${[...new Set(named.map(({ path }) => path))].join(', ')}`;
 }
+
+export const WAY_OFF = 'copy the folder, and deploy with a constraint for the other node';
+
+export function cannotLeaveText(spec: ServiceSpec, node: string): string {
+  return `service ${spec.name} cannot leave ${node}, which has its ${hostFoldersText(spec)}. To move it, ${WAY_OFF}`;
+}

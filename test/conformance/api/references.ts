@@ -123,7 +123,7 @@ const IMAGES: ByFile = {
 };
 
 const SERVICES: ByFile = {
-  'unit/manager/status/task-counts': {
+  'unit/manager/orchestrator/explain/task-counts': {
     'service status: counts running tasks on nodes that are up, and the desired ones': {
       'GET /services': '?status',
     },
@@ -285,7 +285,7 @@ const SWARM: ByFile = {
     ),
     'an external CA for another root is not asked': ofSwarm('CAConfig.ExternalCAs.CACert'),
   },
-  'unit/manager/dispatcher/assignments': {
+  'unit/manager/dispatcher/plan/assignments': {
     'tasks: a revision without a log driver gets the default of the cluster settings':
       ofSwarm('TaskDefaults.LogDriver.*'),
   },

@@ -59,7 +59,10 @@ export function startControlPlane(
   // Reports of volumes need no logs, loads or copies of the store.
   const manager = { nodeId, store, consensus, dialer, control } as unknown as WholeManager;
   const api = { manager: () => manager, clock: process.owner.clock, permits: mayTake };
-  const Control = controlService(manager, { ...api, routes: volumeCallRoutes(handlersOf<WholeManager>(api)) });
+  const Control = controlService(manager, {
+    ...api,
+    routes: volumeCallRoutes(handlersOf<WholeManager>(api)),
+  });
   calls.serve(addr, process, { Dispatcher, LeaderReports, Control, Volumes: volumeService(api) });
   return { store, control };
 }

@@ -4,7 +4,7 @@ import test from 'ava';
 import { DockerfileError, type DockerfileNode, parseDockerfile } from '#proto/dockerfile/parser.ts';
 import fc from '#test/support/fast-check.ts';
 
-const DATA = join(import.meta.dirname, '../../../../../data/buildkit/parser');
+const DATA = join(import.meta.dirname, '../../../data/buildkit/parser');
 
 function read(...path: readonly string[]): string {
   return readFileSync(join(DATA, ...path), 'utf8');

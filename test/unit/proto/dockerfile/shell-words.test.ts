@@ -5,7 +5,7 @@ import test from 'ava';
 import { expandWord, expandWords } from '#proto/dockerfile/shell-words.ts';
 import fc from '#test/support/fast-check.ts';
 
-const DATA = join(import.meta.dirname, '../../../../../data/buildkit/shell');
+const DATA = join(import.meta.dirname, '../../../data/buildkit/shell');
 const BACKSLASH = { escape: '\\' };
 
 function lines(file: string): string[] {
