@@ -1,5 +1,5 @@
+import { containsAddress, parseAddress, parseAddress6, parseSubnet, parseSubnet6 } from '#proto/base/ip.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { matchesAddress } from './addresses.ts';
 
 /** A comparison of one property of a node, such as `node.labels.zone != east`. */
 export interface Comparison {
@@ -164,4 +164,17 @@ export function archName(architecture: string): string {
   if (name === 'x86_64') return 'amd64';
   if (name === 'aarch64') return 'arm64';
   return name;
+}
+
+/** Whether an address matches `expected`, an IP address in any notation or a subnet; undefined if `expected` is invalid. */
+export function matchesAddress(address: string, expected: string): boolean | undefined {
+  const actual = parse(address);
+  const subnet = parseSubnet(expected) ?? parseSubnet6(expected);
+  if (subnet !== undefined) return actual !== undefined && containsAddress(subnet, actual);
+  const wanted = parse(expected);
+  return wanted === undefined ? undefined : actual === wanted;
+}
+
+function parse(text: string): number | bigint | undefined {
+  return parseAddress(text) ?? parseAddress6(text);
 }

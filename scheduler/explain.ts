@@ -4,10 +4,17 @@ import type { Node } from '#proto/types/objects.ts';
 import { isKnownKey } from './comparisons.ts';
 import { barringConditions } from './conditions.ts';
 import { constraintText, meetsConstraint } from './constraints.ts';
-import { amountsOf, type Demand, hasVolumePlugin, textOfAmount } from './demand.ts';
+import type { Amounts } from './demand.ts';
+import {
+  amountsOf,
+  type Demand,
+  hasVolumePlugin,
+  reservationFlagOf,
+  reservationFlagValueOf,
+  textOfAmount,
+} from './demand.ts';
 import type { Neighbour } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
-import { resourceRemedy } from './resource-remedy.ts';
 
 /*
  * Texts that say why nodes cannot run a task and what a user can change. The texts that `docker service ps` shows depend
@@ -249,4 +256,30 @@ function joinedRemedies(remedies: readonly (readonly [verb: string, loads: reado
     .filter(([, loads]) => loads.length > 0)
     .map(([verb, loads]) => `${verb} ${namesOf(loads)}`)
     .join(' or ');
+}
+
+/**
+ * Returns advice on which reservations to lower so that a task finds a node. If the node `closest` is given, the advice
+ * names the amounts that are free there: `lower --reserve-memory to 3GiB or add a node`.
+ */
+export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, closest?: NodeLoad): string {
+  const isShort = (load: NodeLoad, name: string, amount: number): boolean => load.freeOf(name) < amount;
+  const short = [...amounts].filter(([name, amount]) =>
+    (closest === undefined ? loads : [closest]).some((load) => isShort(load, name, amount)),
+  );
+  if (closest === undefined)
+    return `lower ${short.map(([name]) => reservationFlagOf(name)).join(' and ')} or add a node`;
+  if (short.some(([name]) => reservationFlagValueOf(name, closest.freeOf(name)) === undefined))
+    return 'add a node or remove tasks';
+  const lowered = short.map(
+    ([name]) => `${reservationFlagOf(name)} to ${reservationFlagValueOf(name, closest.freeOf(name))}`,
+  );
+  return `lower ${lowered.join(' and ')} or add a node`;
+}
+
+/** Returns the node closest to fitting: the one whose scarcest resource covers the largest share of the request. */
+export function closestToFitting(loads: readonly NodeLoad[], { amounts }: Demand): NodeLoad {
+  const freeShare = (load: NodeLoad): number =>
+    Math.min(1, ...[...amounts].map(([name, amount]) => load.freeOf(name) / amount));
+  return loads.reduce((best, load) => (freeShare(load) > freeShare(best) ? load : best));
 }

@@ -3,9 +3,14 @@ import { isOlderEngine } from '#proto/types/version.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
 import { type Demand, hasVolumePlugin } from './demand.ts';
-import { type Explanation, explanations, type Reason, type RejectedNodes } from './explain.ts';
+import {
+  closestToFitting,
+  type Explanation,
+  explanations,
+  type Reason,
+  type RejectedNodes,
+} from './explain.ts';
 import type { NodeLoad } from './node-load.ts';
-import { closestToFitting } from './resource-remedy.ts';
 
 /** One requirement that a node must meet to run a task. */
 interface Filter {

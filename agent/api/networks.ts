@@ -21,12 +21,13 @@ import type { Caller } from '#proto/types/access/caller.ts';
 import type { EndpointConfig } from '../core/containers/container-types.ts';
 import { clusterNetworkOf } from '../core/networks/network-membership.ts';
 import { optionsWarning } from '../core/networks/network-options.ts';
+import type { NetworkRecord } from '../core/networks/network-record.ts';
 import { type CreateNetworkBody, localRequest } from '../core/networks/network-request.ts';
+import type { LocalNetworks } from '../core/networks/networks.ts';
 import type { Engine } from '../core/open-engine.ts';
 import { checkedBody } from './body-shape.ts';
 import { askCluster, type ClusterNetworks, NO_MANAGER_CODES } from './cluster-networks.ts';
 import { NETWORK, NETWORK_MEMBER } from './containers/container-shape.ts';
-import { findClusterNetworkByName, findLocal, findShared, type KnownCluster } from './find-network.ts';
 import { networkStatus } from './network-status.ts';
 import { balancerName, clusterContainersView, localNetworkView, type NetworkView } from './network-views.ts';
 
@@ -248,4 +249,41 @@ async function prune({ engine, cluster }: Networks, { query, caller }: ApiReques
   }
   deleted.push(...((await askCluster(() => cluster?.()?.prune(query, caller), [], NO_MANAGER_CODES)) ?? []));
   return json({ NetworksDeleted: deleted.length > 0 ? deleted : null });
+}
+
+/** Getter for the cluster's networks; it returns undefined if this node has no access to them. */
+export type KnownCluster = (() => ClusterNetworks | undefined) | undefined;
+
+/**
+ * Finds a local network by id, name or id prefix; returns undefined if there is none. A name such as `db` is also a valid
+ * id prefix, so the prefix match is skipped if a cluster network has exactly that name.
+ */
+export async function findLocal(
+  networks: Pick<LocalNetworks, 'find' | 'list'>,
+  cluster: KnownCluster,
+  ref: string,
+): Promise<NetworkRecord | undefined> {
+  const all = networks.list().filter(({ ofCluster }) => !ofCluster);
+  const exact = all.find(({ id }) => id === ref) ?? all.find(({ name }) => name === ref);
+  const beginsId = (): boolean => all.some(({ id }) => id.startsWith(ref));
+  if (exact !== undefined || !beginsId() || (await findClusterNetworkByName(cluster, ref))) return exact;
+  return networks.find(ref);
+}
+
+/** Finds a network of the cluster by id, name or start of the id; returns undefined if there is none. */
+export async function findShared(cluster: KnownCluster, ref: string): Promise<NetworkView | undefined> {
+  return await askCluster(() => cluster?.()?.find(ref), undefined);
+}
+
+/** Returns the cluster's network with this name; undefined if there is none, or no leader to ask. */
+export async function findClusterNetworkByName(
+  cluster: KnownCluster,
+  name: string,
+): Promise<NetworkView | undefined> {
+  // INVALID_ARGUMENT means that no network has this name, but it is a prefix of several ids.
+  const found = await askCluster(() => cluster?.()?.find(name), undefined, [
+    ...NO_MANAGER_CODES,
+    'INVALID_ARGUMENT',
+  ]);
+  return found?.Name === name ? found : undefined;
 }

@@ -1,13 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { asciiJson } from '#proto/base/text.ts';
 import { parseAuditLines } from '#proto/convert/access/audit.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import { type AuditQuery, type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
 import { Limiter } from './limiter.ts';
-import { matcherOf } from './matches.ts';
 import { Series } from './series.ts';
-import { RecordWriter } from './writer.ts';
 
 /** Each kind of record has files of its own, so that none pushes out another. */
 const SERIES = {
@@ -99,4 +98,98 @@ async function search(
     if (found.length >= query.limit) break;
   }
   return found;
+}
+
+/** Returns a function that tells whether a record matches a query. */
+export function matcherOf(query: AuditQuery): (record: AuditRecord) => boolean {
+  const {
+    user,
+    project,
+    object,
+    action,
+    result,
+    sinceMs = 0,
+    untilMs = Number.POSITIVE_INFINITY,
+    scope,
+  } = query;
+  const readableSince = scope && new Map(scope.projects.map(({ name, sinceMs }) => [name, sinceMs]));
+  const fits = (wanted: string, found: string): boolean => wanted === '' || wanted === found;
+  return (record) => {
+    const atMs = Date.parse(record.Time);
+    return (
+      atMs >= sinceMs &&
+      atMs <= untilMs &&
+      (readableSince === undefined ||
+        atMs >= (readableSince.get(record.Project) ?? Number.POSITIVE_INFINITY)) &&
+      fits(user, record.User) &&
+      fits(project, record.Project) &&
+      fits(object, record.Object) &&
+      fits(result, record.Result) &&
+      (action === '' || `.${record.Action}.`.includes(`.${action}.`))
+    );
+  };
+}
+
+/** Records that wait for a stalled disk. Further ones are lost. */
+const QUEUED_MAX = 5_000;
+const LINES_PER_WRITE_MAX = 100;
+
+export interface WriterModules {
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly log: Log;
+}
+
+/**
+ * Writes records in the background. No request waits for the disk or fails with it: a full disk is repaired through the API.
+ * Lost records are counted, and the next write states their number.
+ */
+export class RecordWriter {
+  readonly #series: Pick<Series, 'append'>;
+  readonly #modules: WriterModules;
+  readonly #queued: string[] = [];
+  #writing: Promise<void> | undefined;
+  #lost = 0;
+
+  constructor(series: Pick<Series, 'append'>, modules: WriterModules) {
+    this.#series = series;
+    this.#modules = modules;
+  }
+
+  add(record: AuditRecord): void {
+    if (this.#queued.length >= QUEUED_MAX) this.#lose(1, new Error('too many records wait for the disk'));
+    else this.#queued.push(asciiJson(record));
+    this.#writing ??= this.#writeQueued();
+  }
+
+  /** Resolves when no record waits. */
+  async idle(): Promise<void> {
+    await this.#writing;
+  }
+
+  async #writeQueued(): Promise<void> {
+    do await this.#write(this.#queued.splice(0, LINES_PER_WRITE_MAX));
+    while (this.#queued.length > 0);
+    this.#writing = undefined;
+  }
+
+  async #write(lines: readonly string[]): Promise<void> {
+    const lost = this.#lost;
+    try {
+      await this.#series.append(lost === 0 ? lines : [asciiJson(this.#recordOfLoss(lost)), ...lines]);
+      this.#lost -= lost;
+    } catch (error) {
+      this.#lose(lines.length, error);
+    }
+  }
+
+  #lose(count: number, err: unknown): void {
+    if (this.#lost === 0) this.#modules.log.error('cannot write audit records', { err });
+    this.#lost += count;
+  }
+
+  #recordOfLoss(Count: number): AuditRecord {
+    const Time = new Date(this.#modules.clock.wallMs()).toISOString();
+    const sender = { User: '', Credential: '', Address: '' };
+    return { Time, ...sender, Action: 'audit.lost', Object: '', Project: '', Result: 'failed', Count };
+  }
 }

@@ -1,7 +1,6 @@
 import type { FirewallPrograms } from '../core/linux/net/firewall-programs.ts';
 import type { FirewallAction } from './plan/firewalls.ts';
 import type { InstanceNames } from './plan/names.ts';
-import { outputOf } from './program-output.ts';
 
 /**
  * firewalld accepts all packets from devices in this zone; Podman uses it too. Devices are added without `--permanent`, so a
@@ -59,4 +58,15 @@ export async function closedPortsProblem(
 
 function rulesOf(programs: FirewallPrograms): Promise<string> {
   return outputOf(programs, ['nft', '-j', '-t', 'list', 'table', 'inet', 'firewalld']);
+}
+
+/** Returns the output of a program. Throws its error message if it fails. */
+export async function outputOf(
+  programs: FirewallPrograms,
+  argv: readonly [string, ...string[]],
+  input?: string,
+): Promise<string> {
+  const { code, stdout, stderr } = await programs.run(argv, input);
+  if (code === 0) return stdout;
+  throw new Error(stderr.trim() || `${argv[0]} ended with ${code}`);
 }

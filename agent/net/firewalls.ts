@@ -1,6 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { FirewallPrograms } from '../core/linux/net/firewall-programs.ts';
-import { closedPortsProblem, trustDevices } from './firewalld.ts';
+import { closedPortsProblem, outputOf, trustDevices } from './firewalld.ts';
 import {
   type FirewallAction,
   type ForeignChain,
@@ -17,7 +17,6 @@ import {
   TAILSCALE_CHAINS,
   tailscaleChains,
 } from './plan/state/tailscale.ts';
-import { outputOf } from './program-output.ts';
 
 export interface FirewallState extends Pick<RulesetSummary, 'shared'> {
   /** Descriptions of firewalls that block containers and could not be changed. */

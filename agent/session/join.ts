@@ -5,6 +5,7 @@ import type { Log } from '#proto/base/log.ts';
 import { openDialer } from '#proto/rpc/client.ts';
 import { rootsOnlyIdentity } from '#proto/rpc/identity.ts';
 import { parseJoinToken, rootDigest } from '#proto/rpc/join-token.ts';
+import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { PeerIdentity, TlsIdentity } from '#proto/rpc/types.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
@@ -13,7 +14,6 @@ import { CLOCK_REMEDY, OFFSET_MS_MAX, offsetFrom, offsetText } from './clock-off
 import { currentRoots, unverifiedRoots } from './current-roots.ts';
 import { readJson, writeJson } from './files.ts';
 import type { NodeIdentity } from './identity.ts';
-import { joinFailure } from './join-failure.ts';
 import { newPrivateKey, signingRequest } from './keys.ts';
 
 export interface JoinRequest {
@@ -140,4 +140,22 @@ async function certificateFrom(
 
 function callOpts(signal?: AbortSignal): { timeoutMs: number; signal?: AbortSignal } {
   return signal === undefined ? { timeoutMs: TIMEOUT_MS } : { timeoutMs: TIMEOUT_MS, signal };
+}
+
+const NO_MANAGER = /wrong version number|packet length too long|ECONNRESET|socket disconnected/;
+
+/** Rewrites a connection error of a join: instead of the failed RPC, it names the manager's address and a remedy. */
+export function joinFailure(addr: string, error: unknown): unknown {
+  const code = codeOf(error);
+  if (code !== 'UNAVAILABLE' && code !== 'DEADLINE_EXCEEDED') return error;
+  const failure = transportFailureOf(error);
+  // The error of a manager that answered is clear already.
+  if (failure === undefined) return error;
+  const cause = NO_MANAGER.test(messageOf(error)) ? 'what listens there is no swarm manager' : failure.cause;
+  return new ShoalError(
+    code,
+    `could not reach a manager at ${addr}: ${cause}. "docker swarm join-token worker" on a manager shows its address; ` +
+      'its port must be open to this machine',
+    { cause: error },
+  );
 }

@@ -1,10 +1,10 @@
+import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { readableData } from './access.ts';
-import { Changes } from './changes.ts';
 import type { VolumeContainer } from './disk.ts';
 import { type Objection, objectionTo } from './plan/admission.ts';
 import { claimsOf } from './plan/claims.ts';
@@ -192,5 +192,43 @@ export class NodeVolumes implements AsyncDisposable {
     const rank = ({ name, folder }: ReportedVolume): number =>
       assigned.get(name)?.users.length || folder?.stamp || assigned.get(name)?.operation ? 0 : 1;
     return all.sort((a, b) => rank(a) - rank(b)).slice(0, LIMITS.volumesPerNodeMax);
+  }
+}
+
+/** Lets any number of callers wait for the next change of something that they then read again. */
+export class Changes {
+  readonly #clock: Pick<Clock, 'timer'>;
+  readonly #waiters = new Set<() => void>();
+  #count = 0;
+
+  constructor(clock: Pick<Clock, 'timer'>) {
+    this.#clock = clock;
+  }
+
+  notify(): void {
+    this.#count++;
+    for (const wake of this.#waiters) wake();
+  }
+
+  /** Calls `check` after each change, and at least every `everyMs`, until it returns true. Rejects if the signal aborts. */
+  async until(check: () => boolean | Promise<boolean>, everyMs: number, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      signal.throwIfAborted();
+      const seen = this.#count;
+      if (await check()) return;
+      if (seen === this.#count && !signal.aborted) await this.#next(everyMs, signal);
+    }
+  }
+
+  async #next(ms: number, signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const wake = (): void => resolve();
+    const cancel = this.#clock.timer(ms, wake);
+    signal.addEventListener('abort', wake);
+    this.#waiters.add(wake);
+    await promise;
+    this.#waiters.delete(wake);
+    signal.removeEventListener('abort', wake);
+    cancel();
   }
 }

@@ -5,8 +5,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestOf } from '#proto/api/client.ts';
 import { EngineClient } from '../cli/engine-client.ts';
-import { namespaceOf } from './lan.ts';
-import { runCommand } from './run.ts';
+import { namespaceOf, runCommand } from './lan.ts';
 
 /** A node of a local cluster. Paths are absolute. */
 export interface LocalNode {

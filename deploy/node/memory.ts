@@ -1,8 +1,8 @@
 import { giveBackMemory } from '#agent/core/linux/memory.ts';
 import { trimAllocatorAsync } from '#agent/core/linux/sys.ts';
+import type { Clock } from '#proto/base/clock.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
-import { collectGarbage, cpuMsOfProcess, returnMemoryWhenIdle } from './idle-memory.ts';
 
 /** Keeps this process's memory small until disposed of. */
 export function keepMemorySmall(log: Log): Disposable {
@@ -21,4 +21,64 @@ function giveBack(log: Log): void {
   } catch (error) {
     log.warn('cannot return free memory to the system', { err: error });
   }
+}
+
+export interface IdleMemoryModules {
+  readonly clock: Pick<Clock, 'timer'>;
+  /** Processor time of this process so far. */
+  readonly cpuMs: () => number;
+  /** Called when the process is idle: returns memory to the system. */
+  readonly giveBack: () => void;
+  /** Called from time to time while the process works: returns free pages of the allocator. */
+  readonly trim: () => void;
+}
+
+const LOOK_MS = 4_000;
+/** An interval with less processor time than this counts as idle. A manager of an idle cluster uses about half as much. */
+const IDLE_CPU_MS_MAX = 200;
+/** Processor time after which another collection is worthwhile. */
+const WORK_CPU_MS_MIN = 1_000;
+/** Processor time after which the allocator's free pages are returned even without an idle interval. */
+const TRIM_CPU_MS_MIN = 5_000;
+
+/**
+ * Returns memory when the daemon is idle after its start, and again when it is idle after work. A daemon that is
+ * never idle returns the allocator's free pages from time to time.
+ */
+export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemoryModules): Disposable {
+  let sinceMs = Number.NEGATIVE_INFINITY;
+  let lastMs = cpuMs();
+  let trimmedMs = lastMs;
+  const look = (): void => {
+    const nowMs = cpuMs();
+    const isIdle = nowMs - lastMs < IDLE_CPU_MS_MAX;
+    if (isIdle && nowMs - sinceMs >= WORK_CPU_MS_MIN) {
+      giveBack();
+      sinceMs = cpuMs();
+      trimmedMs = sinceMs;
+    } else if (!isIdle && nowMs - trimmedMs >= TRIM_CPU_MS_MIN) {
+      trim();
+      trimmedMs = nowMs;
+    }
+    lastMs = cpuMs();
+    cancel = clock.timer(LOOK_MS, look);
+  };
+  let cancel = clock.timer(LOOK_MS, look);
+  return { [Symbol.dispose]: () => cancel() };
+}
+
+/** Larger heaps are left to V8: a forced full collection of a large cluster's heap would block the daemon for too long. */
+const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Collects all garbage now, if Node was started with --expose-gc. */
+export function collectGarbage(): void {
+  const collect = (globalThis as { gc?: (opts: object) => void }).gc;
+  if (process.memoryUsage().heapUsed > COLLECTED_BYTES_MAX) return;
+  collect?.({ type: 'major', execution: 'sync', flavor: 'last-resort' });
+}
+
+/** Returns the processor time of this process so far. */
+export function cpuMsOfProcess(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
 }

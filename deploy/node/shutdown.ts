@@ -1,8 +1,9 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { entryNames, maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import type { IngressPlace } from '#agent/ingress/remove.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { ConditionKind } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
@@ -10,7 +11,6 @@ import { withRemappedRoots } from './config/userns-remap.ts';
 import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
 import { type Machine, openStoppedMachine } from './machine.ts';
-import { runningDaemonPid } from './pid-file.ts';
 
 /** Makes the daemon stop all containers and then end. */
 export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
@@ -51,4 +51,35 @@ export async function stopContainers(given: DaemonOpts): Promise<void> {
   await using machine = await openStoppedMachine(opts, { clock: systemClock, random: systemRandom, log });
   await leaveLoadBalancers(machine.ingress, systemClock);
   await machine.engine.containers.stopAll();
+}
+
+/** Writes the pid file. Throws CONFLICT if the file names another daemon that still runs. */
+export function writePidFile(path: string): Disposable {
+  const other = runningDaemonPid(path);
+  if (other !== undefined) {
+    throw new ShoalError(
+      'CONFLICT',
+      `pid file found, ensure shoald is not running or delete ${path}: process ${other} is a shoald. A second daemon needs a --pidfile of its own`,
+    );
+  }
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, String(process.pid));
+  return { [Symbol.dispose]: () => rmSync(path, { force: true }) };
+}
+
+/** Returns the process id of the daemon that wrote this file; undefined if it has ended. */
+export function runningDaemonPid(path: string): number | undefined {
+  const pid = pidIn(path);
+  return pid !== undefined && isDaemon(pid) ? pid : undefined;
+}
+
+function pidIn(path: string): number | undefined {
+  const text = maybeReadText(path);
+  return text === undefined ? undefined : Number.parseInt(text, 10);
+}
+
+/** Whether the process is another shoald. The id in a pid file may have been reused by another program. */
+function isDaemon(pid: number): boolean {
+  if (pid === process.pid) return false;
+  return maybeReadText(`/proc/${pid}/cmdline`)?.includes('shoald') ?? false;
 }

@@ -1,13 +1,14 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { type ApiHandler, type ApiRequest, boolQuery, type Reply } from '#proto/http/types.ts';
+import type { Requester } from '../control/control.ts';
+import { subscribeAs } from '../projects/guard.ts';
 import { withMissingRight } from '../projects/low-role.ts';
 import { scopedView } from '../projects/scoped-view.ts';
 import type { StoreView } from '../store/view.ts';
 import { handleOnLeader, LEADER_WAIT_MS } from './forward.ts';
 import { type ClusterApiModules, DISK_FULL, type ManagerApiModules, requireManager } from './manager.ts';
 import { noLeaderError, type QuorumModules, withQuorumReason } from './quorum.ts';
-import { managerFor } from './scoped-manager.ts';
 
 /** Wrappers for the handlers of cluster requests. They give handlers only what the caller may see and change. */
 export interface Handlers<More = unknown> {
@@ -143,4 +144,29 @@ export function numberQuery({ query }: ApiRequest, name: string): number | undef
   if (text === null) return undefined;
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw invalid(`invalid ${name} ${JSON.stringify(text)}: expected a number from 1`);
+}
+
+/**
+ * Returns the manager as the handler of one request gets it: with scoped views, and a `control` whose writes are guarded. Only
+ * `store.copy()` has the rows of all projects, because a forecast needs them: scope what a reply takes from it.
+ */
+export function managerFor<Manager extends ManagerApiModules>(
+  manager: Manager,
+  { caller, action }: Requester,
+): Manager {
+  const { store } = manager;
+  let control: ManagerApiModules['control'] | undefined;
+  return {
+    ...manager,
+    store: {
+      view: () => scopedView(store.view(), caller, action),
+      copy: () => store.copy(),
+      readBarrier: (signal) => store.readBarrier(signal),
+      subscribe: (applied) => subscribeAs(store, caller, applied),
+    },
+    get control() {
+      control ??= manager.control.for({ caller, action });
+      return control;
+    },
+  };
 }

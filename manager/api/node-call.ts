@@ -11,7 +11,6 @@ import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
-import type { OpenCalls } from './open-calls.ts';
 
 /* One request to the API of a node, on a relayed connection of its own. */
 
@@ -124,4 +123,31 @@ function exchange(connection: Duplex, { method, target, headers, body }: NodeReq
     connection.once('close', () => source.unpipe().resume());
     source.pipe(outgoing);
   });
+}
+
+/** A manager has 1,000 calls to a node at a time, and needs some for logs and images. */
+const PER_NODE_MAX = 768;
+const PER_CALLER_MAX = 256;
+
+/** Counts the relayed requests that are open, so that no caller takes all calls to a node. */
+export class OpenCalls {
+  /** The name of the caller of each request, by node. */
+  readonly #callers = new Map<string, string[]>();
+
+  /** Counts a request until the returned function is called. Throws TOO_MANY_REQUESTS at a limit. */
+  add(node: string, caller: string): () => void {
+    const callers = this.#callers.get(node) ?? [];
+    const own = callers.filter((name) => name === caller).length;
+    if (own >= PER_CALLER_MAX || callers.length >= PER_NODE_MAX)
+      throw new ShoalError(
+        'TOO_MANY_REQUESTS',
+        `a manager relays at most ${PER_NODE_MAX} requests to node ${node} at a time, and ${PER_CALLER_MAX} of one caller: close some, or use another manager`,
+      );
+    callers.push(caller);
+    this.#callers.set(node, callers);
+    return () => {
+      callers.splice(callers.indexOf(caller), 1);
+      if (callers.length === 0) this.#callers.delete(node);
+    };
+  }
 }

@@ -6,13 +6,14 @@ import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
+import type { Member } from '../consensus/consensus.ts';
 import { type BackupModules, backup } from './backup.ts';
 import { raftView } from './convert/raft-view.ts';
 import { restoreRequest } from './convert/swarm-requests.ts';
 import type { OperatorLifecycle } from './lifecycle.ts';
 import { type NoManager, requireManager } from './manager.ts';
-import { collectRaftReport, type RaftStatusModules } from './raft-status.ts';
-import { recoveryPlan } from './recovery-plan.ts';
+import type { MemberReport, RaftReport } from './raft-status.ts';
+import { collectRaftReport, hasQuorumAndLeader, type RaftStatusModules } from './raft-status.ts';
 
 export interface OperatorModules extends RaftStatusModules, BackupModules {
   readonly store: BackupModules['store'];
@@ -84,4 +85,54 @@ async function recover(
   if (dryRun) return json({ Refusals: refusals, Steps: steps });
   if (refusals.length > 0 && !force) throw new ShoalError('FAILED_PRECONDITION', refusals.join(' '));
   return json({ NodeID: await modules.lifecycle.recover(), Refusals: refusals, Steps: steps });
+}
+
+/** The steps of a recovery with one manager, and reasons against it. */
+export interface RecoveryPlan {
+  /** Reasons not to recover, each with an alternative. */
+  readonly refusals: readonly string[];
+  readonly steps: readonly string[];
+}
+
+/** Plans how the answering manager continues the cluster without the others. */
+export function recoveryPlan(report: RaftReport): RecoveryPlan {
+  const own = report.members.find(({ member }) => member.nodeId === report.self);
+  const others = report.members.filter(({ member }) => member.nodeId !== report.self);
+  return { refusals: refusals(report, others, own), steps: steps(report, others, own) };
+}
+
+function refusals(
+  report: RaftReport,
+  others: readonly MemberReport[],
+  own: MemberReport | undefined,
+): string[] {
+  if (hasQuorumAndLeader(report)) {
+    return [
+      'This cluster has a quorum and a leader: there is nothing to recover. "shoal node demote" removes a manager.',
+    ];
+  }
+  if (report.clockOff !== undefined) return [`The other managers are not lost: ${report.clockOff}.`];
+  const answering = others.filter(({ standing }) => standing !== undefined);
+  return answering.map((other) => {
+    const ahead = (other.standing?.commitIndex ?? 0) - (own?.standing?.commitIndex ?? 0);
+    const more =
+      ahead > 0 ? `, and has ${ahead} more committed entries than this one: recover there instead` : '';
+    return `Manager ${nameOf(other)} still answers${more}. Start the managers that are missing if you can; if they are lost for good, stop it first, or recover with --force, which discards its state.`;
+  });
+}
+
+function steps(report: RaftReport, others: readonly MemberReport[], own: MemberReport | undefined): string[] {
+  const { cluster } = report.view;
+  const self = own === undefined ? report.self : nameOf(own);
+  const otherNames = others.map(nameOf).join(', ') || 'none';
+  return [
+    `${self} continues alone with cluster ${cluster?.id ?? '(unknown)'}: its services, tasks, networks, tokens and certificates.`,
+    `All of its log counts as committed (${own?.standing?.commitIndex ?? 0} entries are known to be). Changes that only other managers have are lost.`,
+    `Removed from the managers: ${otherNames}. They become workers when they return, and can be promoted again.`,
+    'Running tasks continue. Those of nodes that do not return are replaced once the nodes are down.',
+  ];
+}
+
+function nameOf({ hostname, member }: { readonly hostname: string; readonly member: Member }): string {
+  return `${hostname || member.nodeId} (${member.controlAddr})`;
 }

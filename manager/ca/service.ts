@@ -10,10 +10,11 @@ import type { NodeAvailability, NodeRole } from '#proto/types/states.ts';
 import { engineVersionOf, isOlderEngine } from '#proto/types/version.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { refuseOldManager } from '../store/releases.ts';
+import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store } from '../store/view.ts';
 import { type CertifyModules, signNodeCertificate } from './certify.ts';
 import { type IssuedCertificate, nodeIdOf, requestedKey } from './issue.ts';
-import { renew } from './renew.ts';
+import { certificateRole } from './role.ts';
 import { crossSignedRoots, trustedRoots } from './roots.ts';
 import { joinTokenError, roleOfToken } from './tokens.ts';
 
@@ -196,4 +197,46 @@ function reply(
     nodeId,
     role,
   };
+}
+
+export interface RenewModules {
+  readonly store: Pick<Store, 'view' | 'update'>;
+  readonly consensus: Pick<Consensus, 'members'>;
+}
+
+/**
+ * Issues a certificate for the node's role and records it in the store. If the role changes before the record is committed,
+ * issues a new certificate for the new role. Throws FORBIDDEN for a removed node.
+ */
+export async function renew(
+  nodeId: NodeId,
+  issue: (role: NodeRole) => Promise<IssuedCertificate>,
+  modules: RenewModules,
+): Promise<IssuedCertificate & { readonly role: NodeRole }> {
+  return await retryOutOfSequence(() => renewOnce(nodeId, issue, modules));
+}
+
+async function renewOnce(
+  nodeId: NodeId,
+  issue: (role: NodeRole) => Promise<IssuedCertificate>,
+  { store, consensus }: RenewModules,
+): Promise<IssuedCertificate & { readonly role: NodeRole }> {
+  const node = store.view().nodes.get(nodeId);
+  if (node === undefined) throw new ShoalError('FORBIDDEN', `node ${nodeId} is not part of the swarm`);
+  const isMember = consensus.members().some((member) => member.nodeId === nodeId);
+  const role = certificateRole(node, isMember);
+  const issued = await issue(role);
+  await store.update({
+    expects: [{ table: 'node', id: nodeId, version: node.version }],
+    changes: [
+      {
+        kind: 'setNodeRole',
+        nodeId,
+        role,
+        certificateExpiresAtMs: issued.expiresAtMs,
+        certificateKey: issued.keyDigest,
+      },
+    ],
+  });
+  return { ...issued, role };
 }

@@ -2,7 +2,6 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Consensus, MemberStatus, Membership } from '../consensus/consensus.ts';
-import { UnreachableManagers } from './absences.ts';
 import { type DutyModules, runDuty } from './duty.ts';
 import { demotedLastManager, type MembershipChanges, membershipChanges } from './roles.ts';
 import { dueReplacement } from './spares.ts';
@@ -75,4 +74,20 @@ async function depart(
 ): Promise<void> {
   if (handOver) await membership.transferLeadership();
   else await membership.removeMember(raftId);
+}
+
+/** Records since when each other manager has been unreachable, as seen by this leader. */
+export class UnreachableManagers {
+  #sinceMs: ReadonlyMap<NodeId, number> = new Map();
+
+  /** Records the reachability of all members, and forgets managers that are no longer members. */
+  saw(members: readonly MemberStatus[], nowMs: number): void {
+    const absent = members.filter(({ reachable }) => !reachable).map(({ member }) => member.nodeId);
+    this.#sinceMs = new Map(absent.map((nodeId) => [nodeId, this.#sinceMs.get(nodeId) ?? nowMs]));
+  }
+
+  /** Returns how long a manager has been unreachable; 0 if it is reachable or unknown. */
+  forMs(nodeId: NodeId, nowMs: number): number {
+    return nowMs - (this.#sinceMs.get(nodeId) ?? nowMs);
+  }
 }

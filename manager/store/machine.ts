@@ -1,19 +1,21 @@
+import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
+import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
 import { eventOf } from './apply/writer.ts';
-import { stateHash } from './hash.ts';
 import { decodeEntry, decodeParts, type EntryContent, type LoggedTransaction } from './log-entry.ts';
+import type { PendingParts } from './parts.ts';
 import { missingPartError, NO_PARTS, type TransactionName, updateParts } from './parts.ts';
-import { dropRegistryCredentials } from './registry-credentials.ts';
+import type { TableName } from './schema.ts';
 import { TABLES } from './schema.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
-import { TablesCopy } from './store-copy.ts';
+import { TablesCopy, TablesDraft, TablesView } from './store-copy.ts';
 import { keyOf, Tables } from './tables.ts';
-import { TablesDraft, TablesView } from './tables-view.ts';
 import type { Draft, EventBatch, StoreCopy, StoreEvent, StoreView } from './view.ts';
 
 /** Rows compared before yielding to the event loop: a few milliseconds of work. */
@@ -211,4 +213,52 @@ async function collect<T>(items: Iterable<T | undefined>): Promise<T[]> {
     if (looked % SLICE_ROWS === 0) await setImmediate();
   }
   return found;
+}
+
+/**
+ * Returns a SHA-256 digest (hex) of all rows and pending transaction parts. Managers with equal state have equal
+ * digests, whatever entries or snapshots they applied. The digest does not depend on how rows are encoded; an optional
+ * field added by a later version changes it only where the field is set.
+ */
+export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PARTS): string {
+  const hash = createHash('sha256');
+  for (const table of TABLES) {
+    for (const row of tables.all(table))
+      hash.update(`${table} ${keyOf(table, row)} ${JSON.stringify(hashed(table, row), sorted)}\n`);
+  }
+  for (const { proposer, serial, number, count, data } of parts)
+    hash.update(`part ${term} ${proposer} ${serial} ${number} ${count} ${data.length}\n`).update(data);
+  return hash.digest('hex');
+}
+
+/** Leaves out the fields that managers of older releases drop without harm. */
+function hashed(table: TableName, row: object): object {
+  if (table === 'task') return { ...row, status: { ...(row as Task).status, fault: undefined } };
+  return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
+}
+
+/** Sorts the keys of objects for JSON.stringify; arrays keep their order. */
+function sorted(_key: string, value: unknown): unknown {
+  if (value instanceof Uint8Array) return createHash('sha256').update(value).digest('hex');
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+/** Removes the registry credentials from all specs in a private copy of the tables. */
+export function dropRegistryCredentials(tables: Tables): void {
+  for (const service of [...tables.all('service')]) {
+    const { spec, previousSpec } = service;
+    const previous = previousSpec && { previousSpec: withoutRegistryAuth(previousSpec) };
+    tables.put('service', { ...service, spec: withoutRegistryAuth(spec), ...previous });
+  }
+  for (const revision of [...tables.all('revision')]) tables.put('revision', withoutRegistryAuth(revision));
+  for (const deployment of [...tables.all('deployment')]) {
+    const { spec, status } = deployment;
+    const changed = status.changed.map((each) => ({
+      ...each,
+      ...(each.before && { before: withoutRegistryAuth(each.before) }),
+    }));
+    const services = spec.services.map(withoutRegistryAuth);
+    tables.put('deployment', { ...deployment, spec: { ...spec, services }, status: { ...status, changed } });
+  }
 }

@@ -1,16 +1,22 @@
+import type { IncomingMessage } from 'node:http';
+import type { MergeReply } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
-import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { invalid } from '#proto/base/errors.ts';
+import type { MergedView, StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import type { Node } from '#proto/types/objects.ts';
 import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
+import type { NodeCallModules } from '../api/node-call.ts';
+import { callNode, nameOf, wholeBody } from '../api/node-call.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
+import { mergeOf } from '../orchestrator/volumes/merge.ts';
 import { findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Volumes } from './control.ts';
-import { mergeFolders } from './merge.ts';
 import { volumeViews } from './view.ts';
 
 export type VolumeManager = ManagerApiModules & { readonly control: { readonly volumes: Volumes } };
@@ -113,4 +119,39 @@ function startedView(view: StoreView, { operationId, nodeId, changes }: Started,
     ...(!isDone && { OperationID: operationId, Node: nodeNameOf(view.nodes, nodeId) }),
     Together: rows.filter((row) => row !== own).map(({ id }) => id),
   };
+}
+
+/**
+ * Adds the files of a volume's other folders to one, and sets those aside. No file is replaced or deleted, so the request can
+ * be repeated after any failure, and needs no record in the store.
+ */
+export async function mergeFolders(
+  view: StoreView,
+  request: ApiRequest,
+  modules: NodeCallModules,
+): Promise<MergedView> {
+  const { ref, caller, signal } = request;
+  const { target, sources } = mergeOf(view, ref);
+  const call = async (
+    node: Node,
+    method: string,
+    path: string,
+    body?: IncomingMessage,
+  ): Promise<IncomingMessage> => {
+    const asked = { caller, signal, method, target: `/shoal/folders/${ref}${path}`, ...(body && { body }) };
+    const { head } = await callNode(node, asked, modules);
+    if ((head.statusCode ?? 500) < 300) return head;
+    const reply = maybeParseJson((await wholeBody(node, head)).toString());
+    const reason = isJsonObject(reply) ? reply['message'] : head.statusMessage;
+    throw new ShoalError('FAILED_PRECONDITION', `node ${nameOf(node)}: ${reason}`);
+  };
+  const Merged: MergedView['Merged'][number][] = [];
+  for (const source of sources) {
+    const archive = await call(source, 'GET', '');
+    const merged = await call(target, 'PUT', '', archive).finally(() => archive.destroy());
+    const { Conflicts, Examples } = JSON.parse((await wholeBody(target, merged)).toString()) as MergeReply;
+    await wholeBody(source, await call(source, 'POST', '/set-aside'));
+    Merged.push({ Node: nameOf(source), Conflicts, Examples });
+  }
+  return { Node: nameOf(target), Merged };
 }

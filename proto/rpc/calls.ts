@@ -3,7 +3,6 @@ import type * as grpc from '@grpc/grpc-js';
 import { invalid, messageOf, ShoalError } from '../base/errors.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
-import type { Admission } from './admission.ts';
 import type { Codec, Method } from './methods.ts';
 import { rethrowBug, toStatus } from './status.ts';
 import { abortReason, receivedMessages, sendAll, untilAborted } from './streams.ts';
@@ -191,4 +190,29 @@ function readableAddr(peer: string): string {
   const colon = peer.lastIndexOf(':');
   const host = peer.slice(0, colon).replace(/^::ffff:/i, '');
   return `${host.includes(':') ? `[${host}]` : host}${peer.slice(colon)}`;
+}
+
+/** Calls of one service admitted per turn of the event loop: about 10 ms of work if they open agent sessions. */
+const CALLS_PER_TURN = 32;
+
+/**
+ * Admits calls in order, a limited number per turn of the event loop. Otherwise the thousands of agents that reconnect after
+ * their manager fails would be served in one turn, blocking the loop for longer than a leader can afford.
+ */
+export class Admission {
+  #free = CALLS_PER_TURN;
+  readonly #waiting: (() => void)[] = [];
+
+  async enter(): Promise<void> {
+    if (this.#free === CALLS_PER_TURN) setImmediate(() => this.#nextTurn());
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+
+  #nextTurn(): void {
+    const admitted = this.#waiting.splice(0, CALLS_PER_TURN);
+    this.#free = CALLS_PER_TURN - admitted.length;
+    if (admitted.length > 0) setImmediate(() => this.#nextTurn());
+    for (const admit of admitted) admit();
+  }
 }

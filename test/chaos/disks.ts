@@ -1,6 +1,6 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import { cutPowerOf } from '#test/support/power-loss.ts';
 
 const DISK_SIZE = '400M';

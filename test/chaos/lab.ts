@@ -9,7 +9,7 @@ import {
 } from '#deploy/local/cluster.ts';
 import { stopDaemon } from '#deploy/local/daemon.ts';
 import type { Lan } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { uniqueName } from '#test/support/unique-name.ts';

@@ -3,8 +3,7 @@ import { once } from 'node:events';
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { type Lan, namespaceOf, portOf } from '#deploy/local/lan.ts';
-import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { type Lan, namespaceOf, portOf, runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 

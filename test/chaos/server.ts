@@ -2,8 +2,7 @@ import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { daemonPid, type LocalNode, SHOALD, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
-import { addNode, type Lan, namespaceOf, removeNode } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { addNode, type Lan, namespaceOf, removeNode, runCommand } from '#deploy/local/lan.ts';
 import { namesIn } from '#test/support/processes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Disk } from './disks.ts';

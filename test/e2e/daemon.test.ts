@@ -2,7 +2,7 @@ import { closeSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import test from 'ava';
 import { listenOn, rawSocket, SOCKET_CONSTANTS, unixAddress } from '#agent/core/linux/sys.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { ServiceGroup } from '#test/support/e2e/service-group.ts';

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { DebianServer } from '#test/support/debian/debian-server.ts';
 import { HeldConnection } from '#test/support/debian/held-connection.ts';

@@ -8,9 +8,8 @@ import type { LogOpts, LogRecord } from '../../core/engine.ts';
 import type { Attachment } from '../../core/execs/io.ts';
 import { logAttributes, logTag } from '../../core/logs/attributes.ts';
 import type { Engine } from '../../core/open-engine.ts';
-import { parseDetachKeys } from './detach-keys.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
-import { pumpInput, writeTo } from './pump.ts';
+import { parseDetachKeys, pumpInput, writeTo } from './pump.ts';
 
 const NS_PER_SECOND = 1_000_000_000n;
 

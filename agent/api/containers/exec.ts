@@ -15,9 +15,8 @@ import { serveWebSocket } from './attach-socket.ts';
 import { connect } from './connect.ts';
 import { EXEC, EXEC_START } from './container-shape.ts';
 import { terminalSize } from './containers.ts';
-import { parseDetachKeys } from './detach-keys.ts';
 import { streamFrame, streamMediaType } from './frames.ts';
-import { pumpInput, writeTo } from './pump.ts';
+import { parseDetachKeys, pumpInput, writeTo } from './pump.ts';
 
 /** Routes for commands in running containers, and for connections to their ports. */
 export function execRoutes({ engine }: { engine: Engine }): Route[] {

@@ -1,5 +1,6 @@
 import { type Digest, sha256Of } from '#proto/image/digest.ts';
 import { parseReference, withDefaultTag } from '#proto/image/reference.ts';
+import type { PortableStep } from '../../core/build/cache/cache-document.ts';
 import { CACHE_CONFIG_TYPE, cacheDocumentOf } from '../../core/build/cache/cache-document.ts';
 import type { StepResults } from '../../core/build/step-results.ts';
 import { singleChunk } from '../../core/image/blobs.ts';
@@ -7,7 +8,7 @@ import type { ContentLease } from '../../core/image/content-leases.ts';
 import type { ImageStore } from '../../core/image/image-store.ts';
 import type { StoredImage } from '../../core/image/image-table.ts';
 import type { Images } from '../../core/image/images.ts';
-import { type Descriptor, MEDIA_TYPES } from '../../core/image/oci.ts';
+import { type Descriptor, MEDIA_TYPES, ociLayerOf } from '../../core/image/oci.ts';
 import { putLeased } from '../../core/image/write.ts';
 import { pushBlobs } from '../../core/registry/push.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
@@ -20,7 +21,6 @@ import { credentialsFor } from '../session/credentials.ts';
 import type { ClientSession } from '../session/sessions.ts';
 import { attributeOf, type CacheOption } from './cache-options.ts';
 import { INLINE_CACHE_KEY } from './import-caches.ts';
-import { ownLayers, portable, stepsFor } from './portable-steps.ts';
 
 interface Place {
   readonly build: BuildRecord;
@@ -140,4 +140,45 @@ export async function withInlineCache(
   const manifest = documentOf({ ...image.content, config: descriptor }, image.manifest.mediaType);
   lease.add(descriptor.digest);
   return await store.add({ manifest: await putLeased(store, manifest.bytes, lease), hidden: true });
+}
+
+type Results = Pick<StepResults, 'images'>;
+
+/** `max`: all steps of a build. `min`: those whose layers are in one of its images. */
+export type CacheMode = 'min' | 'max';
+
+/** Returns the steps of a build that a cache of this mode contains. */
+export function stepsFor(
+  { images }: Results,
+  mode: CacheMode,
+  results: readonly StoredImage[],
+): [key: string, image: StoredImage][] {
+  const layers = new Set(results.flatMap(({ chain }) => chain));
+  return [...images].filter(([, { chain }]) => mode === 'max' || chain.every((id) => layers.has(id)));
+}
+
+/** Returns the layers that steps have made, without those of base images, which builds pull anyway. */
+export function ownLayers(steps: readonly (readonly [string, StoredImage])[]): Descriptor[] {
+  const layers = new Map<Digest, Descriptor>();
+  for (const [, { config, content }] of steps) {
+    // The history of a step's result has one entry for each layer that a step has made.
+    const own = content.layers.slice(content.layers.length - (config.history?.length ?? 0));
+    for (const layer of own) layers.set(layer.digest, ociLayerOf(layer));
+  }
+  return [...layers.values()];
+}
+
+/** Converts steps to the form that other machines can use. `written` maps layer digests to the exported layers. */
+export async function portable(
+  steps: readonly (readonly [string, StoredImage])[],
+  { blobs }: Pick<ImageStore, 'blobs'>,
+  written: ReadonlyMap<Digest, Descriptor> = new Map(),
+): Promise<PortableStep[]> {
+  return await Promise.all(
+    steps.map(async ([key, { id, content }]) => ({
+      key,
+      config: (await blobs.read(id)).toString(),
+      layers: content.layers.map((layer) => written.get(layer.digest) ?? ociLayerOf(layer)),
+    })),
+  );
 }

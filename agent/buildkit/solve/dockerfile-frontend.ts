@@ -1,10 +1,19 @@
-import { codeOf, invalid } from '#proto/base/errors.ts';
+import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
 import type { LintResult } from '#proto/dockerfile/lint/lint.ts';
+import { lint } from '#proto/dockerfile/lint/lint.ts';
+import { RULES, ruleUrl } from '#proto/dockerfile/lint/rules.ts';
+import { neededStages } from '#proto/dockerfile/needed.ts';
 import { DockerfileError } from '#proto/dockerfile/parser.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
+import type { BuildOptions } from '../../core/build/build.ts';
 import { StepFailed } from '../../core/build/output.ts';
 import { StepResults } from '../../core/build/step-results.ts';
+import { selectTarget, targetPlatform } from '../../core/build/target.ts';
+import type { ImageStore } from '../../core/image/image-store.ts';
+import { findName } from '../../core/image/lookup.ts';
+import type { RunConfig } from '../../core/image/run-config.ts';
 import type { BuildkitModules } from '../api/modules.ts';
 import type { BuildRecord } from '../builds/build-record.ts';
 import type { VertexReport } from '../builds/build-report.ts';
@@ -14,9 +23,8 @@ import type { ContextTrees } from '../files/context-trees.ts';
 import { fetchAuths } from '../session/credentials.ts';
 import type { Sessions } from '../session/sessions.ts';
 import { fetchDefinition } from './dockerfile-source.ts';
-import { privilegesOf } from './entitlements.ts';
 import { checkFrontend, checkSyntaxLine, type FrontendOptions } from './frontend.ts';
-import { checkDockerfile, showWarnings } from './lint-warnings.ts';
+import { contextNamed } from './named-contexts.ts';
 import { buildOptionsOf, withPrefix } from './options.ts';
 import { checkBuild, projectOfBuild } from './project-rules.ts';
 import { answerSubrequest } from './questions.ts';
@@ -25,7 +33,6 @@ import type { BuildResult, BuildResultsById } from './results.ts';
 import { SessionSources } from './session-sources.ts';
 import { SolveFailure, solvePlatforms, wantedPlatforms } from './solve-platforms.ts';
 import { type SourceFile, sourceError } from './source-errors.ts';
-import { targetStages } from './target-stages.ts';
 import { exportersOf } from './unsupported-requests.ts';
 
 const NO_RESULT: BuildResult = {
@@ -133,4 +140,85 @@ function describe(
   const { line, endLine } = cause instanceof DockerfileError ? cause : (failed ?? {});
   const exitCode = error instanceof StepFailed ? error.exitCode : undefined;
   return sourceError(error, file, { line, endLine, vertex: failure?.digest, exitCode });
+}
+
+/** Privileges that clients may ask for without a setting of the daemon, as in dockerd. */
+const DEFAULT_ENTITLEMENTS: readonly string[] = ['network.host'];
+
+/** Returns the privileges of a build's steps. FORBIDDEN if the daemon does not grant one that the client wants. */
+export function privilegesOf(
+  wanted: readonly string[],
+  granted: readonly string[] = DEFAULT_ENTITLEMENTS,
+): Pick<BuildOptions, 'allowInsecure' | 'allowHostNetwork'> {
+  const refused = wanted.find((one) => !granted.includes(one));
+  if (refused !== undefined)
+    throw new ShoalError(
+      'FORBIDDEN',
+      `granting entitlement ${refused} is not allowed by build daemon configuration: set builder.entitlements in daemon.json`,
+    );
+  return {
+    allowInsecure: wanted.includes('security.insecure'),
+    allowHostNetwork: wanted.includes('network.host'),
+  };
+}
+
+/** Returns the indexes of the stages that a client's target needs. INVALID_ARGUMENT if the Dockerfile is invalid. Pure. */
+export function targetStages(text: string, options: BuildOptions, given: FrontendOptions): number[] {
+  const { dockerfile, args } = selectTarget(readDockerfile(text), {
+    ...options,
+    style: 'buildkit',
+    platform: targetPlatform(options),
+    hasContext: (name, platform) => contextNamed(name, platform, given) !== undefined,
+  });
+  return neededStages(dockerfile, args.meta());
+}
+
+/** The build argument that replaces the line `# check=…` of a Dockerfile. */
+const CHECK_ARG = 'build-arg:BUILDKIT_DOCKERFILE_CHECK';
+
+/**
+ * Applies the build checks. They know the ENV variables and triggers of a base image only if `store` has the image.
+ * `needed` are the stages of the build; undefined to check all.
+ */
+export function checkDockerfile(
+  { text }: SourceFile,
+  options: FrontendOptions,
+  needed: readonly number[] | undefined,
+  store: Pick<ImageStore, 'table'> | undefined,
+): LintResult {
+  const configOf = (name: string): RunConfig | undefined => {
+    const found = store && findName(store.table, name);
+    const image = found && store.table.get(found.image);
+    return image && (image.config.config ?? {});
+  };
+  const envOf = (name: string): string[] | undefined => {
+    const config = configOf(name);
+    return config && (config.Env ?? []).map((item) => item.replace(/=.*$/s, ''));
+  };
+  const triggersOf = (name: string): readonly string[] => configOf(name)?.OnBuild ?? [];
+  return lint(text, { envOf, triggersOf, needed, check: options[CHECK_ARG] });
+}
+
+/** Shows the warnings to the client of a build. INVALID_ARGUMENT if the Dockerfile has `# check=error=true`. */
+export function showWarnings(
+  build: BuildRecord,
+  { name, text }: SourceFile,
+  vertex: string,
+  { warnings, isStrict }: LintResult,
+): void {
+  const info = { filename: name, data: Buffer.from(text), language: 'Dockerfile' };
+  build.log.add({
+    warnings: warnings.map(({ rule, message, start, end }) => ({
+      ...{ vertex, level: 1, info, url: ruleUrl(rule) },
+      short: Buffer.from(`${rule}: ${message} (line ${start})`),
+      detail: [Buffer.from(RULES[rule])],
+      ranges: [{ start: { line: start }, end: { line: end } }],
+    })),
+  });
+  const [first] = warnings;
+  if (!isStrict || !first) return;
+  const rules = [...new Set(warnings.map(({ rule }) => rule))].join(', ');
+  throw invalid(`lint violation found for rules: ${rules}`, {
+    cause: new DockerfileError(first.message, first.start),
+  });
 }

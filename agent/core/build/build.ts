@@ -1,13 +1,15 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { BuildArgs } from '#proto/dockerfile/build-args.ts';
-import type { Dockerfile } from '#proto/dockerfile/instructions.ts';
+import type { BuildArgs, StageArgs } from '#proto/dockerfile/build-args.ts';
+import type { Dockerfile, Stage } from '#proto/dockerfile/instructions.ts';
+import { findStage, stageByName } from '#proto/dockerfile/stage-references.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import type { Platform } from '#proto/image/platform.ts';
 import type { Reference } from '#proto/image/reference.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { RegistryAuth } from '../engine.ts';
+import type { StoredImage } from '../image/image-table.ts';
 import type { Images } from '../image/images.ts';
 import type { BuildSources } from './build-sources.ts';
 import type { BuildCache } from './cache/build-cache.ts';
@@ -16,7 +18,6 @@ import type { ImportedCaches } from './cache/imported-caches.ts';
 import type { CacheSources } from './cache-sources.ts';
 import type { BuildFolders } from './folders.ts';
 import type { BuildReport } from './report.ts';
-import type { Stages } from './stages.ts';
 import type { StepResults } from './step-results.ts';
 import type { StepRunner } from './steps/step-runner.ts';
 
@@ -107,5 +108,41 @@ export function withInvalidArgument<T>(work: () => T): T {
   } catch (error) {
     if (error instanceof ShoalError) throw error;
     throw invalid((error as Error).message, { cause: error });
+  }
+}
+
+export interface BuiltStage {
+  /** Undefined for a classic stage that started from scratch and added nothing. */
+  readonly image: StoredImage | undefined;
+  readonly args: StageArgs;
+}
+
+type StageResult = Promise<BuiltStage>;
+
+/** The stages of a build. A stage runs when its result is needed for the first time, and only once. */
+export class Stages {
+  readonly #stages: readonly Stage[];
+  readonly #run: (index: number) => StageResult;
+  readonly #results = new Map<number, StageResult>();
+
+  constructor(stages: readonly Stage[], run: (index: number) => StageResult) {
+    this.#stages = stages;
+    this.#run = run;
+  }
+
+  result(index: number): StageResult {
+    const result = this.#results.get(index) ?? this.#run(index);
+    this.#results.set(index, result);
+    return result;
+  }
+
+  /** Finds the last stage with this name among those before the stage `current`. */
+  byName(name: string, current: number): number | undefined {
+    return stageByName(this.#stages, name, current);
+  }
+
+  /** Like findStage(), among the stages of this build. */
+  find(nameOrIndex: string, current: number): number | undefined {
+    return findStage(this.#stages, nameOrIndex, current);
   }
 }

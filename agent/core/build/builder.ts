@@ -9,12 +9,11 @@ import { type BuilderModules, type BuildOptions, randomId } from './build.ts';
 import { type BuildSources, NO_SOURCES } from './build-sources.ts';
 import type { ImportedCaches } from './cache/imported-caches.ts';
 import { CacheSources } from './cache-sources.ts';
-import { ClassicReport } from './classic-report.ts';
 import { prepareContext } from './context.ts';
 import { BuildFolders } from './folders.ts';
 import type { BuildOutput } from './output.ts';
 import { localImage, withPlatform } from './platform-images.ts';
-import type { BuildReport } from './report.ts';
+import type { BuildReport, BuildStep, StepReport } from './report.ts';
 import { runStages } from './run-stages.ts';
 import { StepResults } from './step-results.ts';
 import { selectTarget, targetPlatform } from './target.ts';
@@ -133,4 +132,42 @@ async function run(style: BuildStyle, request: PreparedRequest, modules: Builder
 function knownImages({ images }: BuilderModules, names: readonly string[]): StoredImage[] | undefined {
   if (names.length === 0) return undefined;
   return names.flatMap((name) => localImage(images, name) ?? []);
+}
+
+/** Reports a build as the text of Docker's classic builder: `Step 2/5 : RUN make`. */
+export class ClassicReport implements BuildReport {
+  readonly #output: BuildOutput;
+  #total = 0;
+  #current = 0;
+
+  constructor(output: BuildOutput) {
+    this.#output = output;
+  }
+
+  planned(steps: readonly BuildStep[]): void {
+    this.#total = steps.length;
+  }
+
+  async begin(step: BuildStep): Promise<StepReport> {
+    const output = this.#output;
+    this.#current += 1;
+    await output.text(`Step ${this.#current}/${this.#total} : ${step.text}\n`);
+    return {
+      cached: () => output.text(' ---> Using cache\n'),
+      output: (stream, text) => (stream === 'stdout' ? output.text(text) : output.errorText(text)),
+      note: (text) => output.text(text),
+      progress: output.progress,
+      completed: (image) => this.#completed(step, image),
+      failed: () => Promise.resolve(),
+    };
+  }
+
+  warning(text: string): Promise<void> {
+    return this.#output.errorText(`${text}\n`);
+  }
+
+  async #completed({ number, total }: BuildStep, image: StoredImage | undefined): Promise<void> {
+    await this.#output.text(` ---> ${shortId(image?.id ?? '')}\n`);
+    if (number === total && image) await this.#output.built(image.id);
+  }
 }

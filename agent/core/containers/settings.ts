@@ -14,7 +14,6 @@ import { NO_SECCOMP, refuseNamedSeccomp } from '../oci/security.ts';
 import { checkModes } from './conflicts.ts';
 import { withContainerDefaults } from './container-defaults.ts';
 import type { ContainerConfig, HostConfig } from './container-types.ts';
-import { parseCpuList } from './cpu-list.ts';
 
 /*
  * Completes and checks the settings of a new container: the user's settings override the image's, and both override
@@ -282,4 +281,18 @@ function oomKillerWarnings({ OomKillDisable, Memory }: HostConfig, { cgroupVersi
 
 function hasWeight({ BlkioWeight, BlkioWeightDevice }: HostConfig): boolean {
   return (BlkioWeight ?? 0) > 0 || (BlkioWeightDevice ?? []).length > 0;
+}
+
+/** Parses a CPU list in the kernel's format, such as `0-2,4`; returns undefined for invalid text. */
+export function parseCpuList(text: string): Set<number> | undefined {
+  const numbers = new Set<number>();
+  for (const part of text.trim().split(',')) {
+    const match = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(part.trim());
+    if (!match) return undefined;
+    const first = Number(match[1]);
+    const last = Number(match[2] ?? first);
+    if (last < first) return undefined;
+    for (let number = first; number <= last; number++) numbers.add(number);
+  }
+  return numbers;
 }

@@ -1,8 +1,11 @@
+import { statSync } from 'node:fs';
+import { invalid } from '#proto/base/errors.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { Machine } from '../linux/machine.ts';
-import { blockIoOf } from './block-io.ts';
+import type { DeviceNumbers } from './devices.ts';
+import { deviceNumbers } from './devices.ts';
 import { withoutMissingLimits } from './missing-limits.ts';
-import type { OciDeviceRule, OciProcess, OciResources } from './types.ts';
+import type { OciBlockIo, OciDeviceRule, OciProcess, OciResources } from './types.ts';
 
 const DEFAULT_PERIOD_US = 100_000;
 
@@ -91,3 +94,38 @@ export function rlimitsOf(
 
 /** The JSON number closest to RLIM_INFINITY; it is above every limit of the kernel. */
 const UNLIMITED = 2 ** 63;
+
+const THROTTLES = {
+  throttleReadBpsDevice: 'BlkioDeviceReadBps',
+  throttleWriteBpsDevice: 'BlkioDeviceWriteBps',
+  throttleReadIOPSDevice: 'BlkioDeviceReadIOps',
+  throttleWriteIOPSDevice: 'BlkioDeviceWriteIOps',
+} as const;
+
+/**
+ * Returns the block I/O limits of a container; `byWeight`: the host supports weights. Throws INVALID_ARGUMENT for a
+ * path that is no block device.
+ */
+export function blockIoOf(config: HostConfig, byWeight: boolean): OciBlockIo | undefined {
+  const throttles = Object.entries(THROTTLES).map(([name, field]) => {
+    const limits = config[field] ?? [];
+    return [name, limits.map(({ Path, Rate }) => ({ ...numbersOf(Path), rate: Rate }))] as const;
+  });
+  const weights = (config.BlkioWeightDevice ?? []).map(({ Path, Weight }) => ({
+    ...numbersOf(Path),
+    weight: Weight,
+  }));
+  const io: OciBlockIo = {
+    ...(byWeight && config.BlkioWeight ? { weight: config.BlkioWeight } : {}),
+    ...(byWeight && weights.length > 0 ? { weightDevice: weights } : {}),
+    ...Object.fromEntries(throttles.filter(([, limits]) => limits.length > 0)),
+  };
+  return Object.keys(io).length > 0 ? io : undefined;
+}
+
+function numbersOf(path: string): DeviceNumbers {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found === undefined) throw invalid(`no such device: ${path}`);
+  if (!found.isBlockDevice()) throw invalid(`${path} is not a block device`);
+  return deviceNumbers(found.rdev);
+}

@@ -1,3 +1,4 @@
+import type { Agent as HttpAgent } from 'node:http';
 import {
   type Agent,
   request as httpRequest,
@@ -6,10 +7,15 @@ import {
 } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
+import type { SecureContext } from 'node:tls';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
+import { proxyFor } from '#proto/http/outgoing/proxies.ts';
+import { newAgent } from '#proto/http/outgoing/send.ts';
 import { readDocument } from '../image/transfer/source.ts';
-import { HttpAgentPool, type HttpAgentPoolOpts } from './agents.ts';
+import type { RegistryCertificates } from './certificates.ts';
 import { dialError } from './dial-error.ts';
+import type { TrustStore } from './trust-store.ts';
 
 export interface HttpRequest {
   readonly method: 'GET' | 'HEAD' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -170,4 +176,64 @@ function withoutCredentials(headers: Readonly<Record<string, string>>): Record<s
   return Object.fromEntries(
     Object.entries(headers).filter(([name]) => name.toLowerCase() !== 'authorization'),
   );
+}
+
+export interface HttpAgentPoolOpts {
+  /** Accept any server certificate. */
+  readonly insecure?: boolean;
+  /** The trusted certificate authorities; default: those built into Node. */
+  readonly trust?: TrustStore;
+  /**
+   * Certificates configured for one registry host. Its authorities are also trusted for hosts that the registry
+   * redirects to; its client certificates are sent only to the registry itself.
+   */
+  readonly registry?: { readonly host: string; readonly certificates: RegistryCertificates };
+  readonly proxies?: ProxyOpts;
+  /** Closes a connection that receives no data for this time. */
+  readonly idleMsMax: number;
+}
+
+/** Keep-alive connection pools, one for each combination of protocol, proxy and certificates. */
+export class HttpAgentPool implements Disposable {
+  readonly #opts: HttpAgentPoolOpts;
+  readonly #kept = new Map<string, HttpAgent>();
+
+  constructor(opts: HttpAgentPoolOpts) {
+    this.#opts = opts;
+  }
+
+  proxyOf(url: URL): URL | undefined {
+    return proxyFor(url, this.#opts.proxies);
+  }
+
+  agentFor(url: URL): HttpAgent {
+    const proxy = this.proxyOf(url);
+    const isRegistry = url.host === this.#opts.registry?.host;
+    const key = [url.protocol, isRegistry, proxy ?? ''].join(' ');
+    const cached = this.#kept.get(key);
+    if (cached) return cached;
+    const agent = this.#createAgent(url, isRegistry, proxy);
+    this.#kept.set(key, agent);
+    return agent;
+  }
+
+  #createAgent(url: URL, isRegistry: boolean, proxy: URL | undefined): HttpAgent {
+    const { insecure, idleMsMax } = this.#opts;
+    const secureContext =
+      url.protocol === 'https:' && !insecure ? this.#secureContext(isRegistry) : undefined;
+    const tls = insecure ? { rejectUnauthorized: false } : secureContext && { secureContext };
+    return newAgent(url, proxy, { keepAlive: true, maxSockets: 16, timeout: idleMsMax, ...tls });
+  }
+
+  #secureContext(isRegistry: boolean): SecureContext | undefined {
+    const { trust, registry } = this.#opts;
+    if (!registry) return trust?.defaultContext;
+    const { certificates } = registry;
+    return trust?.contextWith(isRegistry ? certificates : { ...certificates, clients: [] });
+  }
+
+  [Symbol.dispose](): void {
+    for (const agent of this.#kept.values()) agent.destroy();
+    this.#kept.clear();
+  }
 }

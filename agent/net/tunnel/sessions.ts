@@ -3,7 +3,7 @@ import { AesGcm, KEY_BYTES } from './aes-gcm.ts';
 import type { DerivationLimit } from './derivation-limit.ts';
 import { datagramLabel } from './packet-format.ts';
 import type { ReplayMemory, SessionName } from './replay-memory.ts';
-import { ReplayWindow } from './replay-window.ts';
+import { ReplayWindow } from './replay-memory.ts';
 import { socketAddress } from './udp.ts';
 
 /** The keys of a network. Nodes send with one of them and accept all. */

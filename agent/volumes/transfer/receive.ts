@@ -1,5 +1,6 @@
 import { addAbortListener } from 'node:events';
 import type { Duplex } from 'node:stream';
+import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { PassReply, PassRequest } from '#proto/gen/shoal.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
@@ -9,7 +10,6 @@ import { BASE, LISTINGS, type TargetInput, TOP } from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import type { PassReport } from './pacing.ts';
 import { PassMonitor } from './pass-monitor.ts';
-import { RateLimit } from './rate-limit.ts';
 import { failureOf, hasReceivedAll, type PassEnds, receiverArgs, requireRsync } from './rsync.ts';
 import { batchesOf, writeTo } from './streams.ts';
 
@@ -122,4 +122,40 @@ async function kill(helper: ConfinedProcess, { clock }: TransferModules): Promis
   const cancel = clock.timer(KILL_WAIT_MS_MAX, late.resolve);
   await Promise.race([helper.ended, late.promise]);
   cancel();
+}
+
+/** The longest burst, and the longest wait for one slice. */
+const SLICE_MS = 100;
+
+interface Modules {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
+  readonly signal: AbortSignal;
+}
+
+/** Slows a stream down to a number of bytes per second; does nothing without that number. */
+export class RateLimit {
+  readonly #bytesPerMs: number;
+  readonly #modules: Modules;
+  /** When the bytes so far will have taken their time. */
+  #dueMs: number;
+
+  constructor(bytesPerSecondMax: number | undefined, modules: Modules) {
+    this.#bytesPerMs = (bytesPerSecondMax || Number.POSITIVE_INFINITY) / 1000;
+    this.#modules = modules;
+    this.#dueMs = modules.clock.monotonicMs();
+  }
+
+  /** Cuts data into slices, so that a low rate does not look like a stall. */
+  *slices(data: Uint8Array): Generator<Uint8Array, void, undefined> {
+    const length = Math.ceil(this.#bytesPerMs * SLICE_MS);
+    for (let at = 0; at < data.length; at += length) yield data.subarray(at, at + length);
+  }
+
+  /** Counts bytes that have passed, and waits until more may follow. */
+  async spend(bytes: number): Promise<void> {
+    const { clock, signal } = this.#modules;
+    const nowMs = clock.monotonicMs();
+    this.#dueMs = Math.max(this.#dueMs, nowMs - SLICE_MS) + bytes / this.#bytesPerMs;
+    if (this.#dueMs > nowMs) await clock.sleep(this.#dueMs - nowMs, signal);
+  }
 }

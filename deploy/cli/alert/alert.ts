@@ -1,17 +1,18 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { ReceiverView } from '#proto/api/alerts.ts';
+import type { ListedAlertView, ReceiverView, SilenceView } from '#proto/api/alerts.ts';
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { receiverScopeText } from '#proto/text/alerts.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
 import type { ProblemKind, ProblemLevel } from '#proto/types/problem.ts';
 import { PROBLEM_KINDS } from '#proto/types/problem.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
+import type { ListForm } from '../list.ts';
 import { type ListOpts, listCommand, printList } from '../list.ts';
-import { minuteOf, printJson } from '../output.ts';
+import { humanAge, minuteOf, printJson } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
-import { ALERT_LIST, type List, RECEIVER_LIST, SILENCE_LIST } from './lists.ts';
 
 interface AddOpts {
   readonly format?: ReceiverView['Format'];
@@ -165,3 +166,37 @@ async function silence(name: string | undefined, opts: SilenceOpts, command: Com
   console.error(`Silenced until ${minuteOf(Until)}.`);
   console.log(ID);
 }
+
+export interface List<Item> extends ListForm<Item> {
+  /** A hint below an empty table. */
+  readonly whenEmpty?: string;
+}
+
+export const ALERT_LIST: List<ListedAlertView> = {
+  headings: ['STATE', 'LEVEL', 'BEGAN', 'LASTED', 'SUMMARY'],
+  key: ({ ID }) => ID,
+  row: ({ Level, Summary, BeganAt, EndedAt, SilencedUntil }) => [
+    EndedAt ? 'ended' : SilencedUntil ? 'silenced' : 'open',
+    Level,
+    minuteOf(BeganAt),
+    humanAge(Date.parse(BeganAt), EndedAt ? Date.parse(EndedAt) : Date.now()),
+    Summary,
+  ],
+  whenEmpty: 'Alerts begin only while the cluster has a receiver. "shoal status" shows what is wrong now.',
+};
+
+export const RECEIVER_LIST: List<ReceiverView> = {
+  headings: ['NAME', 'FORMAT', 'GETS', 'ERROR'],
+  key: ({ Name }) => Name,
+  row: (receiver) => [receiver.Name, receiver.Format, receiverScopeText(receiver), receiver.Error ?? ''],
+  whenEmpty: 'Add a receiver with "shoal alert add NAME URL".',
+};
+
+export const SILENCE_LIST: List<SilenceView> = {
+  headings: ['ID', 'NAME', 'PROJECT', 'KIND', 'UNTIL', 'AUTHOR', 'COMMENT'],
+  key: ({ ID }) => ID,
+  row: ({ ID, Name = '*', Project = '*', Kind = '*', Until, Author, Comment }) => [
+    ...[ID, Name, Project, Kind],
+    ...[minuteOf(Until), Author, Comment],
+  ],
+};

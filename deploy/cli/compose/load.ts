@@ -1,6 +1,9 @@
-import type { StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
+import type { NamedJson, StackJson, StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { findValues, refuseAt } from './check-keys.ts';
+import { adviseRoutes } from '../route/traefik-advice.ts';
+import type { StackBuild } from './builds.ts';
+import { buildsOf } from './builds.ts';
+import { checkKeys, findValues, refuseAt } from './check-keys.ts';
 import { ComposeFiles, type LoadOpts } from './compose-files.ts';
 import { readMessages } from './compose-messages.ts';
 import { seccompFileOf } from './container.ts';
@@ -10,11 +13,13 @@ import { findPlaces } from './folders/find-places.ts';
 import { NEW_STACK, type StackState, type Upload } from './folders/places.ts';
 import { readLocalPath } from './local-paths.ts';
 import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
+import { externalVolumesOf } from './mounts.ts';
+import { networksOf } from './networks.ts';
 import { parseModel } from './parse-output.ts';
 import { Findings, type Project, serviceNameOf, servicesOf } from './project.ts';
-import { type Translation, translate } from './translate.ts';
-import { readAssignments } from './variables/files.ts';
-import { checkUnsetVariables, variablesWithNestedDefaults } from './variables/unset.ts';
+import { dataObjectsOf } from './secrets-and-configs.ts';
+import { serviceOf } from './service.ts';
+import { checkUnsetVariables, readAssignments, variablesWithNestedDefaults } from './variables/unset.ts';
 
 export interface LoadedStack extends Translation {
   readonly name: string;
@@ -147,4 +152,52 @@ async function projectOf(
   // Compose 2 prints `create_host_path` if it is true, later releases if it is false.
   const createsHostPaths = !files.version.startsWith('2.');
   return { project: { ...facts, model, paths, places, variables, createsHostPaths }, uploads };
+}
+
+export interface Translation {
+  /** With problems, it lacks what was refused: it may then be checked, but not deployed. */
+  readonly stack: StackJson;
+  readonly builds: readonly StackBuild[];
+  readonly problems: readonly StackProblem[];
+  readonly warnings: readonly StackProblem[];
+}
+
+/** Translates a Compose project to the objects of a stack. */
+export function translate(project: Project): Translation {
+  const findings = new Findings();
+  const report = findings.reportFor();
+  checkKeys(project.model, findings);
+  const contexts = servicesOf(project.model).map(([name, service]) => ({
+    project,
+    name,
+    service,
+    warnOfStack: report.warn,
+    ...findings.reportFor(name),
+  }));
+  if (contexts.length === 0)
+    report.refuse('services', 'expected at least one service: add one, or choose a profile with --profile');
+  const services = contexts.map(serviceOf);
+  const stack = {
+    Services: services.map(({ spec }) => spec),
+    Networks: distinct(networksOf(project, report)),
+    Secrets: dataObjectsOf(project, 'secrets', report),
+    Configs: [
+      ...dataObjectsOf(project, 'configs', report),
+      ...distinct(services.flatMap(({ configs }) => configs)),
+    ],
+    ExternalVolumes: externalVolumesOf(project),
+  };
+  adviseRoutes(contexts, stack);
+  const builds = contexts.flatMap(buildsOf);
+  // JSON has no undefined values.
+  return {
+    stack: JSON.parse(JSON.stringify(stack)) as StackJson,
+    builds,
+    problems: findings.problems,
+    warnings: findings.warnings,
+  };
+}
+
+function distinct(objects: readonly NamedJson[]): NamedJson[] {
+  return [...new Map(objects.map((object) => [object.Name, object])).values()];
 }

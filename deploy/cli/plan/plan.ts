@@ -2,8 +2,9 @@ import { basename, dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { clientFor } from '../context.ts';
-import { printPlan } from './plan-text.ts';
+import { printJson } from '../output.ts';
 import { planOfCommand } from './recorder.ts';
 
 interface Opts {
@@ -52,4 +53,9 @@ export function whatIfCommand(): Command {
       printPlan((await callApi(clientFor(command), 'POST /shoal/plan', { body })) as PlanView, opts.json);
     });
   return whatIf;
+}
+
+export function printPlan(plan: PlanView, json: boolean): void {
+  if (json) return printJson(plan);
+  for (const line of planLines(plan)) console.log(line);
 }

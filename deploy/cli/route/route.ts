@@ -1,14 +1,15 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RouteView } from '#proto/api/ingress.ts';
+import { asciiJson } from '#proto/base/text.ts';
 import { clientFor } from '../context.ts';
-import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { apiLines, type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
+import type { RangeOpts } from '../logs/log-stream.ts';
+import { addRangeOptions, printLog } from '../logs/log-stream.ts';
 import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
-import { chosenRoutes } from './choose.ts';
-import { addLogs } from './logs.ts';
-import { detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
+import { chosenRoutes, detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
 
 interface RouteOpts extends ListOpts {
   readonly service?: string;
@@ -68,4 +69,17 @@ async function fetchRoutes(client: EngineClient, query: Record<string, string>):
       throw new Error('routes need Shoal 0.4.0 or later: upgrade the daemon', { cause });
     throw cause;
   }
+}
+
+/** `shoal route logs`. */
+export function addLogs(route: Command): void {
+  const logs = route
+    .command('logs [service-or-host]')
+    .description('Show the requests that all ingress nodes have served, as lines of JSON');
+  addRangeOptions(logs, 'requests').action(
+    async (name: string | undefined, { follow, ...range }: RangeOpts) => {
+      const query = { ...range, follow: String(follow), name: name ?? '' };
+      await printLog(apiLines(clientFor(logs), 'GET /shoal/access-log', { query }), asciiJson);
+    },
+  );
 }

@@ -1,5 +1,3 @@
-import { framesOf } from './frames.ts';
-
 /** Copies a multiplexed stream to this process's output. Throws the daemon's reason if the stream has one. */
 export async function copyFrames(chunks: AsyncIterable<Buffer>): Promise<void> {
   for await (const { stream, data } of framesOf(chunks)) {
@@ -11,4 +9,37 @@ export async function copyFrames(chunks: AsyncIterable<Buffer>): Promise<void> {
 /** Resolves when the data is written, so that a slow reader slows the copy down. A failure goes to the stream's listeners. */
 export function write(stream: NodeJS.WriteStream, data: Buffer): Promise<void> {
   return new Promise((resolve) => void stream.write(data, () => resolve()));
+}
+
+const HEADER_BYTES = 8;
+const STREAMS = ['stdin', 'stdout', 'stderr', 'error'] as const;
+
+interface Frame {
+  /** `error`: the daemon's reason why output is missing. */
+  readonly stream: (typeof STREAMS)[number];
+  readonly data: Buffer;
+}
+
+/**
+ * Splits a multiplexed stream of the Engine API into its frames, and joins those of one stream that arrive together.
+ * Throws if it ends within a frame.
+ */
+export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
+  let rest: Buffer = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk]);
+    const runs: { readonly stream: Frame['stream']; readonly pieces: Buffer[] }[] = [];
+    for (let end = frameEnd(rest); end <= rest.length; end = frameEnd(rest)) {
+      const stream = STREAMS[rest.readUInt8(0)] ?? 'error';
+      if (runs.at(-1)?.stream !== stream) runs.push({ stream, pieces: [] });
+      runs.at(-1)?.pieces.push(rest.subarray(HEADER_BYTES, end));
+      rest = rest.subarray(end);
+    }
+    for (const { stream, pieces } of runs) yield { stream, data: Buffer.concat(pieces) };
+  }
+  if (rest.length > 0) throw new Error('the output ends within a frame');
+}
+
+function frameEnd(bytes: Buffer): number {
+  return HEADER_BYTES + (bytes.length < HEADER_BYTES ? 0 : bytes.readUInt32BE(HEADER_BYTES / 2));
 }

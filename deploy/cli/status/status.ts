@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import type { NodeStatusView, ProblemView, ServiceStatusView, StatusView } from '#proto/api/observing.ts';
 import { clientFor, errorText } from '../context.ts';
-import { printJson } from '../output.ts';
+import { humanAge, printJson } from '../output.ts';
 import { printable } from '../printable.ts';
-import { statusLines } from './text.ts';
 
 /** The exit statuses of the Monitoring Plugins, which Nagios, Icinga and others expect. */
 const EXIT_STATUS = { ok: 0, warning: 1, error: 2, unknown: 3 } as const;
@@ -35,4 +35,68 @@ export function statusCommand(): Command {
         process.exitCode = EXIT_STATUS.unknown;
       }
     });
+}
+
+const MARKS = { error: 'ERROR  ', warning: 'WARNING' } as const;
+const INDENT = ' '.repeat(MARKS.error.length + 1);
+/** What fits a screen. */
+const SHOWN = { problems: 8, effects: 4, stacks: 12 };
+
+/** Returns the text of `shoal status`. Its first line is the one that monitors show. */
+export function statusLines(status: StatusView, nowMs: number, isAll: boolean): string[] {
+  const { Problems, Deployments, Nodes, Services } = status;
+  const cut = (blocks: readonly string[][], what: keyof typeof SHOWN, indent = ''): string[] => {
+    const rest = isAll ? 0 : Math.max(0, blocks.length - SHOWN[what]);
+    const more = rest > 0 ? [`${indent}and ${rest} more ${what}: shoal status --all`] : [];
+    return [...blocks.slice(0, blocks.length - rest).flat(), ...more];
+  };
+  const age = (since: string): string => humanAge(Date.parse(since), nowMs).toLowerCase();
+  const problemLines = ({ Level, Summary, Since, Cause, Effects, Next }: ProblemView): string[] => [
+    `${MARKS[Level]} ${Summary}${Since ? ` (${age(Since)})` : ''}`,
+    `${INDENT}cause:  ${Cause}`,
+    ...cut(
+      Effects.map((effect) => [`${INDENT}effect: ${effect.Summary}`]),
+      'effects',
+      INDENT,
+    ),
+    `${INDENT}next:   ${Next}`,
+    '',
+  ];
+  return [
+    ...(Problems.length === 0 ? ['No problems.', ''] : cut(Problems.map(problemLines), 'problems')),
+    ...Deployments.map(
+      ({ Stack, Number: number, Stage, Since }) =>
+        `Deployment ${number} of ${Stack}: ${Stage} for ${age(Since)}`,
+    ),
+    nodesLine(Nodes),
+    `Services: ${tally(Services.map(({ Health }) => Health))}`,
+    ...cut(
+      stackLines(Services).map((line) => [line]),
+      'stacks',
+      '  ',
+    ),
+  ];
+}
+
+function nodesLine(nodes: readonly NodeStatusView[]): string {
+  const states = nodes.map(({ State, Availability }) =>
+    Availability === 'active' ? State : `${State} (${Availability})`,
+  );
+  const managers = nodes.filter(({ Role }) => Role !== 'worker');
+  const names = managers.map(({ Name, Role }) => (Role === 'leader' ? `${Name} (leader)` : Name));
+  return `Nodes:    ${tally(states)}; managers: ${names.join(', ')}`;
+}
+
+function stackLines(services: readonly ServiceStatusView[]): string[] {
+  const stacks = Map.groupBy(services, ({ Stack }) => Stack ?? '(no stack)');
+  const width = Math.max(...stacks.keys().map(({ length }) => length));
+  return [...stacks].map(
+    ([name, own]) => `  ${name.padEnd(width)}  ${tally(own.map(({ Health }) => Health))}`,
+  );
+}
+
+/** Returns a text such as `4 running, 1 completed`. */
+function tally(words: readonly string[]): string {
+  const groups = [...Map.groupBy(words, (word) => word)].sort(([, a], [, b]) => b.length - a.length);
+  return groups.map(([word, { length }]) => `${length} ${word}`).join(', ') || 'none';
 }

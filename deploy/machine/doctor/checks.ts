@@ -1,12 +1,12 @@
 import type { LimitKind } from '#agent/core/linux/cgroups/cgroup-limits.ts';
 import type { TableSupport } from '#agent/net/kernel/probe.ts';
+import { remedyFor } from '#agent/net/plan/state/kernel-features.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
 import { checkNode, type NodeFacts } from '../../cli/findings/node-checks.ts';
 import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
-import { checkTables } from './tables.ts';
 
 /** The properties and capabilities of a machine. A value is undefined if it could not be determined. */
 export interface MachineFacts {
@@ -195,4 +195,20 @@ function checkNodes(cluster: ClusterFacts | undefined): Finding[] {
   const findings = cluster.nodes.flatMap((node) => checkNode(node, cluster.version));
   if (findings.length > 0) return findings;
   return [{ level: 'ok', what: `all ${cluster.nodes.length} nodes answer and have the same version` }];
+}
+
+/** Returns the findings from a trial load of Shoal's nftables tables in an empty network namespace; none without a trial. */
+export function checkTables(support: TableSupport | undefined): Finding[] {
+  if (support === undefined) return [];
+  const findings = support.missing.map((feature): Finding => {
+    const { option, lost } = feature;
+    const what = `the kernel lacks ${option}: ${lost ?? "Shoal's nftables tables need it"}`;
+    return { level: lost === undefined ? 'error' : 'warning', what, advice: remedyFor(feature) };
+  });
+  if (support.error === undefined)
+    return [...findings, { level: 'ok', what: "Shoal's nftables tables load" }];
+  if (findings.some(({ level }) => level === 'error')) return findings;
+  const what = `Shoal's nftables tables do not load: ${support.error}`;
+  const advice = 'after an upgrade of the kernel, restart the machine, so that it finds its modules';
+  return [...findings, { level: 'error', what, advice }];
 }

@@ -1,11 +1,14 @@
+import { Document, isScalar, visit } from 'yaml';
 import { checkServiceSpec } from '#manager/control/service-checks.ts';
 import type { NetworkJson, ServiceJson } from '#proto/api/docker.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { shellLine } from '#proto/base/text.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName, stackOf } from '#proto/types/stacks.ts';
 import type { Compose, Report } from '../../cli/compose/json.ts';
+import { filled, withoutVariables } from '../../cli/compose/json.ts';
 import type { SwarmFile } from '../../cli/traefik/files.ts';
 import { type ComposedFile, fileNameOf } from '../../cli/traefik/files.ts';
 import { type TranslatedService, translateTraefik } from '../../cli/traefik/translate.ts';
@@ -14,7 +17,6 @@ import { composeNetwork } from './compose-networks.ts';
 import { composeService } from './compose-service.ts';
 import { composeVolumes } from './compose-volumes.ts';
 import { type Keys, keysOf, type StackKeys } from './stack-names.ts';
-import { headOf, stackText } from './stack-text.ts';
 import type { SwarmObjects } from './swarm-objects.ts';
 
 export interface StackFileOpts {
@@ -191,4 +193,49 @@ function stackKeys(
       containers.flatMap(({ configs = [] }) => configs.map(({ name }) => name)),
     ),
   };
+}
+
+interface Head {
+  readonly stack: string;
+  readonly path: string;
+  readonly before: readonly string[];
+  readonly lost: readonly string[];
+}
+
+/** Returns the comment at the top of a stack file: how to deploy it, and what is missing. */
+export function headOf({ stack, path, before, lost }: Head): string {
+  const commands = [...before, shellLine(['docker', 'stack', 'deploy', '-c', path, stack])];
+  return [
+    'Made by "shoal import-swarm". To deploy it, run on a manager:',
+    ...commands.map((command) => `  ${command}`),
+    ...(lost.length === 0 ? [] : ['What does not carry over:', ...lost.map((what) => `  ${what}`)]),
+  ]
+    .flatMap((line) => line.split('\n'))
+    .map((line) => ` ${line}`)
+    .join('\n');
+}
+
+/** Returns the text of a stack file. Docker's client reads YAML 1.1, where more texts need quotes than in 1.2. */
+export function stackText(content: Compose, head: string): string {
+  const parts = Object.entries(content).filter(([, part]) => filled(part as object) !== undefined);
+  const escaped = parts.map(([name, part]) => [name, withoutVariables(part)]);
+  const document = new Document(
+    { version: versionFor(content), ...Object.fromEntries(escaped) },
+    { version: '1.1', aliasDuplicateObjects: false },
+  );
+  visit(document, {
+    Pair(_key, { key, value }) {
+      if (isScalar(key) && key.value === 'mode' && isScalar(value) && typeof value.value === 'number')
+        value.format = 'OCT';
+    },
+  });
+  document.commentBefore = head;
+  return document.toString({ lineWidth: 0, nullStr: '' });
+}
+
+/** Returns the lowest version of the format that has all keys, so that older clients accept the file, too. */
+function versionFor(content: Compose): string {
+  const text = JSON.stringify(content);
+  if (text.includes('"oom_score_adj":')) return '3.13';
+  return text.includes('"start_interval":') ? '3.12' : '3.9';
 }

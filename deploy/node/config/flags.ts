@@ -6,6 +6,7 @@ import type { EngineDefaults } from '#agent/core/defaults.ts';
 import type { KeptLogLimits } from '#agent/core/logs/kept/limits.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
+import { proxyUrl } from '#proto/http/outgoing/proxies.ts';
 import { type BuilderSetting, buildCacheRules } from './build-cache-rules.ts';
 import { type AddressPool, readCommandLine } from './command-line.ts';
 import { readConfigFile } from './config-file.ts';
@@ -13,7 +14,6 @@ import { checkCleanupSetting, type DiskCleanupSetting } from './disk-cleanup.ts'
 import { bridgeSettingsOf, containerOpts, keptLogsOf } from './engine-opts.ts';
 import { type HostOpts, parseHost } from './hosts.ts';
 import { IGNORED_SETTINGS } from './ignored-settings.ts';
-import { proxiesOf } from './proxies.ts';
 
 /** Configuration of a daemon. Paths are absolute. */
 export interface DaemonOpts extends HostOpts {
@@ -264,3 +264,21 @@ function usualFile(name: string): string | undefined {
   const path = join(process.env['DOCKER_CERT_PATH'] || join(homedir(), '.docker'), name);
   return existsSync(path) ? path : undefined;
 }
+
+/**
+ * Returns each proxy setting from the flags or the configuration file, else from the environment: HTTP_PROXY before
+ * http_proxy, as in Go. INVALID_ARGUMENT for a configured proxy that cannot be used.
+ */
+export function proxiesOf(given: Given, environment: NodeJS.ProcessEnv): ProxyOpts {
+  for (const protocol of ['http', 'https'] as const)
+    if (given[protocol]) proxyUrl(given[protocol].trim(), `${protocol}:`);
+  const value = (own: string | undefined, name: string): string =>
+    own || environment[name] || environment[name.toLowerCase()] || '';
+  return {
+    http: value(given.http, 'HTTP_PROXY'),
+    https: value(given.https, 'HTTPS_PROXY'),
+    no: value(given.no, 'NO_PROXY'),
+  };
+}
+
+type Given = { readonly [Name in keyof ProxyOpts]: string | undefined };

@@ -4,11 +4,14 @@ import { mayBeMember } from '#manager/ca/role.ts';
 import { CaService } from '#manager/ca/service.ts';
 import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
 import { RaftHealth } from '#manager/consensus/client/raft-health.ts';
-import type { Consensus, Leadership, RaftModules } from '#manager/consensus/consensus.ts';
+import type { Consensus, Leadership, Membership, RaftModules } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { MembershipService } from '#manager/consensus/peers/membership-service.ts';
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
+import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
+import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
+import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
 import { Feed } from '#manager/observe/dashboard/feed.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events.ts';
@@ -21,7 +24,7 @@ import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
 import { ReplicatedStore } from '#manager/store/store.ts';
-import type { StoreView } from '#manager/store/view.ts';
+import type { Store, StoreView } from '#manager/store/view.ts';
 import { keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
 import type { Repositories } from '#manager/volumes/backups/repositories.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -35,7 +38,6 @@ import type { IdentitySource, Implementation, RpcDialer, RpcServer } from '#prot
 import type { NodeId } from '#proto/types/ids.ts';
 import { raiseManagerPriority } from '../manager-priority.ts';
 import { formatHostPort, type HostPort } from './addresses.ts';
-import { followLeaderGrace } from './leader-grace.ts';
 import { followSnapshotPolicy } from './snapshot-policy.ts';
 
 export interface ManagerOpts {
@@ -247,4 +249,27 @@ async function untilLeading(consensus: Consensus, signal: AbortSignal): Promise<
     unfollow();
     signal.removeEventListener('abort', abort);
   }
+}
+
+export interface LeaderGraceModules {
+  readonly store: Pick<Store, 'view' | 'subscribe'>;
+  readonly membership: Pick<Membership, 'setLeaderGrace'>;
+}
+
+/** Until disposed of, adapts how long this manager waits for a silent leader to the cluster's size and Raft settings. */
+export function followLeaderGrace({ store, membership }: LeaderGraceModules): Disposable {
+  let set = { graceMs: 0, heartbeatMs: 0 };
+  const follow = (): void => {
+    const { nodes, cluster } = store.view();
+    const { electionMs, heartbeatMs } = requestedRaftTimes(cluster?.spec ?? CLUSTER_DEFAULTS);
+    const graceMs = Math.max(electionMs, pacingFor(nodes.size).leaderGraceMs);
+    if (graceMs !== set.graceMs || heartbeatMs !== set.heartbeatMs)
+      membership.setLeaderGrace(graceMs, heartbeatMs);
+    set = { graceMs, heartbeatMs };
+  };
+  const unfollow = store.subscribe(({ events }) => {
+    if (events.some(({ table }) => table === 'node' || table === 'cluster')) follow();
+  });
+  follow();
+  return { [Symbol.dispose]: unfollow };
 }

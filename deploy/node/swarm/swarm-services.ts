@@ -3,12 +3,15 @@ import { ContentPeers } from '#agent/core/image/cluster/content-peers.ts';
 import { contentService } from '#agent/core/image/cluster/content-service.ts';
 import type { Peer } from '#agent/core/image/cluster/fetch-coordinators.ts';
 import { FetchLeases } from '#agent/core/image/cluster/fetch-leases.ts';
+import type { LocalNetworks } from '#agent/core/networks/networks.ts';
 import { taskLogs } from '#agent/exec/container/task-logs.ts';
 import { accessLogService } from '#agent/ingress/requests/access-log-service.ts';
 import { encryptionModes, encryptionOf } from '#agent/net/encryption/modes.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
 import type { NodeIdentity } from '#agent/session/identity.ts';
+import type { KnownManager } from '#agent/session/managers.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
+import type { Consensus } from '#manager/consensus/consensus.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
@@ -18,7 +21,9 @@ import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import { openDialer, type RpcDialerModules } from '#proto/rpc/client.ts';
 import { listenRpc } from '#proto/rpc/server.ts';
 import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
+import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import { AccessPortKeeper } from '../access/keeper.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { openExport } from '../export.ts';
@@ -26,12 +31,9 @@ import type { Machine } from '../machine.ts';
 import { type AgentModules, type RunningAgent, startAgent } from './agent.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { describeNode } from './describe.ts';
-import { keepGatewayNetwork } from './gateway-network.ts';
-import { knownManagers } from './known-managers.ts';
 import type { LocalManager, ManagerModules, ManagerStart } from './manager.ts';
 import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
-import { isPeer } from './peer-admission.ts';
 import type { PeersSwitch } from './peers-switch.ts';
 import { isBehindNat, type SwarmFolder, type SwarmSettings } from './swarm-settings.ts';
 
@@ -225,4 +227,74 @@ function eventsOf({ machine }: SwarmServicesModules): Pick<ManagerModules, 'onEv
       events.emit(type, action, id, attributes, 'swarm', { project, key }),
     events: keptEvents,
   };
+}
+
+const NAME = 'docker_gwbridge';
+
+/**
+ * Lists a network `docker_gwbridge`, because clients expect it on a swarm node, and protects it from removal until the
+ * result is disposed of. No container ever joins it: in Docker, tasks reach the outside through that network, but in Shoal
+ * they use their node's router.
+ */
+export function keepGatewayNetwork(
+  networks: Pick<LocalNetworks, 'list' | 'createRecord' | 'reserve'>,
+): Disposable {
+  if (!networks.list().some(({ name }) => name === NAME)) createGatewayNetwork(networks);
+  return networks.reserve(NAME);
+}
+
+function createGatewayNetwork(networks: Pick<LocalNetworks, 'createRecord'>): void {
+  networks.createRecord({
+    name: NAME,
+    driver: 'bridge',
+    internal: false,
+    attachable: false,
+    options: {
+      'com.docker.network.bridge.enable_icc': 'false',
+      'com.docker.network.bridge.enable_ip_masquerade': 'true',
+      'com.docker.network.bridge.name': NAME,
+    },
+    labels: {},
+  });
+}
+
+type OwnManager = Pick<LocalManager, 'nodeId' | 'addr'> & { readonly consensus: Pick<Consensus, 'members'> };
+
+/**
+ * Returns the managers known before the first session: this node's manager with its Raft group, and the addresses given
+ * to `join`. A manager that has just joined needs those too, because it learns the group from its log.
+ */
+export function knownManagers(own: OwnManager | undefined, remoteAddrs: readonly string[]): KnownManager[] {
+  const group = own === undefined ? [] : groupOf(own);
+  const others = remoteAddrs.filter((given) => !group.some(({ addr }) => addr === given));
+  return [...group, ...others.map((addr) => ({ addr }))];
+}
+
+function groupOf(own: OwnManager): KnownManager[] {
+  const others = own.consensus.members().filter(({ nodeId }) => nodeId !== own.nodeId);
+  return [
+    { nodeId: own.nodeId, addr: own.addr },
+    ...others.map(({ nodeId, controlAddr }) => ({ nodeId, addr: controlAddr })),
+  ];
+}
+
+const CHECK_EVERY_MS = 100;
+const WAIT_MS_MAX = 5_000;
+
+/**
+ * Whether a node is part of the swarm, according to this node's assignments. A removed node is refused, although its
+ * certificate is valid. A node that has just joined may connect before the assignments list it, so the check waits up to
+ * WAIT_MS_MAX for an unknown node.
+ */
+export async function isPeer(
+  nodeId: NodeId,
+  assigned: () => Pick<NodeAssignments, 'peers' | 'self'> | undefined,
+  clock: Pick<Clock, 'sleep'>,
+): Promise<boolean> {
+  for (let waitedMs = 0; ; waitedMs += CHECK_EVERY_MS) {
+    const { peers, self } = assigned() ?? {};
+    if (peers?.has(nodeId) || self?.nodeId === nodeId) return true;
+    if (waitedMs >= WAIT_MS_MAX) return false;
+    await clock.sleep(CHECK_EVERY_MS);
+  }
 }

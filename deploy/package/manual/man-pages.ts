@@ -6,7 +6,6 @@ import { clientCommand } from '../../machine/program.ts';
 import { CONFIG_FILE, daemonCommand } from '../../node/config/command-line.ts';
 import { IGNORED_SETTINGS } from '../../node/config/ignored-settings.ts';
 import { SETTING_GROUPS, type Setting } from '../../node/config/settings.ts';
-import { example, heading, item, plain, subheading, titleLine } from './roff.ts';
 
 /** Returns the manual pages by their file names, such as `shoal.1`. */
 export function manPages(): Readonly<Record<string, string>> {
@@ -106,4 +105,41 @@ function seeAlso(...pages: readonly string[]): string {
   return pages
     .map((each) => each.replace(/^(.*)(\(\d\))$/, (_, name, part) => `\\fB${plain(name)}\\fR${part}`))
     .join(', ');
+}
+
+/* Text for man(7). */
+
+/** Returns plain text so that roff prints it unchanged. */
+export function plain(text: string): string {
+  return text
+    .replaceAll('\\', '\\e')
+    .replaceAll('-', '\\-')
+    .replace(/^([.'])/gm, '\\&$1');
+}
+
+export function titleLine(name: string, section: number, version: string): string {
+  return `.TH ${quoted(name.toUpperCase())} ${section} "" ${quoted(`Shoal ${version}`)} "Shoal manual"`;
+}
+
+export function heading(title: string): string {
+  return `.SH ${quoted(title)}`;
+}
+
+export function subheading(title: string): string {
+  return `.SS ${quoted(title)}`;
+}
+
+/** Returns a term in bold with its description, indented below it. Each line of the description is a paragraph. */
+export function item(term: string, description: string): string {
+  const lines = description.split('\n').map(plain).join('\n.br\n');
+  return `.TP\n\\fB${plain(term)}\\fR\n${lines === '' ? '\\&' : lines}`;
+}
+
+/** Returns lines for a shell, unfilled. roff would print a plain apostrophe as a typographic one. */
+export function example(lines: readonly string[]): string {
+  return ['.PP', '.EX', ...lines.map((line) => plain(line).replaceAll("'", '\\(aq')), '.EE'].join('\n');
+}
+
+function quoted(text: string): string {
+  return `"${plain(text).replaceAll('"', '\\(dq')}"`;
 }

@@ -1,7 +1,10 @@
 import type { LoginView } from '#proto/api/access.ts';
 import { type Answer, implement } from '#proto/api/routes.ts';
+import type { ClaimView, ProviderView, RuleView } from '#proto/api/single-sign-on.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import type { ClaimValue, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
+import { timestamp } from '../../api/convert/time.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { noteRoles } from '../audit/roles.ts';
 import type { AccessManager } from '../control.ts';
@@ -11,7 +14,6 @@ import { rightsView } from '../login/views.ts';
 import { codeBody, deviceBody, groupBody, jobBody, providerBody, ruleBody, startBody } from './bodies.ts';
 import type { Oidc } from './oidc.ts';
 import { requireProvider } from './rows.ts';
-import { providerView, ruleView } from './views.ts';
 
 interface OidcHandlers extends Pick<Handlers<AccessManager>, 'reads'> {
   writes<Own extends Reply>(handle: (oidc: Oidc, request: ApiRequest) => Promise<Own>): ApiHandler<Own>;
@@ -125,4 +127,38 @@ function loginRoutes({ writes }: OidcHandlers): Route[] {
 function loggedIn({ note }: ApiRequest, login: LoginView): Answer<'POST /shoal/access/login/sso/code'> {
   note({ credential: login.Credential });
   return json(login);
+}
+
+/* The replies of the routes of single sign-on and of trusted jobs. None has the client's secret. */
+
+export function providerView(provider: SsoProvider): ProviderView {
+  return {
+    Issuer: provider.issuer,
+    HasAuthority: provider.ca !== undefined,
+    ClientID: provider.clientId,
+    HasClientSecret: Boolean(provider.clientSecret),
+    RedirectUri: provider.redirectUri,
+    Scopes: provider.scopes,
+    NameClaim: provider.nameClaim,
+    GroupsClaim: provider.groupsClaim,
+    LifetimeSeconds: provider.loginMs / 1_000,
+    Groups: provider.groups.map(({ group, rights }) => ({ Group: group, ...rightsView(rights) })),
+  };
+}
+
+export function ruleView(rule: TrustRule): RuleView {
+  return {
+    Name: rule.id,
+    Issuer: rule.issuer,
+    HasAuthority: rule.ca !== undefined,
+    Audience: rule.audience,
+    Repository: claimView(rule.repository),
+    Conditions: rule.conditions.map(claimView),
+    ...rightsView(rule.rights),
+    CreatedAt: timestamp(rule.createdAtMs),
+  };
+}
+
+function claimView({ claim, value }: ClaimValue): ClaimView {
+  return { Claim: claim, Value: value };
 }

@@ -2,14 +2,15 @@ import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api
 import type { Idleness } from '#proto/api/observing.ts';
 import { listField } from '#proto/api/specs/fields.ts';
 import { endpointSpec, portConfig, serviceSpec } from '#proto/api/specs/service-spec.ts';
+import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { Endpoint, Service, UpdateStatus } from '#proto/types/objects.ts';
+import type { TaskSpec, UpdateConfig } from '#proto/types/specs.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
 import type { TaskCounts } from '../../orchestrator/explain/task-counts.ts';
 import { awaitedIteration } from '../../orchestrator/schedules/iteration.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
 import type { StoreView } from '../../store/view.ts';
-import { withDefaults } from './defaults.ts';
 import { metaView, timestamp } from './time.ts';
 
 const ports = listField(portConfig);
@@ -87,4 +88,30 @@ function jobView(
 
 function countsView({ running, desired, completed }: TaskCounts): NonNullable<ServiceJson['ServiceStatus']> {
   return { RunningTasks: running, DesiredTasks: desired, CompletedTasks: completed };
+}
+
+/** Fills in the default values of a spec (`insertDefaults=true`). */
+export function withDefaults(spec: ServiceSpec): ServiceSpec {
+  return {
+    ...spec,
+    task: taskWithDefaults(spec.task),
+    update: updateWithDefaults(spec.update),
+    rollback: updateWithDefaults(spec.rollback),
+  };
+}
+
+function updateWithDefaults(config: UpdateConfig | undefined): UpdateConfig {
+  const { parallelism, failureAction, monitorNs, maxFailureRatio, order } = UPDATE_DEFAULTS;
+  return { parallelism, failureAction, monitorNs, maxFailureRatio, order, ...config };
+}
+
+function taskWithDefaults(task: TaskSpec): TaskSpec {
+  const { condition, delayNs, maxAttempts } = RESTART_DEFAULTS;
+  return {
+    ...task,
+    container: { stopGracePeriodNs: STOP_GRACE_DEFAULT_NS, dns: {}, ...task.container },
+    resources: { ...task.resources },
+    restart: { condition, delayNs, maxAttempts, ...task.restart },
+    placement: { ...task.placement },
+  };
 }

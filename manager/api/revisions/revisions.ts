@@ -1,16 +1,32 @@
 import { type Answer, implement } from '#proto/api/routes.ts';
-import type { RevisionView } from '#proto/api/services.ts';
+import type { CauseView, RevisionView, RolloutView, VerdictView } from '#proto/api/services.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
+import { hasFailed } from '#proto/types/verdict.ts';
 import { findService } from '../../control/lookup.ts';
 import { withLoginOf } from '../../control/registry-auth.ts';
 import { revisionsOf, type ServiceRevision, specOfRevision } from '../../control/revisions.ts';
+import { judgeStart } from '../../orchestrator/rollout/controller.ts';
+import { judgeRollout } from '../../orchestrator/rollout/judge.ts';
+import { ownStartPolicy, volumeStartPolicy } from '../../orchestrator/rollout/policies.ts';
+import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
+import {
+  currentVerdictOf,
+  isAutomaticRollback,
+  stoppingVerdictOf,
+} from '../../orchestrator/rollout/verdicts.ts';
+import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
+import { currentUpdateOf, ServiceState } from '../../orchestrator/service-state.ts';
+import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
+import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
-import { rolloutView, verdictView } from './rollout.ts';
 
 /** Returns the routes for earlier specs of services, and for canaries of updates. */
 export function revisionRoutes(
@@ -63,4 +79,69 @@ async function rollBackService(
   const spec = withLoginOf(specOfRevision(view, service, number), [service.spec]);
   await manager.control.rollouts.restore([{ service, spec }]);
   return json({ Services: [service.id] });
+}
+
+export function verdictView({ result, slots, cause }: Verdict): VerdictView {
+  return { Result: result, Slots: slots, ...(cause && { Cause: causeView(cause) }) };
+}
+
+function causeView({ kind, message, task }: RolloutCause): CauseView {
+  return {
+    ...{ Kind: kind, Message: message },
+    ...(task && { TaskID: task.id }),
+    ...(task?.exitCode !== undefined && { ExitCode: task.exitCode }),
+  };
+}
+
+export function rolloutView(
+  view: StoreView,
+  service: Service,
+  query: URLSearchParams,
+  nowMs: number,
+): RolloutView {
+  const state = new ServiceState(view, service);
+  const readiness = readinessOf(state);
+  const verdict = verdictFor(state, query, nowMs);
+  const update = currentUpdateOf(service);
+  const undone = isAutomaticRollback(view, service) ? stoppingVerdictOf(view, service)?.cause : undefined;
+  const waitsFor = verdict ? undefined : whatIsAwaited(state, readiness);
+  const ofUpdate =
+    update?.state === 'rollback_started' ? 'going-back' : update?.state === 'updating' && 'updating';
+  return {
+    ...{ Service: service.spec.name, SpecVersion: service.specVersion },
+    Activity: isJob(service.spec.mode) ? 'running-job' : ofUpdate || 'starting',
+    ...(verdict && verdictView(verdict)),
+    ...(undone && { RolledBack: causeView(undone) }),
+    ...(update && { UpdateStatus: { State: update.state, Message: update.message } }),
+    HasVolumes: state.hasVolumes,
+    ...{ Ready: readiness.ready, Desired: readiness.desired },
+    ...(waitsFor !== undefined && { WaitsFor: waitsFor }),
+    Now: timestamp(nowMs),
+  };
+}
+
+/** A leader of release 0.4.0 stores no verdict on a first spec, so that is judged here. */
+function verdictFor(state: ServiceState, query: URLSearchParams, nowMs: number): Verdict | undefined {
+  const { view, service } = state;
+  const [since, volume] = [query.get('since'), query.get('volume')];
+  const sinceMs = since === null ? nowMs : Date.parse(since);
+  if (Number.isNaN(sinceMs))
+    throw invalid(`invalid since ${JSON.stringify(since)}: expected a time as in RFC 3339`);
+  if (volume !== null) return judgeRollout(state, volumeStartPolicy(state, volume, sinceMs), nowMs).verdict;
+  if (service.schedule !== undefined) return verdictOfSchedule(view, service);
+  if (isUpdating(service)) return undefined;
+  const stored = currentVerdictOf(view, service);
+  if (since === null) return stored ?? judgeStart(state, nowMs).verdict;
+  if (hasFailed(stored) && currentUpdateOf(service)?.state.endsWith('paused')) return stored;
+  return judgeRollout(state, ownStartPolicy(state, sinceMs, { nowMs }), nowMs).verdict;
+}
+
+/** A scheduled job has nothing to wait for, except a run that a user has forced. */
+function verdictOfSchedule(view: StoreView, service: Service): Verdict | undefined {
+  const shown = shownUpdateOf(view, service);
+  if (shown?.state === 'paused')
+    return { result: 'failed', slots: 1, cause: { kind: 'task-ended', message: shown.message } };
+  const run = service.schedule?.runs.at(-1);
+  const hasRun = run?.specVersion === service.specVersion && run.result === 'completed';
+  return shown?.state === 'completed' || hasRun ? { result: 'succeeded', slots: 0 } : undefined;
 }

@@ -1,12 +1,21 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { RaftModules, StateMachine } from '../consensus.ts';
+import type {
+  Consensus,
+  ConsensusStatus,
+  Leadership,
+  Member,
+  Membership,
+  RaftModules,
+  SnapshotPolicy,
+  StateMachine,
+  StorageControl,
+} from '../consensus.ts';
+import type { DataKey } from '../log/keys.ts';
 import { type ClientPort, fromPostedError, type OrderedToClient, type ToClient } from '../protocol.ts';
-import { GroupClient } from './group-client.ts';
-import { MembershipClient } from './membership-client.ts';
+import { Listeners } from './listeners.ts';
 import { RaftConnection } from './raft-connection.ts';
 import { RaftLogClient } from './raft-log-client.ts';
 import { StateMachineClient } from './state-machine-client.ts';
-import { StorageSettingsClient } from './storage-client.ts';
 
 export interface ConsensusClientModules {
   readonly port: ClientPort;
@@ -158,5 +167,121 @@ export class ConsensusClient implements RaftModules {
     this.#delayed = undefined;
     this.raftLog.releaseReads(this.#state.appliedIndex);
     for (const message of held) this.#receive(message);
+  }
+}
+
+export interface GroupClientModules {
+  readonly connection: Pick<RaftConnection, 'ask'>;
+  readonly appliedIndex: () => number;
+}
+
+/** Leader, members and progress of the Raft group, as last reported by the Raft thread. */
+export class GroupClient implements Consensus {
+  readonly #modules: GroupClientModules;
+  readonly #leadershipListeners = new Listeners<Leadership>();
+  readonly #memberListeners = new Listeners<readonly Member[]>();
+  #leadership: Leadership = { term: 0, leading: false };
+  #members: readonly Member[] = [];
+
+  constructor(modules: GroupClientModules) {
+    this.#modules = modules;
+  }
+
+  leadership(): Leadership {
+    return this.#leadership;
+  }
+
+  onLeadership(changed: (leadership: Leadership) => void): () => void {
+    return this.#leadershipListeners.add(changed);
+  }
+
+  members(): readonly Member[] {
+    return this.#members;
+  }
+
+  onMembers(changed: (members: readonly Member[]) => void): () => void {
+    return this.#memberListeners.add(changed);
+  }
+
+  async status(): Promise<ConsensusStatus> {
+    const { connection, appliedIndex } = this.#modules;
+    return { ...(await connection.ask({ ask: 'status' })), appliedIndex: appliedIndex() };
+  }
+
+  setLeadership(leadership: Leadership): void {
+    this.#leadership = leadership;
+    this.#leadershipListeners.notify(leadership);
+  }
+
+  setOutOfContact(isOutOfContact: boolean): void {
+    const { isOutOfContact: _before, ...leadership } = this.#leadership;
+    this.#leadership = isOutOfContact ? { ...leadership, isOutOfContact } : leadership;
+  }
+
+  setMembers(members: readonly Member[]): void {
+    this.#members = members;
+    this.#memberListeners.notify(members);
+  }
+
+  /** Called when the Raft thread has stopped: reports that this manager does not lead and knows no leader. */
+  end(): void {
+    this.setLeadership({ term: this.#leadership.term, leading: false });
+  }
+}
+
+/** Asks the Raft thread to change the group, and remembers whether this manager was removed from it. */
+export class MembershipClient implements Membership {
+  readonly #connection: Pick<RaftConnection, 'post' | 'ask'>;
+  readonly #removedListeners = new Listeners<void>();
+  #isRemoved = false;
+
+  constructor(connection: Pick<RaftConnection, 'post' | 'ask'>) {
+    this.#connection = connection;
+  }
+
+  addMember(member: Omit<Member, 'learner' | 'raftId'>): Promise<Member> {
+    return this.#connection.ask({ ask: 'add-member', member });
+  }
+
+  async removeMember(raftId: number): Promise<void> {
+    await this.#connection.ask({ ask: 'remove-member', raftId });
+  }
+
+  async transferLeadership(): Promise<void> {
+    await this.#connection.ask({ ask: 'transfer-leadership' });
+  }
+
+  setLeaderGrace(graceMs: number, heartbeatMs = 0): void {
+    this.#connection.post({ kind: 'leader-grace', graceMs, heartbeatMs });
+  }
+
+  isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
+  onRemoved(removed: () => void): () => void {
+    return this.#removedListeners.add(removed);
+  }
+
+  setRemoved(): void {
+    this.#isRemoved = true;
+    this.#removedListeners.notify();
+  }
+}
+
+/** Sends the settings of the log and the snapshots to the Raft thread. */
+export class StorageSettingsClient implements StorageControl {
+  readonly #connection: Pick<RaftConnection, 'post' | 'ask'>;
+
+  constructor(connection: Pick<RaftConnection, 'post' | 'ask'>) {
+    this.#connection = connection;
+  }
+
+  setSnapshotPolicy(policy: SnapshotPolicy): void {
+    this.#connection.post({ kind: 'snapshot-policy', policy });
+  }
+
+  async rotateKey(key: DataKey): Promise<void> {
+    await this.#connection.ask({ ask: 'rotate-key', key });
   }
 }

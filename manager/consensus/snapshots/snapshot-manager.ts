@@ -8,7 +8,7 @@ import type { MemberState } from '../state.ts';
 import { type IncomingSnapshot, ReceivedSnapshots } from './received-snapshots.ts';
 import { SnapshotCreator } from './snapshot-creator.ts';
 import { type SnapshotInfo, snapshotOf } from './snapshot-info.ts';
-import { SnapshotRestore } from './snapshot-restore.ts';
+import type { SnapshotReader, SnapshotStore } from './snapshot-store.ts';
 
 /** Limit on the bytes of log before a snapshot that stay on disk for slow followers. */
 const KEPT_BYTES = 16 * 1024 * 1024;
@@ -134,5 +134,36 @@ export class SnapshotManager {
     const { storage, wal } = this.#modules.state;
     const wanted = snapshotIndex + 1 - this.#policy.entriesForSlowFollowers;
     return Math.max(storage.firstIndex(), wanted, wal.firstWithin(snapshotIndex + 1, KEPT_BYTES));
+  }
+}
+
+/** Sends snapshots to the main thread, one piece per request. */
+export class SnapshotRestore {
+  readonly #port: ServerPort;
+  readonly #snapshots: SnapshotStore;
+  /**
+   * One reader per pending restore, in order. Each is opened when its restore is announced, so that the file stays readable
+   * even if a newer snapshot deletes it.
+   */
+  readonly #readers: SnapshotReader[] = [];
+
+  constructor(port: ServerPort, snapshots: SnapshotStore) {
+    this.#port = port;
+    this.#snapshots = snapshots;
+  }
+
+  start(info: Pick<SnapshotInfo, 'index' | 'term'>): void {
+    this.#readers.push(this.#snapshots.read(info));
+    this.#port.post({ kind: 'restore', index: info.index });
+  }
+
+  more(): void {
+    const piece = this.#readers[0]?.next();
+    if (piece === undefined) this.#readers.shift()?.close();
+    this.#port.post({ kind: 'restore-piece', piece });
+  }
+
+  close(): void {
+    for (const reader of this.#readers.splice(0)) reader.close();
   }
 }

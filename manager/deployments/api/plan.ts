@@ -1,7 +1,11 @@
+import type { ObjectPlan } from '#proto/api/plans.ts';
 import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { shortName } from '#proto/types/stacks.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { certificateWarnings } from '../../control/certificates/status.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
@@ -12,6 +16,7 @@ import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/grou
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
+import { isRotated } from '../control/rotated.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
 import { withSourcesOf } from '../history/built-images.ts';
@@ -19,10 +24,8 @@ import { changesTasks } from '../plan/wanted-spec.ts';
 import { dangersOf } from './dangers.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
-import { watchInterruptions } from './interruptions.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
-import { rotationDangers } from './rotations.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 
 type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
@@ -176,4 +179,43 @@ function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowM
     ...ofServices,
     `deployment ${last.number} has not ended: this one ${effect}, and the plan starts from the present state`,
   ];
+}
+
+/**
+ * Follows a forecast in `copy`. Returns a function that names the services which were without a running task in between, and
+ * have one before and afterwards.
+ */
+export function watchInterruptions(copy: StoreCopy, writes: readonly ServiceWrite[]): () => string[] {
+  const runs = (id: ServiceId): boolean =>
+    copy
+      .view()
+      .tasks.lazyByService(id)
+      .some((task) => task.state === TaskState.Running && !isAskedToStop(task));
+  const running = writes.filter(({ id, spec }) => !isJob(spec.mode) && runs(id));
+  const uninterrupted = new Set(running.map(({ id }) => id));
+  copy.subscribe(({ events }) => {
+    const changed = events.flatMap((event) => (event.table === 'task' && event.row?.serviceId) || []);
+    for (const id of new Set(changed)) if (uninterrupted.has(id) && !runs(id)) uninterrupted.delete(id);
+  });
+  return () => running.filter(({ id }) => !uninterrupted.has(id) && runs(id)).map(({ spec }) => spec.name);
+}
+
+/** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */
+export function rotationDangers(
+  view: StoreView,
+  { stack, spec }: PreparedStack,
+  objects: readonly ObjectPlan[],
+): StackProblem[] {
+  return objects.flatMap(({ Kind: kind, Name, Action }) => {
+    if (kind === 'network' || Action !== 'update') return [];
+    const current = view[`${kind}s`].byName(Name);
+    if (current === undefined || spec[`${kind}s`].includes(current.id)) return [];
+    if (!isRotated(view, { stack, kind, current })) return [];
+    const successor =
+      spec.restores === undefined ? 'that of the files' : `that of deployment ${spec.restores}`;
+    return {
+      Key: `${kind}s.${shortName(stack, Name)}`,
+      Message: `the value that was set outside a deployment, as by "shoal ${kind} rotate", is replaced by ${successor}`,
+    };
+  });
 }

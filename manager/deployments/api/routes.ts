@@ -1,14 +1,27 @@
 import { type Answer, implement } from '#proto/api/routes.ts';
-import type { StackPlanView } from '#proto/api/stacks.ts';
+import { booleanField, decodeBody, listField, objectField, textField } from '#proto/api/specs/fields.ts';
+import type { BaseJson, StackPlanView, StackView } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
+import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Node, Service } from '#proto/types/objects.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { timestamp } from '../../api/convert/time.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
 import { imagePrefixFor } from '../../control/images/names.ts';
+import { nextDeploymentNumber } from '../../control/revisions.ts';
+import { idlenessOf } from '../../orchestrator/explain/service-health.ts';
+import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
+import { hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
+import { stackOf } from '../../orchestrator/stacks.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { DeploymentManager } from '../control/control.ts';
@@ -16,10 +29,10 @@ import { refuseProblems } from '../control/deployments.ts';
 import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
 import type { StackRequest } from '../control/request.ts';
 import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
-import { buildsRoute } from './builds.ts';
+import type { WantedBase } from '../history/built-images.ts';
+import { loginsIn } from './logins.ts';
 import { planStack } from './plan.ts';
 import { decodeStackRequest } from './request.ts';
-import { listStacks } from './stacks.ts';
 import { findDeployment, nextStatus } from './status.ts';
 import { withSurvey } from './survey.ts';
 
@@ -140,4 +153,95 @@ async function abort(
 
 function deploymentOf(view: StoreView, { ref, refs }: ApiRequest): Deployment {
   return findDeployment(view, ref, refs?.[1] ?? '');
+}
+
+const BASES_MAX = 500;
+
+const bodyField = objectField<{ readonly Bases?: readonly Partial<BaseJson>[] }>({
+  Bases: [
+    'Bases',
+    listField(objectField<Partial<BaseJson>>({ Image: ['Image', textField], Pull: ['Pull', booleanField] })),
+  ],
+});
+
+/** The manager that gets the request answers it, because that manager would build. */
+export function buildsRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Route {
+  return implement(
+    'POST /shoal/stacks/{name}/builds',
+    reads(async (view, request, { control: { builtImages } }) => {
+      const asking = { view, stack: request.ref, caller: request.caller, signal: request.signal };
+      const bases = basesIn(await request.json<unknown>());
+      const [Digests, Services] = await Promise.all([
+        Promise.all(bases.map(async (base) => (await builtImages.baseDigest(base, asking)) ?? '')),
+        builtImages.services(asking),
+      ]);
+      return json({ Digests, Services });
+    }),
+  );
+}
+
+function basesIn(body: unknown): WantedBase[] {
+  const { Bases = [] } = decodeBody(bodyField, body);
+  if (Bases.length > BASES_MAX)
+    throw invalid(`the builds read ${Bases.length} images, expected at most ${BASES_MAX}: split the stack`);
+  const logins = loginsIn(body);
+  return Bases.map(({ Image = '', Pull = false }) => ({ image: Image, pull: Pull, auth: logins.get(Image) }));
+}
+
+/** Returns the stacks that have a service or an unfinished deployment, in order of name. */
+export async function listStacks(view: StoreView): Promise<StackView[]> {
+  const present = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
+  const services = Map.groupBy(present, stackOf);
+  const names = new Set([
+    ...services.keys(),
+    ...[...view.deployments.unfinished.all()].map(({ stack }) => stack),
+  ]);
+  const nodes = new Map([...view.nodes.all()].map((node) => [node.id, node]));
+  const stacks: StackView[] = [];
+  for (const name of [...names].filter((each) => each !== undefined).sort()) {
+    stacks.push(stackView(view, nodes, name, services.get(name) ?? []));
+    await yieldToEventLoop();
+  }
+  return stacks;
+}
+
+function stackView(
+  view: StoreView,
+  nodes: ReadonlyMap<NodeId, Node>,
+  name: string,
+  services: readonly Service[],
+): StackView {
+  const counted = services.map((service) => ({ service, ...taskCounts(view, nodes, service) }));
+  const completed = counted.filter((each) => idlenessOf(view, each.service, each) === 'completed').length;
+  const counts = counted
+    .filter(({ service }) => !isJob(service.spec.mode))
+    .map(({ service, running, desired }) => ({
+      running,
+      desired: running < desired ? desired - succeededSlots(view, service) : desired,
+    }));
+  const number = nextDeploymentNumber(view, name) - 1;
+  // The newest deployment has no row if `docker stack deploy` has made it.
+  const newest = view.deployments.byStack(name).find((each) => each.number === number);
+  const { stage, result } = newest?.status ?? {};
+  return {
+    Name: name,
+    Services: services.length,
+    ...(completed > 0 && { CompletedServices: completed }),
+    RunningTasks: counts.reduce((sum, { running }) => sum + running, 0),
+    DesiredTasks: counts.reduce((sum, { desired }) => sum + desired, 0),
+    ...(number > 0 && { Deployment: number }),
+    ...(stage !== undefined && { Stage: stage }),
+    ...(result !== undefined && { Result: result }),
+    UpdatedAt: timestamp(
+      Math.max(newest?.updatedAtMs ?? 0, ...services.map(({ updatedAtMs }) => updatedAtMs)),
+    ),
+  };
+}
+
+/** Counts the slots whose task has ended as it should, such as that of a setup step. They lack no task. */
+function succeededSlots(view: StoreView, service: Service): number {
+  if (service.spec.mode.kind !== 'replicated') return 0;
+  return stateOf(view, service)
+    .slotsWhere((tasks) => tasks.some(({ state }) => state === TaskState.Complete))
+    .filter((slot) => hasSucceeded(service, newestOf(slot))).length;
 }

@@ -18,11 +18,13 @@ import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
 import { PROBLEM_KINDS } from '#proto/types/problem.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../../api/manager.ts';
+import { wantedBy } from '../../orchestrator/certificates/wanted.ts';
+import { stackOf } from '../../orchestrator/stacks.ts';
+import type { StoreView } from '../../store/view.ts';
 import type { CallReceiver } from './delivery/call.ts';
 import { callOf, testMessage } from './delivery/messages.ts';
 import type { AlertSettings } from './settings.ts';
 import { findReceiver, type ReceiverRequest, type SilenceRequest } from './settings.ts';
-import { isSubjectName } from './subjects.ts';
 import { alertViews, receiverView, silenceView } from './view.ts';
 
 export type AlertManager = ManagerApiModules & {
@@ -138,4 +140,17 @@ async function addSilence(
   const Warning = `no node, stack, service, volume or host has the name ${name} now, so nothing is silenced yet`;
   const view: AddedSilenceView = { ...silenceView(silence), ...(isUnknown && { Warning }) };
   return json(view, 201);
+}
+
+/** Whether an alert has this name as its subject or stack, or something has it that can get an alert. */
+export function isSubjectName(view: StoreView, name: string): boolean {
+  return [
+    'cluster',
+    ...[...view.nodes.all()].map(({ id, description }) => description?.hostname || id),
+    ...[...view.services.all()].flatMap((service) => [service.spec.name, stackOf(service)]),
+    ...[...view.services.withRoutes.all()].flatMap(({ spec }) => wantedBy(view, spec).map(([host]) => host)),
+    ...[...view.volumes.all()].map(({ id }) => id),
+    ...[...view.alertReceivers.all()].map(({ id }) => id),
+    ...[...view.alerts.all()].flatMap(({ subject }) => [subject.name, subject.stack]),
+  ].includes(name);
 }

@@ -1,7 +1,8 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { ServiceRequests } from '#proto/types/ingress/measured-requests.ts';
+import type { RequestCounts, ServiceRequests } from '#proto/types/ingress/measured-requests.ts';
+import { bucketLimitMs } from '#proto/types/ingress/measured-requests.ts';
 import { isJob } from '#proto/types/specs.ts';
 import type { MeasuredLoads } from '../../dispatcher/measured-loads.ts';
 import type { RequestHistory } from '../../dispatcher/requests/request-history.ts';
@@ -9,7 +10,6 @@ import { taskEndOf } from '../../orchestrator/explain/task-ends.ts';
 import type { EventBatch, Store, StoreView } from '../../store/view.ts';
 import { type Frames, MINUTE_MS } from './frames.ts';
 import { type Measurements, measureAll } from './measure.ts';
-import { RequestTally } from './request-tally.ts';
 import { RollUp, type Sample, type Subject } from './sample.ts';
 
 export interface RecorderModules extends Measurements {
@@ -145,5 +145,36 @@ export class Recorder {
       for (const counts of [this.#counts.restarts, this.#restarts])
         for (const id of [service.id, end.task.nodeId]) if (id) counts.set(id, (counts.get(id) ?? 0) + 1);
     }
+  }
+}
+
+/** Adds up requests, with their latencies. */
+export class RequestTally {
+  #requests = 0;
+  #errors = 0;
+  readonly #latencies: number[] = [];
+
+  add({ requests, serverErrors, latencies }: RequestCounts): void {
+    this.#requests += requests;
+    this.#errors += serverErrors;
+    latencies.forEach((count, bucket) => {
+      this.#latencies[bucket] = (this.#latencies[bucket] ?? 0) + count;
+    });
+  }
+
+  sample(): Sample {
+    const counts = { requests: this.#requests, errors: this.#errors };
+    const answers = this.#latencies.reduce((sum, count) => sum + count, 0);
+    if (answers === 0) return counts;
+    const totalMs = this.#latencies.reduce(
+      (sum, count, bucket) => sum + count * bucketLimitMs(bucket - 0.5),
+      0,
+    );
+    let faster = 0;
+    const p95 = this.#latencies.findIndex((count) => {
+      faster += count;
+      return faster >= 0.95 * answers;
+    });
+    return { ...counts, latencyUs: (1_000 * totalMs) / answers, latencyP95Us: 1_000 * bucketLimitMs(p95) };
   }
 }

@@ -3,11 +3,25 @@ import { hasRole } from '#proto/types/access/rights.ts';
 import { ROUTE_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import type { TASK_SETTINGS } from '#proto/types/settings/task-table.ts';
+import { HOOKS } from '#proto/types/settings/task-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { allowed, exceptionsOf, needs, owned, type Rule, rule } from './rules.ts';
-import { TASK_RULES } from './task-settings.ts';
+import { allowed, exceptionsOf, needs, owned, type Rule, rule, unprivileged } from './rules.ts';
 
 /* The `shoal.*` labels that a project may set. Those of nodes and of the swarm need the administrator's routes. */
+
+const hooks = rule<string>('no privileged hook; else `privileged`', (text) =>
+  HOOKS.parse(text)?.some(({ privileged }) => privileged) ? [needs('a privileged hook', 'privileged')] : [],
+);
+
+/** The scheduler checks the rights of the joined service (manager/orchestrator/dependencies/join-pins.ts). */
+export const TASK_RULES: Readonly<Record<keyof typeof TASK_SETTINGS, Rule<string>>> = {
+  postStart: hooks,
+  preStop: hooks,
+  joins: owned('a service'),
+  // The other namespaces give access to the files and memory of the joined service.
+  joinedNamespaces: unprivileged('`network`', (text) => text.trim() === 'network'),
+};
 
 type SettingRules<Table> = { readonly [Key in keyof Table]: Rule<string> };
 

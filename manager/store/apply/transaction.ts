@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { Service } from '#proto/types/objects.ts';
+import type { JobSchedule, Service } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import {
   type Change,
   type ChangeOf,
@@ -10,10 +11,7 @@ import {
 } from '../changes.ts';
 import type { Tables } from '../tables.ts';
 import type { StoreEvent } from '../view.ts';
-import { putDeployment, setDeploymentStatus } from './deployments.ts';
-import { setJobSchedule } from './job-schedules.ts';
-import { allocateNode, putNode, setManagerStatus, setNodeRole, setNodeSpec, setNodeStatus } from './nodes.ts';
-import { keepRevisions, setVerdict } from './revisions.ts';
+import { keepRevisions, maybeDropRevision, putRevision, setVerdict } from './revisions.ts';
 import { allocateAttachment, allocateNetwork, putRow } from './rows.ts';
 import {
   allocateService,
@@ -112,4 +110,79 @@ function deleteRow(writer: Writer, { table, id }: ChangeOf<'delete'>): void {
   if (table === 'service') deleteService(writer, id);
   else if (table === 'task') deleteTask(writer, id);
   else writer.remove(table, id);
+}
+
+/**
+ * Stores a deployment. The unfinished deployments of its stack get a new version: a pass that was planned without the new
+ * deployment then fails its expectation, instead of removing a secret or network that the new one needs.
+ */
+export function putDeployment(writer: Writer, { deployment }: ChangeOf<'putDeployment'>): void {
+  for (const other of writer.tables.deployments.unfinishedOf(deployment.stack))
+    writer.put('deployment', other);
+  const { author } = writer;
+  writer.put('deployment', { ...deployment, ...(author !== undefined && { author }) });
+}
+
+export function setDeploymentStatus(writer: Writer, change: ChangeOf<'setDeploymentStatus'>): void {
+  writer.change('deployment', change.deploymentId, (row) => ({ ...row, status: change.status }));
+}
+
+/** Changes the runs of a scheduled job. Revisions of earlier runs are removed, unless they still have tasks. */
+export function setJobSchedule(writer: Writer, { serviceId, schedule }: ChangeOf<'setJobSchedule'>): void {
+  const service = writer.tables.get('service', serviceId);
+  if (service === undefined || sameValue(service.schedule, schedule)) return;
+  const { schedule: before, ...rest } = service;
+  const starts = schedule?.runs.at(-1)?.specVersion === 0;
+  writer.put('service', { ...rest, ...(schedule && { schedule: withVersion(schedule, writer.version) }) });
+  if (starts) putRevision(writer, { ...service, specVersion: writer.version }, service);
+  for (const { specVersion } of before?.runs.slice(-1) ?? [])
+    maybeDropRevision(writer, serviceId, specVersion);
+}
+
+function withVersion(schedule: JobSchedule, specVersion: number): JobSchedule {
+  const runs = schedule.runs.map((run) => (run.specVersion === 0 ? { ...run, specVersion } : run));
+  return { ...schedule, runs };
+}
+
+/* Changes to nodes. Each one sets only the fields that its sender is responsible for. */
+
+/** Updates specVersion if the spec changes. Nodes stored by older releases have no specVersion and get none here. */
+export function putNode(writer: Writer, { node }: ChangeOf<'putNode'>): void {
+  const current = writer.tables.get('node', node.id);
+  const isNewSpec = current?.specVersion !== undefined && !sameValue(current.spec, node.spec);
+  writer.put('node', isNewSpec ? { ...node, specVersion: writer.version } : node);
+}
+
+export function allocateNode(writer: Writer, { nodeId, meshIndex }: ChangeOf<'allocateNode'>): void {
+  writer.change('node', nodeId, (node) => ({ ...node, meshIndex }));
+}
+
+export function setNodeStatus(
+  writer: Writer,
+  { nodeId, status, description }: ChangeOf<'setNodeStatus'>,
+): void {
+  writer.change('node', nodeId, (node) => ({ ...node, status, ...(description && { description }) }));
+}
+
+export function setManagerStatus(writer: Writer, { nodeId, manager }: ChangeOf<'setManagerStatus'>): void {
+  writer.change('node', nodeId, ({ manager: _, ...node }) =>
+    manager === undefined ? node : { ...node, manager },
+  );
+}
+
+export function setNodeRole(
+  writer: Writer,
+  { nodeId, role, certificateExpiresAtMs, certificateKey }: ChangeOf<'setNodeRole'>,
+): void {
+  writer.change('node', nodeId, (node) => ({
+    ...node,
+    role,
+    certificateExpiresAtMs,
+    ...(certificateKey !== undefined && { certificateKey }),
+  }));
+}
+
+export function setNodeSpec(writer: Writer, { nodeId, spec }: ChangeOf<'setNodeSpec'>): void {
+  const node = writer.tables.get('node', nodeId);
+  if (node !== undefined) writer.put('node', { ...node, spec, specVersion: writer.version });
 }

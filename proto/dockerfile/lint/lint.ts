@@ -1,17 +1,26 @@
+import { expandInstruction } from '../expand.ts';
 import { readDockerfile } from '../instruction-parser.ts';
-import { checkInstructionCasing, checkStageCasing } from './casing.ts';
 import { checkDescriptions } from './descriptions.ts';
-import { checkBaseNames, checkPlatforms, checkStageNames } from './from.ts';
+import { alwaysHasDefault, checkBaseNames, checkPlatforms, checkStageNames } from './from.ts';
 import {
   checkCommands,
   checkContinuations,
   checkInstructions,
   checkRepeated,
   checkWorkdirs,
+  definedNames,
 } from './instructions.ts';
-import { type LintFile, lintFileOf, type TriggersOfImage } from './lint-file.ts';
+import {
+  type LintFile,
+  lintFileOf,
+  parsedNode,
+  resultOrNothing,
+  similarName,
+  type TriggersOfImage,
+  UsedVariables,
+  warn,
+} from './lint-file.ts';
 import { EXPERIMENTAL, type LintWarning, type RuleName } from './rules.ts';
-import { checkVariables, type EnvOfImage } from './variables.ts';
 
 export interface LintOpts {
   readonly envOf: EnvOfImage;
@@ -105,4 +114,74 @@ function optionsIn(text: string): Map<string, string[]> {
   return new Map(
     parts.map(([key = '', values = '']) => [key.trim(), values.split(',').map((value) => value.trim())]),
   );
+}
+
+type Casing = 'lowercase' | 'uppercase' | 'mixed';
+
+function casingOf(word: string): Casing {
+  if (word === word.toLowerCase()) return 'lowercase';
+  return word === word.toUpperCase() ? 'uppercase' : 'mixed';
+}
+
+/** Checks that all instructions are written in the same case. */
+export function* checkInstructionCasing({ stages }: LintFile): Iterable<LintWarning> {
+  const nodes = stages.flatMap(({ from, nodes }) => [from, ...nodes]);
+  const casings = nodes.map(({ name }) => casingOf(name));
+  const count = (wanted: Casing): number => casings.filter((casing) => casing === wanted).length;
+  const majority = count('lowercase') > count('uppercase') ? 'lowercase' : 'uppercase';
+  for (const node of nodes) {
+    if (casingOf(node.name) === majority) continue;
+    const message = `Command '${node.name}' should match the case of the command majority (${majority})`;
+    yield warn('ConsistentInstructionCasing', message, node);
+  }
+}
+
+/** Checks the keyword AS of FROM instructions, and the names of stages. */
+export function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
+  for (const { from, name } of stages) {
+    const keyword = from.args[1];
+    const expected = casingOf(from.name);
+    if (keyword !== undefined && expected !== 'mixed' && casingOf(keyword) !== expected)
+      yield warn('FromAsCasing', `'${keyword}' and '${from.name}' keywords' casing do not match`, from);
+    if (casingOf(name) !== 'lowercase')
+      yield warn('StageNameCasing', `Stage name '${name}' should be lowercase`, from);
+  }
+}
+
+/** Returns the environment variables of a base image; undefined if the image is not known. */
+export type EnvOfImage = (name: string) => readonly string[] | undefined;
+
+/** Variables that every step has. */
+const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'ALL_PROXY'];
+
+/** Warns of undefined variables. Skips stages whose base image is unknown. */
+export function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
+  const envOfStages: (readonly string[] | undefined)[] = [];
+  for (const { base, parent, triggers, nodes } of file.stages) {
+    const inherited = parent === undefined ? (base === 'scratch' ? [] : envOf(base)) : envOfStages[parent];
+    // A stage inherits both the variables and the arguments of the stage that it starts from.
+    const known = new Set([...(inherited ?? []), ...ALWAYS, ...ALWAYS.map((name) => name.toLowerCase())]);
+    for (const node of [...triggers, ...nodes]) {
+      if (inherited !== undefined && node.original.includes('$')) yield* checkNode(file, node, known);
+      for (const name of definedNames(node)) known.add(name);
+    }
+    envOfStages.push(inherited && [...known]);
+  }
+}
+
+function* checkNode(
+  { escape: escapeChar }: LintFile,
+  node: LintFile['globals'][number],
+  known: ReadonlySet<string>,
+): Iterable<LintWarning> {
+  const parsed = parsedNode(node);
+  if (!parsed) return;
+  const used = new UsedVariables([...known].map((name) => [name, name]));
+  resultOrNothing(() => expandInstruction(parsed, used, escapeChar));
+  for (const name of used.missing) {
+    if (alwaysHasDefault(node.original, name)) continue;
+    const similar = similarName(name, known);
+    const hint = similar === undefined ? '' : ` (did you mean $${similar}?)`;
+    yield warn('UndefinedVar', `Usage of undefined variable '$${name}'${hint}`, node);
+  }
 }

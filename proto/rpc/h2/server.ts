@@ -4,13 +4,12 @@ import {
   performServerHandshake,
   type ServerHttp2Stream,
 } from 'node:http2';
-import type { Duplex } from 'node:stream';
+import { Duplex } from 'node:stream';
 import type { Log } from '../../base/log.ts';
 import type { BuildInput, BuildMessage, BuildMessages } from './buildkit-codec.ts';
-import { readRequest, writeMessage } from './messages.ts';
+import { readBatches, readRequest, writeMessage } from './messages.ts';
 import { CANCELED, failureTrailers, GrpcError, toGrpcError } from './status.ts';
 import type { TakenSocket } from './taken-socket.ts';
-import { tunnelThrough } from './tunnel.ts';
 
 export interface CallContext {
   readonly metadata: IncomingHttpHeaders;
@@ -133,4 +132,33 @@ function endWith(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void
   }
   stream.once('wantTrailers', () => stream.sendTrailers(trailers));
   stream.end();
+}
+
+/**
+ * Returns a connection whose bytes travel as the messages of a gRPC call. It closes when either side ends the call, and then
+ * calls `onClose`.
+ */
+export function tunnelThrough(stream: ServerHttp2Stream, onClose: () => void): Duplex {
+  let resume = (): void => undefined;
+  const tunnel = new Duplex({
+    read: () => resume(),
+    write: (data: Buffer, _encoding, done) =>
+      void writeMessage(stream, 'Bytes', { data }).then(() => done(), done),
+    destroy: (_error, done) => {
+      resume();
+      onClose();
+      done(null);
+    },
+  });
+  const receive = async (): Promise<void> => {
+    for await (const batch of readBatches(stream.iterator({ destroyOnReturn: false }), 'Bytes')) {
+      if (tunnel.destroyed) continue;
+      const wanted = new Promise<void>((resolve) => (resume = resolve));
+      if (!tunnel.push(Buffer.concat(batch.map(({ data }) => data)))) await wanted;
+    }
+  };
+  const close = (): void => void tunnel.destroy();
+  stream.once('close', close);
+  receive().then(close, close);
+  return tunnel;
 }

@@ -1,6 +1,6 @@
 import { chmod, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { cpuMsOf, enterControlGroup } from './accounting.ts';
 import { imageRoot } from './image.ts';
 import { endProcesses, removeControlGroup } from './leftovers.ts';

@@ -2,7 +2,7 @@ import { copyFile, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 
 export const IMAGE = 'shoal-bench:1';
 /** Waits for the stop signal and ends at once; a bare `sleep` as first process would ignore the signal. */

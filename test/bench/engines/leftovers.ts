@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
-import { runIgnoringErrors } from '#deploy/local/run.ts';
+import { runIgnoringErrors } from '#deploy/local/lan.ts';
 
 const END_MS_MAX = 5_000;
 const POLL_MS = 20;

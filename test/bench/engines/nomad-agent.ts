@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import type { Programs } from '../peers/peer.ts';
 import { endProcesses, hasControlGroup, removeControlGroup, unmountBelow } from './leftovers.ts';
 import { NomadClient } from './nomad-jobs.ts';

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { namesIn } from '#test/support/processes.ts';
 
 /** Lists of processors, as taskset(1) takes them. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNamespace, removeNamespace } from '#agent/core/linux/net/netns.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { lanAddress } from '../../support/net/cluster.ts';
 import type { ChangeCost } from './change-cost.ts';
 import { GROUP, type GroupedPrograms } from './programs.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { createNamespace, removeNamespace } from '#agent/core/linux/net/netns.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { type EncryptionMode, newEncryption } from '#proto/types/encryption.ts';
 import type { TaskId } from '#proto/types/ids.ts';

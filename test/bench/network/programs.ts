@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { openSockets } from '#agent/core/linux/net/procnet.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { cpuMsOf, enterControlGroup } from '../engines/accounting.ts';
 import { removeControlGroup } from '../engines/leftovers.ts';
 import type { Programs } from '../peers/peer.ts';

@@ -1,6 +1,6 @@
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { Peer } from './peer.ts';
 
 /** Returns a peer that Debian does not have. Each package has one static program with the package's name. */

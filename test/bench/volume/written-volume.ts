@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
 import { pathsIn } from '#agent/core/linux/files/mounts.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { IMAGE } from '../engines/image.ts';
 import { Polling } from '../engines/polling.ts';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { bridgeName, portOf } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { bridgeName, portOf, runCommand } from '#deploy/local/lan.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';

@@ -1,7 +1,6 @@
 import test, { type ExecutionContext } from 'ava';
 import { daemonPid } from '#deploy/local/daemon.ts';
-import { bridgeName } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { bridgeName, runCommand } from '#deploy/local/lan.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { findLocalCluster, removeLocalCluster } from '#deploy/local/cluster.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 
 const REPO = join(import.meta.dirname, '../../..');

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { waitFor } from '../wait-for.ts';
 import { type Container, containersOf, pidOf, runProgram } from './engines/containers.ts';

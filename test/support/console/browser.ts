@@ -5,8 +5,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import type { LocalCluster } from '#deploy/local/cluster.ts';
 import { enableConsole, linkTo } from '#deploy/local/console.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { addNode, namespaceOf, removeNode } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { addNode, namespaceOf, removeNode, runCommand } from '#deploy/local/lan.ts';
 import { PATIENCE_MS } from '../wait-for.ts';
 
 interface PageOpts {

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 
 const CACHE = join(import.meta.dirname, '../../../node_modules/.cache/debian');
 const MIRROR = 'http://deb.debian.org/debian';

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import { uniqueName } from '../unique-name.ts';
 
 const PREFIX = '10.0.0';

@@ -3,8 +3,7 @@ import { join } from 'node:path';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { namespaceOf } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { namespaceOf, runCommand } from '#deploy/local/lan.ts';
 import { instanceOf } from '#deploy/node/machine.ts';
 import { namesIn } from '../processes.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { E2eCluster } from './e2e-cluster.ts';
 
 const SITE = 'http://127.0.0.1:8080';

@@ -16,8 +16,8 @@ import {
   nodeAddress,
   openLan,
   removeNode,
+  runCommand,
 } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
 import {
   endProcesses,
   processesNaming,

@@ -1,4 +1,4 @@
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 
 /** For documentation (RFC 5737, RFC 3849). */
 const ADDRESSES = ['192.0.2.1', '2001:db8::1'];

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SignJWT } from 'jose';
 import Provider, { type Configuration } from 'oidc-provider';
-import { httpsFetch } from '#manager/access/oidc/https-fetch.ts';
+import { httpsFetch } from '#manager/access/oidc/issuer.ts';
 import { httpSender } from '#proto/http/outgoing/send.ts';
 import { selfSigned } from '../e2e/https/self-signed.ts';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { serialNumber, verifyingKey } from '#manager/ca/root.ts';
 import { loadX509, signerOf } from '#manager/ca/x509.ts';
 import { newKey } from '#manager/control/certificates/pem.ts';

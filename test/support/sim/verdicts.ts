@@ -2,7 +2,7 @@
  * Histories of one service, whose versions are good, flaky or bad. Its nodes' clocks are off, and leaders change. What each
  * version does is known beforehand, and is the oracle for the exit status, the history and the targets of rollbacks.
  */
-import { rolloutView } from '#manager/api/revisions/rollout.ts';
+import { rolloutView } from '#manager/api/revisions/revisions.ts';
 import { historyOf } from '#manager/deployments/history/history.ts';
 import { rollbackTargetOf } from '#manager/deployments/history/rollback-target.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';

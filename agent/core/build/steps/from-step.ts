@@ -3,10 +3,10 @@ import type { Stage } from '#proto/dockerfile/instructions.ts';
 import { expandWord } from '#proto/dockerfile/shell-words.ts';
 import { parsePlatform } from '#proto/image/platform.ts';
 import type { ProgressSink } from '../../image/progress.ts';
+import type { BuiltStage } from '../build.ts';
 import { type Build, withInvalidArgument } from '../build.ts';
 import { contextOrImage } from '../sources.ts';
 import type { StageBuild } from '../stage-build.ts';
-import type { BuiltStage } from '../stages.ts';
 import { copyStep } from './copy-step.ts';
 
 /** What a stage starts from: an earlier stage, an image, the files of a named context, or nothing. */

@@ -7,9 +7,9 @@ import { withInvalidArgument } from '../build.ts';
 import { environmentOf } from '../changes.ts';
 import { executeWorkdir } from '../execute/copy.ts';
 import type { StageBuild } from '../stage-build.ts';
-import { withBuildkitHistory } from './buildkit-metadata.ts';
 import { copyStep } from './copy-step.ts';
-import { applyMetadata, type MetadataInstruction } from './metadata.ts';
+import type { MetadataChange } from './metadata.ts';
+import { applyMetadata, type MetadataInstruction, portsOf } from './metadata.ts';
 import { runStep } from './run-step.ts';
 import { workdirIn, workdirOf } from './workdir.ts';
 
@@ -76,5 +76,36 @@ export async function runTriggers(stage: StageBuild): Promise<void> {
       return parseInstruction(node);
     });
     await instructionStep(stage, instruction);
+  }
+}
+
+/** A metadata change. `comment` is absent if BuildKit writes no history entry for the instruction. */
+type RecordedChange = Omit<MetadataChange, 'comment'> & { readonly comment?: string };
+
+/** Returns the change with the fields and the history text that BuildKit writes for the instruction. */
+export function withBuildkitHistory(
+  instruction: MetadataInstruction,
+  change: MetadataChange,
+): RecordedChange {
+  const { config, comment } = change;
+  switch (instruction.kind) {
+    case 'cmd':
+      return { config: { ...config, run: { ...config.run, ArgsEscaped: true } }, comment };
+    case 'expose': {
+      const ports = new Set(instruction.ports.flatMap(portsOf));
+      return {
+        config,
+        comment: `EXPOSE map[${[...ports]
+          .sort()
+          .map((port) => `${port}:{}`)
+          .join(' ')}]`,
+      };
+    }
+    case 'onbuild':
+      return { config };
+    case 'label':
+      return instruction.literal ? { config } : { config, comment };
+    default:
+      return { config, comment };
   }
 }

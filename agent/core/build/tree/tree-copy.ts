@@ -1,11 +1,13 @@
-import { chmodSync, lchownSync, mkdirSync } from 'node:fs';
+import { chmodSync, lchownSync, mkdirSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { invalid } from '#proto/base/errors.ts';
+import { codeOf, invalid } from '#proto/base/errors.ts';
 import { plainPath } from '#proto/dockerfile/needed.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import { decodeFileName, nameOf, pathOf, type TarEntry } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
+import { decompressed } from '../../image/jobs/compression.ts';
 import type { JobContext, PackedTree } from '../../image/jobs/job-context.ts';
+import { isTarHeader, TarReader } from '../../image/tar/reader.ts';
 import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { contentOf } from '../../image/tree/tree-reader.ts';
 import { TreeWriter } from '../../image/tree/tree-writer.ts';
@@ -23,7 +25,6 @@ import { parseMode } from './mode.ts';
 import { buildkitOwner, type Owner, resolveOwner } from './owner.ts';
 import type { Selection } from './selection.ts';
 import { resolvedIn, sourceItem } from './source-files.ts';
-import { isArchive, unpackArchive } from './unpack.ts';
 
 export type CopySourceFile =
   | (Selection & {
@@ -214,4 +215,52 @@ function makeFolders(path: string, owner: Owner | undefined, args: CopyArgs): vo
 function nameInImage(path: string, { root }: CopyArgs): string {
   const name = relative(nameOf(root), path);
   return name === '' ? '' : `/${name}`;
+}
+
+/* The archives of ADD. Paths are in latin1 form (tar/entry.ts). */
+
+const HEADER_BYTES = 512;
+
+/** True if a file's content is a tar archive, compressed or not. */
+export async function isArchive(path: string): Promise<boolean> {
+  let head = Buffer.alloc(0);
+  try {
+    for await (const chunk of uncompressed(path)) {
+      head = Buffer.concat([head, chunk.subarray(0, HEADER_BYTES)]);
+      if (head.length >= HEADER_BYTES) break;
+    }
+  } catch (error) {
+    // If the program for a compression is missing, copying the archive as a file would give a wrong image.
+    if (codeOf(error) !== 'INVALID_ARGUMENT') throw error;
+  }
+  return isTarHeader(head.subarray(0, HEADER_BYTES));
+}
+
+/** Unpacks an archive into an existing folder. Without `owner`, files have the owners that the archive records. */
+export async function unpackArchive(
+  archive: string,
+  dest: string,
+  owner: Owner | undefined,
+  context: JobContext,
+): Promise<void> {
+  using folder = Handle.open(pathOf(dest));
+  using writer = new TreeWriter({
+    root: folder.path,
+    whiteouts: false,
+    asChroot: true,
+    ...(owner && { owner }),
+  });
+  const reader = new TarReader(writer);
+  for await (const chunk of uncompressed(archive)) {
+    context.check();
+    reader.write(chunk);
+  }
+  reader.end();
+  writer.finish();
+}
+
+/** Reads a file by a path of its descriptor, which can be an argument of `xz` even if the file's name is not UTF-8. */
+async function* uncompressed(path: string): AsyncGenerator<Buffer, void> {
+  using file = Handle.open(pathOf(path));
+  yield* decompressed(file.path.replace('self', readlinkSync('/proc/self')));
 }

@@ -1,22 +1,30 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { randomName } from '#proto/base/random-name.ts';
 import type { RunStep, StepResult, StepRunner } from '../../build/steps/step-runner.ts';
 import type { CoreModules } from '../../core-modules.ts';
 import { EventBus } from '../../events.ts';
 import { ContainerIo } from '../../execs/io.ts';
+import { accountsIn } from '../../files/accounts.ts';
 import { mappedLayers, mountOverlayAsync } from '../../linux/files/overlay.ts';
+import { pathInRoot } from '../../linux/files/root-path.ts';
 import { readExit } from '../../linux/processes/exit-watch.ts';
 import { signalProcess } from '../../linux/processes/process.ts';
 import type { UserNamespace } from '../../linux/security/user-namespace.ts';
-import { BundleWriter } from '../bundle.ts';
+import { hostsFile } from '../../networks/etc-files.ts';
+import { bindMount } from '../../oci/mounts.ts';
+import { resolveUser } from '../../oci/user.ts';
+import { BundleWriter, hostGatewaysOf } from '../bundle.ts';
 import { checkUserNamespace } from '../conflicts.ts';
 import { Container, type ContainerStorage } from '../container.ts';
+import type { ContainerConfig } from '../container-types.ts';
 import type { Creator } from '../creator.ts';
 import { setAttributes } from '../memory-files.ts';
+import type { ContainerRun } from '../record.ts';
 import { type ContainerSpec, NEW_RUN, timestamp } from '../record.ts';
 import { completedHostConfig } from '../settings.ts';
 import { Starter } from '../starter.ts';
-import { keepStep } from './kept-steps.ts';
-import { SANDBOX_HOSTNAME, SandboxBundleWriter, sandboxMountPoints } from './sandbox.ts';
 
 const SIGKILL = 9;
 /**
@@ -145,5 +153,110 @@ export class StepRuns implements StepRunner {
     return new Starter(core, {
       bundles: new (style === 'buildkit' ? SandboxBundleWriter : BundleWriter)(core),
     });
+  }
+}
+
+type Modules = Pick<CoreModules, 'clock' | 'containers' | 'log' | 'random' | 'rootfs' | 'state'>;
+
+/**
+ * Keeps the container of a build step, with the step's files, so that users can inspect it (`docker ps -a`, `docker cp`).
+ * Docker's classic builder does so after a failure unless the build has `--force-rm`, and after a success with
+ * `--rm=false`. If keeping it fails, the step still has its own result.
+ */
+export async function keepStep(
+  { spec, run }: Container,
+  { image, args, upper, copyChanges }: RunStep,
+  exitCode: number,
+  { core, creator }: { readonly core: Modules; readonly creator: Pick<Creator, 'restore'> },
+): Promise<void> {
+  if (image === undefined || (exitCode === 0 && !copyChanges)) return;
+  const { clock, containers, log, random, rootfs, state } = core;
+  const name = randomName(random, (word) => containers.hasName(word));
+  const config = { ...image.config, ...spec.config, Image: image.id, Cmd: args, Entrypoint: null };
+  const keptSpec: ContainerSpec = { ...spec, name, imageId: image.id, config };
+  const finishedAt = timestamp(clock.wallMs());
+  const ended: ContainerRun = {
+    ...NEW_RUN,
+    status: 'exited',
+    startedAt: run.startedAt,
+    finishedAt,
+    exitCode,
+  };
+  containers.reserve(name, spec.id);
+  try {
+    await rootfs.create(spec.id, [image.id]);
+    if (exitCode === 0) await copyChanges?.(rootfs.upper(spec.id));
+    else {
+      rmSync(rootfs.upper(spec.id), { recursive: true });
+      renameSync(upper, rootfs.upper(spec.id));
+    }
+    state.putContainer(keptSpec, ended);
+    await state.committed();
+    creator.restore(keptSpec, ended);
+  } catch (error) {
+    log.warn('cannot keep the container of a build step', { id: spec.id, reason: messageOf(error) });
+    containers.releaseName(name);
+    state.deleteContainer(spec.id);
+    await rootfs.remove(spec.id, [image.id]);
+  }
+}
+
+/*
+ * BuildKit runs steps in a sandbox that differs from a container: /etc/hosts and /etc/resolv.conf are read-only,
+ * /etc/hostname is a file of the image like any other, and there is no /.dockerenv.
+ */
+
+export const SANDBOX_HOSTNAME = 'buildkitsandbox';
+
+const MOUNTED_FILES = ['hosts', 'resolv.conf'];
+
+/** Creates the lowest layer of sandboxes, with the mount points that each one needs, and returns its path. */
+export function sandboxMountPoints(dataRoot: string): string {
+  const root = join(dataRoot, 'sandbox-mount-points');
+  for (const folder of ['dev', 'etc', 'proc', 'sys'])
+    mkdirSync(join(root, folder), { recursive: true, mode: 0o755 });
+  for (const file of MOUNTED_FILES) closeSync(openSync(join(root, 'etc', file), 'a', 0o644));
+  return root;
+}
+
+/** Creates the missing folders of the working directory for the step's user. No process runs in `root` yet. */
+function makeWorkdir(root: string, { WorkingDir = '/', User = '' }: ContainerConfig): void {
+  if (User === '') return;
+  const missing: string[] = [];
+  for (let path = pathInRoot(root, WorkingDir); !existsSync(path); path = dirname(path))
+    missing.unshift(path);
+  if (missing.length === 0) return;
+  const { uid, gid } = resolveUser(User, [], accountsIn(root));
+  for (const path of missing) {
+    mkdirSync(path);
+    setAttributes(path, { uid, gid, mode: 0o755 }, undefined);
+  }
+}
+
+export class SandboxBundleWriter extends BundleWriter {
+  readonly #core: CoreModules;
+
+  constructor(core: CoreModules) {
+    super(core);
+    this.#core = core;
+  }
+
+  override write(...[spec, prepared]: Parameters<BundleWriter['write']>): Promise<void> {
+    const folder = this.#core.runtime.bundle(spec.id);
+    // The daemon's user cannot create files through the mapped mount of a user namespace; crun then makes the folder.
+    if (!this.#core.userNamespace) makeWorkdir(join(folder, 'rootfs'), spec.config);
+    const readOnly = MOUNTED_FILES.map((file) =>
+      bindMount(join(folder, file), `/etc/${file}`, ['rbind', 'rprivate', 'ro']),
+    ).filter(({ destination }) => !spec.mounts.some((own) => own.destination === destination));
+    return super.write(spec, { ...prepared, mounts: [...readOnly, ...prepared.mounts] });
+  }
+
+  override writeEtcFiles(...[spec, network]: Parameters<BundleWriter['writeEtcFiles']>): void {
+    super.writeEtcFiles(spec, network);
+    const folder = this.#core.runtime.bundle(spec.id);
+    const own = `127.0.0.1\tlocalhost ${this.hostnameOf(spec)}\n::1\tlocalhost ip6-localhost ip6-loopback`;
+    const facts = { host: true, addresses: [], hostGateways: hostGatewaysOf(this.#core) };
+    writeFileSync(join(folder, 'hosts'), hostsFile(spec, facts, own));
+    rmSync(join(folder, 'hostname'), { force: true });
   }
 }

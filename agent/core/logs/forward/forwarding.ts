@@ -4,11 +4,12 @@ import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { LogRecord } from '../../engine.ts';
 import { maybeReadText } from '../../linux/files/maybe-read.ts';
+import type { ParsedRecord } from '../format.ts';
 import { followLog } from '../reader.ts';
 import { addressText, connectToLog, type LogConnection } from './connection.ts';
-import type { LogTarget } from './messages.ts';
-import { LOG_START, type LogMark, unsentLines } from './unsent-lines.ts';
+import type { Line, LogTarget } from './messages.ts';
 
 const CONNECT_MS_MAX = 10_000;
 const RETRY = { firstMs: 200, maxMs: 15_000 };
@@ -167,4 +168,52 @@ function unfinishedPath(path: string): string {
 function readMark(path: string): LogMark {
   const [, at, count] = /^(\S+Z) (\d+)\n$/.exec(maybeReadText(path) ?? '') ?? [];
   return at === undefined ? LOG_START : { at, count: Number(count) };
+}
+
+/** A position in a log: after the first `count` records with the time `at`. Times stay valid when files are rotated. */
+export interface LogMark {
+  readonly at: string;
+  readonly count: number;
+}
+
+export const LOG_START: LogMark = { at: '', count: 0 };
+/** Docker sends longer lines in parts of this size, too. */
+const LINE_BYTES_MAX = 16 * 1024;
+
+/** A line to send. `mark` is the position after it; absent while the other stream is in the middle of a line. */
+export interface UnsentLine {
+  readonly line: Line;
+  readonly mark: LogMark | undefined;
+}
+
+/** Yields the lines of the records after a mark. Joins the parts in which conmon has written a line. */
+export async function* unsentLines(
+  records: AsyncIterable<ParsedRecord>,
+  sent: LogMark,
+): AsyncGenerator<UnsentLine> {
+  const begun = new Map<LogRecord['stream'], Line>();
+  let mark = LOG_START;
+  let isPast = false;
+  for await (const record of records) {
+    mark = { at: record.at, count: record.at === mark.at ? mark.count + 1 : 1 };
+    // Once past the mark, times are not compared any more: the clock may have been set back.
+    const isSent: boolean =
+      !isPast && (mark.at < sent.at || (mark.at === sent.at && mark.count <= sent.count));
+    isPast = !isSent || (mark.at === sent.at && mark.count === sent.count);
+    if (isSent) continue;
+    const line = continued(begun.get(record.stream), record);
+    begun.delete(record.stream);
+    if (line.isPartial && line.data.length < LINE_BYTES_MAX) begun.set(record.stream, line);
+    else yield { line, mark: begun.size === 0 ? mark : undefined };
+  }
+  for (const [stream, line] of begun) {
+    begun.delete(stream);
+    yield { line: { ...line, isPartial: false }, mark: begun.size === 0 ? mark : undefined };
+  }
+}
+
+function continued(begun: Line | undefined, { stream, at, data, full }: ParsedRecord): Line {
+  const text = full ? data.subarray(0, -1) : data;
+  if (begun === undefined) return { stream, at, data: text, isPartial: !full };
+  return { ...begun, data: Buffer.concat([begun.data, text]), isPartial: !full };
 }

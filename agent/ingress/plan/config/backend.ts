@@ -3,12 +3,11 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { ANSWER_RULES, attemptRules, CUT_RULES } from './attempts.ts';
-import { COMPRESSION_RULES } from './compression.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
 import { routeRules, USER_LIST } from './route-rules.ts';
 import { BACKUP_SERVER, backupLines, firstPassLines } from './second-pass.ts';
 import { streamRules, streamTimeoutMs } from './streams.ts';
-import { found, type Lines, quoted, section, subnetAcl } from './syntax.ts';
+import { found, type Lines, noteRule, quoted, section, subnetAcl } from './syntax.ts';
 
 /* The section of a route's backend. It names no host and no task, so routes with equal options have equal templates. */
 
@@ -86,3 +85,48 @@ function stickyRules({ stickyCookie, path, https }: HttpRoute): Lines {
     `http-response add-header set-cookie ${cookie} if ${found('srv_name')} ${isOtherTask}`,
   ];
 }
+
+/** Streams such as `text/event-stream` are left out, since some clients wait for the end of a compressed body. */
+const COMPRESSED_TYPES = [
+  ...['html', 'plain', 'css', 'javascript', 'xml', 'csv', 'markdown'].map((type) => `text/${type}`),
+  ...[
+    'json',
+    'javascript',
+    'xml',
+    'wasm',
+    'xhtml+xml',
+    'rss+xml',
+    'atom+xml',
+    'ld+json',
+    'manifest+json',
+  ].map((type) => `application/${type}`),
+  'image/svg+xml',
+];
+
+const MAY_BE_STREAM = [
+  `{ res.fhdr(content-type) -i -m beg ${COMPRESSED_TYPES.join(' ')} }`,
+  `!${found('res.fhdr(content-length)')}`,
+  `!${found('var(txn.has_body)')}`,
+].join(' ');
+/** WAIT_END holds once the answer has ended or fills the buffer. */
+const LOOK_AT_BODY = noteRule('txn.has_body', 'WAIT_END');
+
+/**
+ * Before version 2.9, HAProxy keeps the last bytes of each part until the next one comes. So it must not compress an answer
+ * that is sent slowly.
+ */
+const SLOW_ANSWER_RULES: Lines = [
+  '.if !version_atleast(2.9)',
+  LOOK_AT_BODY,
+  `tcp-response content lua.await_body if ${MAY_BE_STREAM}`,
+  LOOK_AT_BODY,
+  `tcp-response content lua.keep_uncompressed if ${MAY_BE_STREAM}`,
+  '.endif',
+];
+
+export const COMPRESSION_RULES: Lines = [
+  ...SLOW_ANSWER_RULES,
+  'filter compression',
+  'compression algo gzip',
+  `compression type ${COMPRESSED_TYPES.join(' ')}`,
+];

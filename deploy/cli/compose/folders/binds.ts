@@ -1,10 +1,9 @@
 import { realpathSync } from 'node:fs';
-import { join, relative, resolve } from 'node:path';
+import { isAbsolute, join, relative, resolve } from 'node:path';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { ComposeMount } from '../model.ts';
 import { type Project, type ServiceContext, serviceNameOf } from '../project.ts';
-import { isWithin } from './layout.ts';
 import { PATH_KINDS, type PathKind } from './places.ts';
 
 /* Tells the binds of the project's files from those of a node's. */
@@ -84,4 +83,32 @@ export function checkExtensions({ refuse }: ServiceContext, mount: ComposeMount,
       'volumes.x-shoal-labels',
       `${mount.target} is not a folder of the project that becomes a volume: remove the labels`,
     );
+}
+
+/* Decides which paths of a project are volumes. Paths are absolute. */
+
+export function isWithin(path: string, folder: string): boolean {
+  const inside = relative(folder, path);
+  return inside !== '..' && !inside.startsWith('../') && !isAbsolute(inside);
+}
+
+/**
+ * Returns the paths that have a volume of their own. A volume that exists keeps its path whatever the file mounts around
+ * it or in it, so that no change of the file hides its data.
+ */
+export function volumeRootsOf(kept: readonly string[], existing: readonly string[]): string[] {
+  const isOutermost = (path: string): boolean =>
+    !kept.some((other) => other !== path && isWithin(path, other));
+  const owners = kept.flatMap((path) => rootOf(path, existing) ?? (isOutermost(path) ? path : []));
+  const inner = existing.filter((root) => kept.some((path) => isWithin(root, path)));
+  return [...new Set([...owners, ...inner])].sort();
+}
+
+/** Returns the innermost root that is, or contains, the path. */
+export function rootOf(path: string, roots: readonly string[]): string | undefined {
+  return roots.filter((root) => isWithin(path, root)).sort((a, b) => b.length - a.length)[0];
+}
+
+export function rootsBelow(path: string, roots: readonly string[]): string[] {
+  return roots.filter((root) => root !== path && isWithin(root, path));
 }

@@ -1,7 +1,10 @@
+import { execFile } from 'node:child_process';
+import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { promisify } from 'node:util';
+import { ShoalError } from '#proto/base/errors.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
 import { type Entry, isAtOrBelow, isOfDatabase, type Listing, list } from './entries.ts';
-import { ignoredIn, isIgnored } from './git-ignored.ts';
 import type { PathKind } from './places.ts';
 
 export interface SplitOpts {
@@ -41,4 +44,47 @@ async function ignoredNames({ stats }: Entry, { directory, root }: SplitOpts): P
   }
   if (await isIgnored(root)) return new Set(['']);
   return new Set([...(await ignoredIn(root))].map((path) => path && `/${path}`));
+}
+
+const GIT_MS_MAX = 60_000;
+const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Whether Git ignores the folder itself, and tracks nothing in it. False without Git or a repository. */
+export async function isIgnored(folder: string): Promise<boolean> {
+  // For `.`, Git would also apply the pattern `folder/*`.
+  return (await git(folder, ['check-ignore', `../${basename(realpathSync(folder))}`])) !== undefined;
+}
+
+/** Returns the paths below a folder that Git ignores, in latin1 form. A folder stands for all in it. */
+export async function ignoredIn(folder: string): Promise<Set<string>> {
+  const [prefix = '', status = ''] = await Promise.all([
+    git(folder, ['rev-parse', '--show-prefix']),
+    git(folder, [
+      'status',
+      '--porcelain',
+      '-z',
+      '--no-renames',
+      '--ignored=matching',
+      '--untracked-files=all',
+      '.',
+    ]),
+  ]);
+  // The paths start at the top of the repository.
+  const start = `!! ${prefix.replace(/\n$/, '')}`;
+  const lines = status.split('\0').filter((line) => line.startsWith(start));
+  return new Set(lines.map((line) => line.slice(start.length).replace(/\/$/, '')));
+}
+
+/** Returns undefined if Git is missing or says no. */
+async function git(cwd: string, args: readonly string[]): Promise<string | undefined> {
+  const opts = { cwd, timeout: GIT_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX, encoding: 'latin1' } as const;
+  try {
+    return (await promisify(execFile)('git', ['--no-optional-locks', ...args], opts)).stdout;
+  } catch (error) {
+    const { killed, code } = error as { killed?: boolean; code?: unknown };
+    if (!killed && code !== 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') return undefined;
+    throw new ShoalError('RESOURCE_EXHAUSTED', 'has more files than Git can list in a minute', {
+      cause: error,
+    });
+  }
 }

@@ -1,9 +1,11 @@
+import { readFileSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { unsetVariableText } from '#proto/text/deployment-problems.ts';
+import type { LoadOpts } from '../compose-files.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
 import { type Findings, withoutDots } from '../project.ts';
-import type { Assignment } from './files.ts';
 
 /* Decides what becomes of the variables that Compose has replaced by empty text. */
 
@@ -162,4 +164,48 @@ function messageWithoutPlace(name: string): string {
   const wayOut = 'In .env or an env_file, put a value that contains the character $ in single quotes';
   if (isUsualName(name)) return `${unsetVariableText(name)}. ${wayOut}`;
   return `a variable that begins with $${name.charAt(0)} is not set; \`docker compose config --quiet\` shows its name. ${wayOut}`;
+}
+
+/** A line of .env or of an `env_file` whose value Compose interpolates. */
+export interface Assignment {
+  readonly name: string;
+  readonly text: string;
+  /** The service of the `env_file`; absent for .env. */
+  readonly service?: string;
+}
+
+const ASSIGNMENT = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?![ \t'])(.*)$/gm;
+
+/**
+ * Returns the assignments in a project's files of variables, because Compose does not say where it has met an unset variable.
+ * `written` is the model before the interpolation.
+ */
+export function readAssignments(opts: LoadOpts, directory: string, written: unknown): Assignment[] {
+  const given = (opts.envFiles ?? []).map((file) => resolve(opts.cwd, file));
+  const services = isJsonObject(written) && isJsonObject(written['services']) ? written['services'] : {};
+  return [
+    ...(given.length > 0 ? given : [join(directory, '.env')]).flatMap(assignmentsIn),
+    ...Object.entries(services).flatMap(([service, keys]) =>
+      envFilesOf(keys)
+        .flatMap((file) => assignmentsIn(resolve(directory, file)))
+        .map((assignment) => ({ ...assignment, service })),
+    ),
+  ];
+}
+
+function envFilesOf(service: unknown): string[] {
+  return [isJsonObject(service) ? service['env_file'] : []]
+    .flat()
+    .map((item: unknown) => (isJsonObject(item) ? item['path'] : item))
+    .filter((path) => typeof path === 'string');
+}
+
+/** A file that cannot be read has none: it is optional, or Compose has reported it. */
+function assignmentsIn(path: string): Assignment[] {
+  try {
+    const lines = statSync(path).isFile() ? readFileSync(path, 'utf8').matchAll(ASSIGNMENT) : [];
+    return [...lines].map(([, name = '', text = '']) => ({ name, text }));
+  } catch {
+    return [];
+  }
 }

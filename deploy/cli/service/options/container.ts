@@ -1,5 +1,4 @@
-import { parseBytes, parseVariable } from '../../option-values.ts';
-import { CAPABILITIES } from './capabilities.ts';
+import { parseBytes, parseVariable, parseWhole } from '../../option-values.ts';
 import {
   CONTAINER,
   collection,
@@ -11,14 +10,101 @@ import {
   list,
   map,
   sorted,
+  valueAt,
+  withValue,
 } from './edits.ts';
 import { type Flag, flag, switchFlag } from './flags.ts';
-import { HEALTH } from './health.ts';
 import { mountOf } from './mount.ts';
 import { references } from './references.ts';
 import * as values from './values.ts';
+import { parseNanoseconds } from './values.ts';
 
 /* The options that change `TaskTemplate.ContainerSpec`. */
+
+const [ADDED, DROPPED] = [`${CONTAINER}.CapabilityAdd`, `${CONTAINER}.CapabilityDrop`];
+const ALL = 'ALL';
+/** Empties the list of its option. */
+const RESET = 'RESET';
+
+const add = flag(
+  '--cap-add <capability>',
+  'add a capability, or stop dropping it; also ALL or RESET',
+  normalized,
+);
+const drop = flag(
+  '--cap-drop <capability>',
+  'drop a capability, or stop adding it; also ALL or RESET',
+  normalized,
+);
+
+/** As in docker's client, an option first undoes the opposite one of an earlier command, and adding wins over dropping. */
+export const CAPABILITIES: Edit = {
+  flags: [add, drop],
+  apply(spec, { given }) {
+    const [adding, dropping] = [new Set(given.all(add)), new Set(given.all(drop))];
+    const added = adding.delete(RESET) ? new Set<string>() : capabilitiesAt(spec, ADDED);
+    const dropped = dropping.delete(RESET) ? new Set<string>() : capabilitiesAt(spec, DROPPED);
+    for (const name of dropping.difference(adding)) if (!added.delete(name)) dropped.add(name);
+    for (const name of adding) if (!dropped.delete(name)) added.add(name);
+    return withValue(withValue(spec, ADDED, listOf(added)), DROPPED, listOf(dropped));
+  },
+};
+
+function normalized(text: string): string {
+  const name = text.trim().toUpperCase();
+  return name === ALL || name === RESET || name.startsWith('CAP_') ? name : `CAP_${name}`;
+}
+
+function capabilitiesAt(spec: Json, path: string): Set<string> {
+  return new Set(itemsOf<string>(valueAt(spec, path)).map(normalized));
+}
+
+function listOf(names: ReadonlySet<string>): string[] {
+  return names.has(ALL) ? [ALL] : [...names].sort();
+}
+
+const PATH = `${CONTAINER}.Healthcheck`;
+const NONE = 'NONE';
+
+const FIELDS: Readonly<Record<string, Flag<unknown>>> = {
+  Test: flag('--health-cmd <command>', "shell command that checks a task; empty for the image's", (text) =>
+    text === '' ? [] : ['CMD-SHELL', text],
+  ),
+  Interval: flag('--health-interval <duration>', 'time between checks', parseNanoseconds),
+  Timeout: flag('--health-timeout <duration>', 'time limit of a check', parseNanoseconds),
+  Retries: flag('--health-retries <count>', 'failed checks in a row that make a task unhealthy', parseWhole),
+  StartPeriod: flag(
+    '--health-start-period <duration>',
+    'time in which failed checks do not count',
+    parseNanoseconds,
+  ),
+  StartInterval: flag(
+    '--health-start-interval <duration>',
+    'time between checks in that period',
+    parseNanoseconds,
+  ),
+};
+
+const disable = switchFlag('--no-healthcheck', "run no health check, not even the image's");
+
+/** The options for the health check. Each of them but `--no-healthcheck` enables a check that was disabled. */
+export const HEALTH: Edit = {
+  flags: [...Object.values(FIELDS), disable],
+  apply(spec, { given }) {
+    const changes = Object.entries(FIELDS).flatMap(([key, each]) =>
+      given.all(each).map((value) => [key, value] as const),
+    );
+    if (given.last(disable) && changes.length > 0)
+      throw new Error('--no-healthcheck conflicts with --health-* options');
+    if (given.last(disable)) return withValue(spec, PATH, { Test: [NONE] });
+    const enabled = valueAt(spec, `${PATH}.Test.0`) === NONE ? { Test: [] } : {};
+    return withValue(spec, PATH, {
+      ...(valueAt(spec, PATH) as Json | undefined),
+      ...enabled,
+      ...Object.fromEntries(changes),
+    });
+  },
+};
 
 function own(key: string, of: Flag<unknown>): Edit {
   return field(`${CONTAINER}.${key}`, of);

@@ -1,25 +1,39 @@
 import { type ComponentType, h } from 'preact';
-import type { ServiceJson } from '#proto/api/docker.ts';
+import { useEffect, useState } from 'preact/hooks';
+import type { EventJson, ServiceJson } from '#proto/api/docker.ts';
 import type { ServiceStatusView } from '#proto/api/observing.ts';
+import { useParameter } from '../../client/address.ts';
+import { asApiError, jsonLines } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
-import { counted } from '../../model/format.ts';
+import { counted, durationText } from '../../model/format.ts';
+import { unixSeconds } from '../../model/logs.ts';
+import { marksOf } from '../../model/service/charts.ts';
+import type { RevisionRow } from '../../model/service/revisions.ts';
+import { outcomeState, revisionRows } from '../../model/service/revisions.ts';
+import type { Run } from '../../model/service/runs.ts';
+import { runRange, runState, runsOf } from '../../model/service/runs.ts';
 import { imageText, isJob } from '../../model/service/summary.ts';
 import { serviceState } from '../../model/tones.ts';
+import { ActionButton } from '../../parts/action.ts';
 import { Badge } from '../../parts/badge.ts';
+import { Card } from '../../parts/card.ts';
+import { Differences } from '../../parts/differences.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Page, Tabs, type ViewProps } from '../../parts/page.ts';
-import { loaded, Notice, Skeleton } from '../../parts/states.ts';
+import { Empty, loaded, Notice, Skeleton } from '../../parts/states.ts';
+import type { Column } from '../../parts/table.ts';
+import { Table } from '../../parts/table.ts';
+import { Time } from '../../parts/time.ts';
 import { LogViewer } from '../logs/viewer.ts';
-import { ServiceActions } from './actions.ts';
-import { ChartsTab } from './charts.ts';
+import { restore, ServiceActions } from './actions.ts';
 import type { ServiceProps } from './context.ts';
+import { useTaskList } from './context.ts';
+import { DEFAULT_RANGE, LoadCharts } from './load-charts.ts';
 import { OverviewTab } from './overview.ts';
 import { RequestsTab } from './requests.ts';
-import { RevisionsTab } from './revisions.ts';
-import { RunsTab } from './runs.ts';
 import { TerminalTab } from './terminal.ts';
 
 interface Tab {
@@ -86,5 +100,132 @@ function Removed({ name, query }: ViewProps): Content {
     ),
     h(Tabs, { tabs, current }),
     current === 'logs' ? h(LogViewer, { names: [name] }) : h(ChartsTab, { name }),
+  );
+}
+
+/** `error` tells why newer events are missing. */
+interface TaskEvents {
+  readonly events: readonly EventJson[];
+  readonly error?: string;
+}
+
+/** More marks than this would only fill the chart. The line of restarts counts all. */
+const EVENTS_MAX = 200;
+
+/** The load of a service, also of a removed one, with its deployments and crashes. */
+export function ChartsTab({ name }: { readonly name: string }): Content {
+  const [since] = useParameter('since', DEFAULT_RANGE);
+  const revisions = useApi('GET /shoal/services/{id}/revisions', { id: name, on: ['service'] });
+  const { events, error } = useFailures(name, since);
+  const legend = html`
+    <span class="service-mark tone-neutral">Deployment</span>
+    <span class="service-mark tone-error">Failed task${error !== undefined && ` (incomplete: ${error})`}</span>`;
+  return h(LoadCharts, {
+    kind: 'service',
+    id: name,
+    marks: marksOf(revisions.data ?? [], events),
+    legend,
+  });
+}
+
+function useFailures(name: string, since: string): TaskEvents {
+  const [state, setState] = useState<TaskEvents>({ events: [] });
+  useEffect(() => {
+    const ended = new AbortController();
+    const filters = { type: ['task'], service: [name], event: ['fail', 'reject'] };
+    const query = { since: unixSeconds(since, Date.now()), filters };
+    const follow = async (): Promise<void> => {
+      for await (const more of jsonLines('GET /events', { query, signal: ended.signal }))
+        setState(({ events }) => ({ events: [...events, ...more].slice(-EVENTS_MAX) }));
+    };
+    setState({ events: [] });
+    follow().catch((error: unknown) => {
+      if (!ended.signal.aborted) setState((old) => ({ ...old, error: asApiError(error).message }));
+    });
+    return () => ended.abort();
+  }, [name, since]);
+  return state;
+}
+
+/** The specs that the service has had, each with what it has changed. */
+export function RevisionsTab(props: ServiceProps): Content {
+  const result = useApi('GET /shoal/services/{id}/revisions', { id: props.service.ID, on: ['service'] });
+  return loaded(result, (revisions) => revisionRows(revisions).map((row) => revisionCard(row, props)));
+}
+
+function revisionCard(row: RevisionRow, { service, project }: ServiceProps): Content {
+  const { Revision, Author, CreatedAt, Outcome, Cause, isCurrent, changes } = row;
+  const outcome = outcomeState(row);
+  const note = html`${h(Time, { at: CreatedAt })}${Author !== undefined && ` by ${Author}`}`;
+  const actions = html`
+    ${outcome && h(Badge, outcome)}
+    ${
+      isCurrent
+        ? html`<span class="tag">current</span>`
+        : h(ActionButton<object>, {
+            label: 'Restore',
+            icon: 'undo',
+            right: 'deploy',
+            project,
+            action: () => restore(service, row),
+          })
+    }`;
+  const oldest = Revision === 1 ? 'The service was created.' : 'Older revisions are not kept.';
+  return h(
+    Card,
+    { key: Revision, title: `Revision ${Revision}`, note, actions },
+    (Cause || !outcome) && (Outcome ?? Cause) && html`<p>${Outcome ?? Cause?.Message}</p>`,
+    changes?.length
+      ? h(Differences, { changes })
+      : html`<p class="muted">${changes ? 'No setting has changed.' : oldest}</p>`,
+  );
+}
+
+const COLUMNS: readonly Column<Run>[] = [
+  { heading: 'Started', cell: ({ Started }) => h(Time, { at: Started }) },
+  { heading: 'Result', cell: (run) => html`${h(Badge, runState(run))} ${run.Error}` },
+  {
+    ...{ heading: 'Duration', kind: 'number' },
+    cell: ({ Started, Ended }) => {
+      const ms = Date.parse(Ended ?? '') - Date.parse(Started);
+      return Number.isNaN(ms) ? '–' : ms < 1_000 ? 'under 1 s' : durationText(ms);
+    },
+  },
+];
+
+export function RunsTab(props: ServiceProps): Content {
+  return h(props.service.Spec.Labels?.['shoal.schedule'] === undefined ? RunsOfTasks : ScheduledRuns, props);
+}
+
+function ScheduledRuns(props: ServiceProps): Content {
+  const result = useApi('GET /shoal/services/{id}/schedule', {
+    id: props.service.ID,
+    on: ['service', 'task'],
+  });
+  return loaded(result, ({ Schedule, TimeZone, Suspended, Next, Runs }) => {
+    const next = Suspended ? 'suspended' : html`next ${h(Time, { at: Next })}`;
+    return runsCard(Runs, html`<code>${Schedule}</code> (${TimeZone}) · ${next}`, props);
+  });
+}
+
+function RunsOfTasks(props: ServiceProps): Content {
+  const isGlobal = props.service.Spec.Mode.GlobalJob !== undefined;
+  return loaded(useTaskList(props.service), (tasks) =>
+    runsCard(runsOf(tasks, isGlobal), 'Every update runs this job again', props),
+  );
+}
+
+function runsCard(rows: readonly Run[], note: Content, { service, project }: ServiceProps): Content {
+  const logs: Column<Run> = {
+    ...{ heading: 'Links', kind: 'actions' },
+    cell: (run) =>
+      html`<a class="button quiet" href=${objectHref('service', service.Spec.Name, { tab: 'logs', ...runRange(run) })}>Logs</a>`,
+  };
+  const columns = may('logs', project) ? [...COLUMNS, logs] : COLUMNS;
+  const empty = h(Empty, { icon: 'clock', title: 'It has not run yet' });
+  return h(
+    Card,
+    { title: 'Runs', note, isFlush: true },
+    h(Table<Run>, { label: 'Runs', columns, rows, keyOf: ({ Started }) => Started, empty }),
   );
 }

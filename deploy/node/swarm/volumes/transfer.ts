@@ -1,8 +1,8 @@
 import { statfs } from 'node:fs/promises';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { StepRunner } from '#agent/volumes/step-runner.ts';
-import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
 import type { TransferModules, TransferOpts } from '#agent/volumes/transfer/modules.ts';
+import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
 import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
 import { transferService } from '#agent/volumes/transfer/service.ts';
 import { findProgram } from '#proto/base/find-program.ts';

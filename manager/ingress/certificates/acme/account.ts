@@ -4,8 +4,7 @@ import { Mutex } from '#proto/base/mutex.ts';
 import type { AcmeAccount, CertificateIssuer } from '#proto/types/ingress/certificate.ts';
 import { newKey } from '../../../control/certificates/pem.ts';
 import { changeAcmeIssuer, ensureIssuer } from '../rows.ts';
-import { AcmeClient } from './client.ts';
-import { externalAccountIn, rootsIn } from './credentials.ts';
+import { AcmeClient, externalAccountIn, rootsIn } from './client.ts';
 import { AcmeError, throwAsGeneral } from './errors.ts';
 import type { AcmeJob } from './job.ts';
 

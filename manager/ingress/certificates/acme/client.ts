@@ -1,10 +1,12 @@
 import { X509Certificate } from 'node:crypto';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
 import type { OutgoingError } from '#proto/http/outgoing/send.ts';
 import type { AcmeAccount } from '#proto/types/ingress/certificate.ts';
+import type { SecretOrConfig } from '#proto/types/objects.ts';
 import { loadX509 } from '../../../ca/x509.ts';
+import { certificatesIn, textOf } from '../../../control/certificates/pem.ts';
 import type { Advice } from '../../../orchestrator/certificates/renewal.ts';
-import type { ExternalAccount } from './credentials.ts';
 import { AcmeError, isRefusal, throwAsGeneral } from './errors.ts';
 import type { AcmeJob } from './job.ts';
 import * as replies from './replies.ts';
@@ -217,4 +219,32 @@ async function certificateIdOf(chain: string): Promise<string | undefined> {
   // In DER, a positive number whose first bit is set begins with a zero byte.
   const serial = /^[89A-F]/i.test(serialNumber) ? `00${serialNumber}` : serialNumber;
   return [keyId, serial].map((hex) => Buffer.from(hex, 'hex').toString('base64url')).join('.');
+}
+
+/* Reads the config and the secret that the swarm's labels `shoal.acme.root` and `shoal.acme.eab` name. */
+
+/** The credentials of an account that the user has with the authority (RFC 8555, section 7.3.4). */
+export interface ExternalAccount {
+  readonly kid: string;
+  /** In base64url. */
+  readonly hmacKey: string;
+}
+
+/** Returns the certificates in a config, in PEM. Throws INVALID_ARGUMENT if it has none. */
+export function rootsIn({ spec }: SecretOrConfig): string[] {
+  try {
+    return certificatesIn(textOf(spec.data)).map((certificate) => certificate.toString());
+  } catch (error) {
+    throw invalid(`config ${spec.name} of the label shoal.acme.root cannot be used: ${messageOf(error)}`);
+  }
+}
+
+/** Reads KEY_ID:HMAC_KEY, or the two on lines of their own. Throws INVALID_ARGUMENT without quoting the secret. */
+export function externalAccountIn({ spec }: SecretOrConfig): ExternalAccount {
+  const [, kid, hmacKey] =
+    /^([!-~]{1,256})[:\s]\s*([\w+/-]{16,512}={0,2})$/.exec(textOf(spec.data).trim()) ?? [];
+  if (kid !== undefined && hmacKey !== undefined) return { kid: kid.replace(/:$/, ''), hmacKey };
+  throw invalid(
+    `secret ${spec.name} of the label shoal.acme.eab cannot be used: expected KEY_ID:HMAC_KEY, with the key in base64url`,
+  );
 }

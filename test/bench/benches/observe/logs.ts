@@ -8,7 +8,7 @@ import { databaseFiles } from '#agent/core/logs/kept/block-store.ts';
 import { LogQueue } from '#agent/core/logs/kept/queue.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { daemonPid, type LocalNode } from '#deploy/local/daemon.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
 import { waitFor } from '#test/support/wait-for.ts';

@@ -8,7 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import type { OciConfig } from '#agent/core/oci/types.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';

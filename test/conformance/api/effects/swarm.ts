@@ -1,4 +1,4 @@
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { checkFilters, type Effect, effect } from './effect.ts';
 import type { EffectLab } from './lab.ts';

@@ -18,7 +18,7 @@ import { infoNumber } from '#agent/ingress/command-socket.ts';
 import { IngressFolder } from '#agent/ingress/folder.ts';
 import { LOG_SOCKET, SOCKET_FOLDER } from '#agent/ingress/plan/plan-files.ts';
 import { drainHaproxy, removeIngress } from '#agent/ingress/remove.ts';
-import { LineSocket } from '#agent/ingress/requests/line-socket.ts';
+import { LineSocket } from '#agent/ingress/requests/request-log.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { ProcessLab, REJECTED, selfSigned } from '#test/support/ingress/process-lab.ts';

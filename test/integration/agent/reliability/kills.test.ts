@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { SmallRegistry } from '#test/support/servers/small-registry.ts';

@@ -6,7 +6,7 @@ import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
 import { rootOf, signalPid } from '#agent/core/linux/processes/process.ts';
 import { mount, setXattr } from '#agent/core/linux/sys.ts';
 import { BASE, TOP } from '#agent/volumes/transfer/helper/protocol.ts';
-import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
+import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { runningProcesses } from '#test/support/processes.ts';

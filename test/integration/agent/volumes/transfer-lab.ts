@@ -3,8 +3,8 @@ import { lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync, statfsSy
 import { join } from 'node:path';
 import { getXattr, listXattrs } from '#agent/core/linux/sys.ts';
 import type { StepJob } from '#agent/volumes/step-runner.ts';
-import { TransferHelpers } from '#agent/volumes/transfer/helpers.ts';
 import type { TransferModules } from '#agent/volumes/transfer/modules.ts';
+import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
 import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
 import { transferService } from '#agent/volumes/transfer/service.ts';
 import { systemClock } from '#proto/base/clock.ts';

@@ -1,8 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { bridgeName } from '#deploy/local/lan.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { bridgeName, runCommand } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { runCommand, runIgnoringErrors } from '#deploy/local/run.ts';
+import { runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';

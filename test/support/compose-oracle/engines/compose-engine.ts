@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { EngineClient } from '#deploy/cli/engine-client.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { DockerEngine } from '../../../bench/engines/docker-engine.ts';
 import { API_VERSION } from '../../../bench/engines/engine.ts';
 import { DOCKERD } from '../../../bench/peers/dockerd.ts';

@@ -1,5 +1,5 @@
 import { readFileSync, statSync } from 'node:fs';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { Machine } from './engine.ts';
 
 export interface Container {

@@ -1,5 +1,5 @@
 import type { EngineClient } from '#deploy/cli/engine-client.ts';
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import type { Witness } from './witness.ts';
 
 export interface Machine {

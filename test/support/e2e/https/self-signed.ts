@@ -1,4 +1,4 @@
-import { runCommand } from '#deploy/local/run.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 
 /** Paths of a certificate and its key, both in PEM. */
 export interface CertificateFiles {

@@ -1,5 +1,5 @@
-import { renew } from '#manager/ca/renew.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
+import { renew } from '#manager/ca/service.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
 import { MembershipService } from '#manager/consensus/peers/membership-service.ts';
 import { Nodes } from '#manager/control/nodes.ts';

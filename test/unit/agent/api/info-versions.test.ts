@@ -1,5 +1,5 @@
 import test from 'ava';
-import { infoOfVersion } from '#agent/api/info-versions.ts';
+import { infoOfVersion } from '#agent/api/system.ts';
 
 const info = {
   ID: 'i',

@@ -1,9 +1,8 @@
 import test from 'ava';
-import { statusText } from '#agent/api/containers/container-list.ts';
+import { humanDuration, statusText } from '#agent/api/containers/container-list.ts';
 import { unixTimeNs } from '#agent/api/containers/container-streams.ts';
-import { DetachScanner, parseDetachKeys } from '#agent/api/containers/detach-keys.ts';
-import { humanDuration } from '#agent/api/containers/duration.ts';
 import { streamFrame, streamMediaType } from '#agent/api/containers/frames.ts';
+import { DetachScanner, parseDetachKeys } from '#agent/api/containers/pump.ts';
 import type { Container } from '#agent/core/containers/container.ts';
 import { type ContainerRun, NEW_RUN } from '#agent/core/containers/record.ts';
 

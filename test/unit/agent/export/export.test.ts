@@ -1,11 +1,9 @@
 import test from 'ava';
 import type { LogQuery } from '#agent/core/logs/kept/search/search.ts';
 import type { Answer } from '#agent/export/collector.ts';
-import { LogPosition } from '#agent/export/log-position.ts';
-import { LogExport } from '#agent/export/logs.ts';
-import { metricBatches } from '#agent/export/metric-batches.ts';
+import { LogExport, LogPosition } from '#agent/export/logs.ts';
 import { parseMetrics } from '#agent/export/metric-text.ts';
-import { exportMetrics } from '#agent/export/metrics.ts';
+import { exportMetrics, metricBatches } from '#agent/export/metrics.ts';
 import { openMetrics } from '#deploy/node/metrics.ts';
 import { Conditions } from '#proto/base/conditions.ts';
 import { nullLog } from '#proto/base/log.ts';

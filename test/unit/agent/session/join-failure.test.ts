@@ -1,5 +1,5 @@
 import test from 'ava';
-import { joinFailure } from '#agent/session/join-failure.ts';
+import { joinFailure } from '#agent/session/join.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 
 const CALL = '/shoal.v1.Ca/GetRootCa at 10.0.0.1:2377: ';

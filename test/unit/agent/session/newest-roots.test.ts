@@ -1,5 +1,5 @@
 import test from 'ava';
-import { NewestRoots } from '#agent/session/newest-roots.ts';
+import { NewestRoots } from '#agent/session/open.ts';
 
 const ISSUED = { certificate: 'certificate', key: 'key', roots: 'old' };
 

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import test from 'ava';
 import { streamFrame } from '#agent/api/containers/frames.ts';
-import { framesOf } from '#deploy/cli/run/frames.ts';
+import { framesOf } from '#deploy/cli/run/copy-output.ts';
 import fc from '#test/support/fast-check.ts';
 
 const anyFrames = fc.array(fc.tuple(fc.constantFrom('stdout' as const, 'stderr' as const), fc.uint8Array()));

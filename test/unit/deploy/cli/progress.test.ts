@@ -1,6 +1,6 @@
 import test from 'ava';
 import { followProgress, followVolumeStart } from '#deploy/cli/progress/service.ts';
-import { rolloutView } from '#manager/api/revisions/rollout.ts';
+import { rolloutView } from '#manager/api/revisions/revisions.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { deployed, JOB, SimulatedStack, spec } from '../../manager/deployments/plan/simulated-stack.ts';

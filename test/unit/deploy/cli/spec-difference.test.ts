@@ -1,6 +1,5 @@
 import test from 'ava';
-import { historyRows } from '#deploy/cli/revisions/service-revisions.ts';
-import { differenceLines, differenceSummary } from '#deploy/cli/revisions/spec-difference.ts';
+import { differenceLines, differenceSummary, historyRows } from '#deploy/cli/revisions/service-revisions.ts';
 import { specDifference } from '#proto/text/spec-difference.ts';
 
 const BEFORE = {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { returnMemoryWhenIdle } from '#deploy/node/idle-memory.ts';
+import { returnMemoryWhenIdle } from '#deploy/node/memory.ts';
 
 /** Simulates a daemon that uses `work` milliseconds of processor time in each interval. */
 function lookAfter(work: readonly number[]): { givenBackAt: number[]; trimmedAt: number[] } {

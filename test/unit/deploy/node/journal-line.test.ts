@@ -1,5 +1,5 @@
 import test from 'ava';
-import { journalLine } from '#deploy/node/journal-line.ts';
+import { journalLine } from '#deploy/node/log.ts';
 
 test('journal: a line has its priority, the message and the fields, and no time', (t) => {
   const line = { level: 40, time: '2026-01-01T00:00:00Z', node: 'n1', state: 'is down', msg: 'node changed' };

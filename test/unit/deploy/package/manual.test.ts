@@ -5,8 +5,7 @@ import { readFlags } from '#deploy/node/config/flags.ts';
 import { IGNORED_SETTINGS } from '#deploy/node/config/ignored-settings.ts';
 import { SETTINGS } from '#deploy/node/config/settings.ts';
 import { configurationPage } from '#deploy/package/manual/configuration.ts';
-import { manPages } from '#deploy/package/manual/man-pages.ts';
-import { item, plain } from '#deploy/package/manual/roff.ts';
+import { item, manPages, plain } from '#deploy/package/manual/man-pages.ts';
 
 const PAGE = join(import.meta.dirname, '../../../../docs/configuration.md');
 

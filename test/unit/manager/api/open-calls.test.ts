@@ -1,5 +1,5 @@
 import test from 'ava';
-import { OpenCalls } from '#manager/api/open-calls.ts';
+import { OpenCalls } from '#manager/api/node-call.ts';
 
 test('open calls: are limited for a caller and for a node, until one ends', (t) => {
   const calls = new OpenCalls();

@@ -1,6 +1,6 @@
 import test from 'ava';
+import { recoveryPlan } from '#manager/api/operator.ts';
 import type { RaftReport } from '#manager/api/raft-status.ts';
-import { recoveryPlan } from '#manager/api/recovery-plan.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 

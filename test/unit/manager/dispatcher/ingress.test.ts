@@ -1,11 +1,11 @@
 import { deepStrictEqual } from 'node:assert';
 import test from 'ava';
 import { ingressStateOf } from '#agent/ingress/plan/assigned-state.ts';
+import { splitDiff } from '#manager/dispatcher/agent-session.ts';
 import { Dispatcher, type DispatcherModules } from '#manager/dispatcher/dispatcher.ts';
 import { LivenessClock } from '#manager/dispatcher/liveness-clock.ts';
 import { changedRows } from '#manager/dispatcher/plan/touched.ts';
 import { Sessions } from '#manager/dispatcher/sessions.ts';
-import { splitDiff } from '#manager/dispatcher/split-diff.ts';
 import { DEFAULT_HOST } from '#manager/orchestrator/certificates/served.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { nullLog } from '#proto/base/log.ts';

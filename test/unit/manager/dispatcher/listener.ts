@@ -1,4 +1,5 @@
 import { applyDiff, NOTHING_ASSIGNED, networksOf } from '#agent/session/assigned.ts';
+import { isEmpty } from '#manager/dispatcher/agent-session.ts';
 import {
   changedAssignments,
   completeAssignments,
@@ -8,7 +9,6 @@ import {
 import { DataPlaneRows } from '#manager/dispatcher/plan/data-plane.ts';
 import { Resumptions } from '#manager/dispatcher/plan/resume.ts';
 import { changedRows } from '#manager/dispatcher/plan/touched.ts';
-import { isEmpty } from '#manager/dispatcher/split-diff.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { AssignmentDiff, NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';

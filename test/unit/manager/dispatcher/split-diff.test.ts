@@ -1,6 +1,6 @@
 import test from 'ava';
 import { applyDiff, NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
-import { splitDiff } from '#manager/dispatcher/split-diff.ts';
+import { splitDiff } from '#manager/dispatcher/agent-session.ts';
 import { type AssignmentDiff, type NetworkPeer, NO_CHANGES } from '#proto/types/assignments.ts';
 import type { NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { chosenRoutes, nameOf } from '#deploy/cli/route/choose.ts';
-import { detailLines, problemLines, rowsOf } from '#deploy/cli/route/text.ts';
+import { chosenRoutes, detailLines, nameOf, problemLines, rowsOf } from '#deploy/cli/route/text.ts';
 import { RouteViews } from '#manager/ingress/view.ts';
 import type { RouteView } from '#proto/api/ingress.ts';
 import { ConditionKind, type NodeCondition, withConditions } from '#proto/types/conditions.ts';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { encryptionFor } from '#manager/control/network-encryption.ts';
-import { Networks } from '#manager/control/networks.ts';
+import { encryptionFor, Networks } from '#manager/control/networks.ts';
 import { ROTATION_MS, rotateNetworkKeys } from '#manager/leader/network-keys.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { StoreView } from '#manager/store/view.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { MemberStatus } from '#manager/consensus/consensus.ts';
-import { UnreachableManagers } from '#manager/leader/absences.ts';
+import { UnreachableManagers } from '#manager/leader/role-keeper.ts';
 import { membershipChanges } from '#manager/leader/roles.ts';
 import { dueReplacement, type Replacement } from '#manager/leader/spares.ts';
 import type { Change } from '#manager/store/changes.ts';

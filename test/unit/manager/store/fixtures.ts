@@ -1,7 +1,7 @@
 import { applyTransaction, type Outcome } from '#manager/store/apply/transaction.ts';
 import type { Change, ChangeOf, Expectation } from '#manager/store/changes.ts';
+import { TablesView } from '#manager/store/store-copy.ts';
 import { Tables } from '#manager/store/tables.ts';
-import { TablesView } from '#manager/store/tables-view.ts';
 import type { StoreEvent } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
 import { deriveTaskId, type NetworkId, type NodeId, type ServiceId, type TaskId } from '#proto/types/ids.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { Change } from '#manager/store/changes.ts';
-import { stateHash } from '#manager/store/hash.ts';
+import { stateHash } from '#manager/store/machine.ts';
 import { readSnapshot, writeSnapshot } from '#manager/store/snapshot.ts';
 import type { Tables } from '#manager/store/tables.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';

@@ -2,7 +2,7 @@ import test from 'ava';
 import { openMetrics } from '#deploy/node/metrics.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events.ts';
-import { observeVolumes } from '#manager/observe/metrics/volumes.ts';
+import { observeVolumes } from '#manager/observe/metrics/cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import { Admission } from '#proto/rpc/admission.ts';
+import { Admission } from '#proto/rpc/calls.ts';
 
 test('admission: many calls arrive at once, begins them in order and 32 in each turn', async (t) => {
   const admission = new Admission();

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { removeMountPoints } from '#agent/core/build/execute/mount-points.ts';
+import { removeMountPoints } from '#agent/core/build/execute/run.ts';
 import { buildkitOwner, resolveOwner } from '#agent/core/build/tree/owner.ts';
 import { TarReader } from '#agent/core/image/tar/reader.ts';
 import { archiveOf } from '#agent/core/image/tree/tree-reader.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { planSteps } from '#agent/core/build/plan-steps.ts';
+import { planSteps } from '#agent/core/build/run-stages.ts';
 import { readDockerfile } from '#proto/dockerfile/instruction-parser.ts';
 import { areFilesNeededAfter, neededStages } from '#proto/dockerfile/needed.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';

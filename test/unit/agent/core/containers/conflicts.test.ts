@@ -1,7 +1,7 @@
 import test from 'ava';
 import { checkConflicts, checkModes, checkUserNamespace } from '#agent/core/containers/conflicts.ts';
 import type { ContainerConfig, EndpointConfig, HostConfig } from '#agent/core/containers/container-types.ts';
-import { parseCpuList } from '#agent/core/containers/cpu-list.ts';
+import { parseCpuList } from '#agent/core/containers/settings.ts';
 import { goDuration } from '#agent/core/durations.ts';
 import { checkLogOptions } from '#proto/logs/options.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { parseArchiveManifest } from '#agent/core/image/archives/docker-manifest.ts';
+import { parseArchiveManifest } from '#agent/core/image/archives/load.ts';
 import { ociLayerOf, parseImageConfig, parseIndex, parseManifest } from '#agent/core/image/oci.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { choosePlatform, configPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';

@@ -1,6 +1,5 @@
 import test from 'ava';
-import { parseMountOptions, serverOf } from '#agent/core/linux/files/mount-options.ts';
-import { withAddress } from '#agent/core/linux/files/volume-mount.ts';
+import { parseMountOptions, serverOf, withAddress } from '#agent/core/linux/files/volume-mount.ts';
 import { MS } from '#agent/core/linux/sys.ts';
 
 test('mount options: flags and propagation are taken out, and the last of two opposites counts', (t) => {

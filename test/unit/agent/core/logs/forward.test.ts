@@ -1,8 +1,8 @@
 import test from 'ava';
 import { type LoggedContainer, logAttributes, logTag } from '#agent/core/logs/attributes.ts';
 import type { ParsedRecord } from '#agent/core/logs/format.ts';
+import { LOG_START, type LogMark, unsentLines } from '#agent/core/logs/forward/forwarding.ts';
 import { logTargetOf } from '#agent/core/logs/forward/messages.ts';
-import { LOG_START, type LogMark, unsentLines } from '#agent/core/logs/forward/unsent-lines.ts';
 import { checkLogOptions, logOptions } from '#proto/logs/options.ts';
 import { syslogSettings } from '#proto/logs/syslog-options.ts';
 

@@ -1,10 +1,10 @@
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
 import type { ContainerConfig, HostConfig } from '#agent/core/containers/container-types.ts';
-import { blockIoOf } from '#agent/core/oci/block-io.ts';
 import { type ContainerPlan, ociConfig, processEnv } from '#agent/core/oci/config.ts';
 import { parseDeviceRule } from '#agent/core/oci/devices.ts';
 import { bindMount, sharedMemory, sortedMounts } from '#agent/core/oci/mounts.ts';
+import { blockIoOf } from '#agent/core/oci/resources.ts';
 
 const machine = {
   capabilities: new Set(['CAP_CHOWN', 'CAP_NET_ADMIN']),

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ownedRoutes } from '#agent/ingress/plan/owned-routes.ts';
+import { ownedRoutes } from '#agent/ingress/plan/assigned-state.ts';
 import type { ServiceInfo } from '#proto/types/assignments.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { tunnelConfigOf } from '#agent/net/encryption/tunnel-config.ts';
+import { tunnelConfigOf } from '#agent/net/encryption/overlay-encryption.ts';
 import { makePlan } from '#agent/net/plan/plan.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { type EncryptionMode, newEncryption } from '#proto/types/encryption.ts';

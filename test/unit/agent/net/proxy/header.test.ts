@@ -1,5 +1,5 @@
 import test from 'ava';
-import { connectionEndOf, proxyHeader } from '#agent/net/proxy/header.ts';
+import { connectionEndOf, proxyHeader } from '#agent/net/proxy/relay.ts';
 
 /* Expected bytes: sections 2.1 and 2.2 of https://www.haproxy.org/download/3.2/doc/proxy-protocol.txt */
 

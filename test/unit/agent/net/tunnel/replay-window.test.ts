@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ReplayWindow } from '#agent/net/tunnel/replay-window.ts';
+import { ReplayWindow } from '#agent/net/tunnel/replay-memory.ts';
 
 test('replay window: accepts each counter once, late ones too, and refuses very old ones', (t) => {
   const window = new ReplayWindow();

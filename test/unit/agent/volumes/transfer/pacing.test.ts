@@ -1,6 +1,6 @@
 import test from 'ava';
 import { afterPasses, type PassReport } from '#agent/volumes/transfer/pacing.ts';
-import { RateLimit } from '#agent/volumes/transfer/rate-limit.ts';
+import { RateLimit } from '#agent/volumes/transfer/receive.ts';
 
 /** Returns the decisions after passes of these durations, which send all that has changed unless `more` says otherwise. */
 function decisions(seconds: readonly number[], more: Partial<PassReport> = {}): string {

@@ -3,13 +3,12 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, wri
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { projectPathOf, spellingsOf } from '#deploy/cli/compose/folders/binds.ts';
+import { projectPathOf, spellingsOf, volumeRootsOf } from '#deploy/cli/compose/folders/binds.ts';
 import { findPlaces } from '#deploy/cli/compose/folders/find-places.ts';
-import { volumeRootsOf } from '#deploy/cli/compose/folders/layout.ts';
 import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.ts';
 import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
-import { archiveOf } from '#deploy/cli/stack/folders/archive.ts';
 import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
+import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
 import { normalTaskOf } from '#manager/deployments/plan/normal-spec.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { MountJson } from '#proto/api/docker.ts';

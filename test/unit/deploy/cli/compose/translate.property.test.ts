@@ -1,7 +1,7 @@
 import test from 'ava';
 import { readMessages } from '#deploy/cli/compose/compose-messages.ts';
+import type { Translation } from '#deploy/cli/compose/load.ts';
 import type { LocalPath } from '#deploy/cli/compose/project.ts';
-import type { Translation } from '#deploy/cli/compose/translate.ts';
 import { checkServiceSpec } from '#manager/control/service-checks.ts';
 import { expandTemplate } from '#proto/types/task-template.ts';
 import fc from '#test/support/fast-check.ts';

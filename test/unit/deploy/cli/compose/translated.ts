@@ -1,7 +1,7 @@
 import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
+import { type Translation, translate } from '#deploy/cli/compose/load.ts';
 import { parseModel } from '#deploy/cli/compose/parse-output.ts';
 import type { LocalFile, Project } from '#deploy/cli/compose/project.ts';
-import { type Translation, translate } from '#deploy/cli/compose/translate.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { StackJson, StackProblem } from '#proto/api/stacks.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { followedVolumesOf } from '#deploy/cli/volume/service-volumes.ts';
+import { followedVolumesOf } from '#deploy/cli/volume/adoption.ts';
 import { checkVolumes } from '#deploy/machine/doctor/volumes.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { isGone } from '#proto/text/volumes.ts';

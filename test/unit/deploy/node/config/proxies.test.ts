@@ -2,8 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { readFlags } from '#deploy/node/config/flags.ts';
-import { proxiesOf } from '#deploy/node/config/proxies.ts';
+import { proxiesOf, readFlags } from '#deploy/node/config/flags.ts';
 
 test('proxies: a setting counts before the environment, and HTTP_PROXY before http_proxy', (t) => {
   const environment = { HTTP_PROXY: 'upper', http_proxy: 'lower', https_proxy: 'lower', NO_PROXY: 'all' };

@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { NetworkRecord, NetworkRequest } from '#agent/core/networks/network-record.ts';
-import { keepGatewayNetwork } from '#deploy/node/swarm/gateway-network.ts';
+import { keepGatewayNetwork } from '#deploy/node/swarm/swarm-services.ts';
 
 test('docker_gwbridge: created once on a node of a swarm, and kept until the node leaves', (t) => {
   const created: NetworkRequest[] = [];

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { knownManagers } from '#deploy/node/swarm/known-managers.ts';
+import { knownManagers } from '#deploy/node/swarm/swarm-services.ts';
 import type { Member } from '#manager/consensus/consensus.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 

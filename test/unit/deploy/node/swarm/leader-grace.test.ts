@@ -1,5 +1,5 @@
 import test from 'ava';
-import { followLeaderGrace } from '#deploy/node/swarm/leader-grace.ts';
+import { followLeaderGrace } from '#deploy/node/swarm/manager.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { openTestStore } from '#test/support/local-log.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isPeer } from '#deploy/node/swarm/peer-admission.ts';
+import { isPeer } from '#deploy/node/swarm/swarm-services.ts';
 import type { NetworkPeer, NodeSelf } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { matcherOf } from '#agent/audit/matches.ts';
+import { matcherOf } from '#agent/audit/audit-log.ts';
 import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';

@@ -1,8 +1,8 @@
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import test from 'ava';
-import { AnonymousConnections } from '#deploy/node/access/anonymous-connections.ts';
 import { Gate } from '#deploy/node/access/gate.ts';
+import { AnonymousConnections } from '#deploy/node/access/port.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { inDefault, LoginLab } from './lab.ts';

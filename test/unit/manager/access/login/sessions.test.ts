@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import test from 'ava';
 import { WebSocket } from 'ws';
-import { admitBrowser } from '#deploy/node/access/browsers.ts';
 import { Gate } from '#deploy/node/access/gate.ts';
+import { admitBrowser } from '#deploy/node/access/port.ts';
 import { clusterRoutes } from '#manager/features/routes.ts';
 import type { CredentialView, NewSessionView, SessionView } from '#proto/api/access.ts';
 import type { WatchMessage } from '#proto/api/watch.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { taskCallerOf } from '#manager/access/tasks/caller.ts';
 import { checkEntry, visibleProjectsOf } from '#manager/access/tasks/ownership.ts';
+import { taskCallerOf } from '#manager/access/tasks/services.ts';
 import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';

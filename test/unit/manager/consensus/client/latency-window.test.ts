@@ -1,5 +1,5 @@
 import test from 'ava';
-import { LatencyWindow } from '#manager/consensus/client/latency-window.ts';
+import { LatencyWindow } from '#manager/consensus/client/raft-health.ts';
 
 test('latency window: percentiles are accurate to 15 %', (t) => {
   const window = new LatencyWindow();

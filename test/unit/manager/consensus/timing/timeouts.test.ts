@@ -1,5 +1,5 @@
 import test from 'ava';
-import { electionMsOf, type Measurements, syncMsOf } from '#manager/consensus/timing/timeouts.ts';
+import { electionMsOf, type Measurements, syncMsOf } from '#manager/consensus/timing/timeout-tuner.ts';
 
 const LEAST_MS = 150;
 const LAN = [0, 10, 0, 0, 10];

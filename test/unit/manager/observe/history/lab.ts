@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { chartOf, chartRangeOf } from '#manager/observe/history/chart.ts';
 import { Frames, MINUTE_MS } from '#manager/observe/history/frames.ts';
+import { chartOf, chartRangeOf } from '#manager/observe/history/routes.ts';
 import type { Sample, Subject } from '#manager/observe/history/sample.ts';
 import { nullLog } from '#proto/base/log.ts';
 

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { LogBroker, type LogPiece } from '#manager/observe/logs/broker.ts';
-import { encodeLogs } from '#manager/observe/logs/frames.ts';
 import { wholeLines } from '#manager/observe/logs/lines.ts';
 import { type LogOpts, type LogRecord, parseTimestampNs } from '#manager/observe/logs/records.ts';
+import { encodeLogs } from '#manager/observe/logs/routes.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { statusLines } from '#deploy/cli/status/text.ts';
+import { statusLines } from '#deploy/cli/status/status.ts';
 import { RequestPeriods } from '#manager/dispatcher/requests/recent-requests.ts';
 import { type ProblemContext, timeText } from '#manager/observe/status/problems/context.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { stateHash } from '#manager/store/hash.ts';
+import { stateHash } from '#manager/store/machine.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { createTask, N1, N2, putNode, putService, S1, S2, Sandbox, specOf, taskId } from '../fixtures.ts';
 

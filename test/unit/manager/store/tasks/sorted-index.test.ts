@@ -1,5 +1,5 @@
 import test from 'ava';
-import { sortRows } from '#manager/store/tasks/sort-rows.ts';
+import { sortRows } from '#manager/store/tasks/page-loader.ts';
 import { SortedIndex } from '#manager/store/tasks/sorted-index.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { KeptDigests } from '#agent/core/build/cache/kept-digests.ts';
+import { KeptDigests } from '#agent/core/build/cache/build-cache.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const MIB = 1024 * 1024;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { withNewerCalls } from '#agent/core/linux/security/seccomp-filter.ts';
+import { withNewerCalls } from '#agent/core/linux/security/seccomp.ts';
 import { defaultSeccomp } from '#agent/core/linux/security/seccomp-profile.ts';
 
 const ALLOW = 0x7fff0000;

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { rolloutView } from '#manager/api/revisions/rollout.ts';
+import { rolloutView } from '#manager/api/revisions/revisions.ts';
 import { beginMove, cancelOperation } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { volumeViews } from '#manager/volumes/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
