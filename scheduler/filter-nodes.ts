@@ -4,7 +4,7 @@ import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-fa
 import { avoidedConditions } from './conditions.ts';
 import { demandInCluster } from './demands.ts';
 import { conditionDetails } from './explain.ts';
-import { fits, type Refusal, refusalsOf } from './filters.ts';
+import { type FilterName, firstRejections, fits, type Refusal, refusalsOf } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
 import { type CountedNodes, NodeLoads } from './node-loads.ts';
@@ -15,6 +15,7 @@ export interface NodeFilterResult {
   readonly loads: ReadonlyMap<NodeId, NodeLoad>;
   readonly fitting: readonly NodeLoad[];
   readonly refusals: readonly Refusal[];
+  readonly rejectedBy: ReadonlySet<FilterName>;
 }
 
 /**
@@ -44,8 +45,9 @@ export function filterNodes(
   const { avoided, healthy } = Object.groupBy(fitting, ({ node }) =>
     avoidedConditions(node).length > 0 ? 'avoided' : 'healthy',
   );
-  if (isGlobal || avoided === undefined || healthy === undefined) return { loads: byNode, fitting, refusals };
-  return { loads: byNode, fitting: healthy, refusals: [...refusals, avoidance(avoided)] };
+  const result = { loads: byNode, fitting, refusals, rejectedBy: firstRejections(candidates, demand) };
+  if (isGlobal || avoided === undefined || healthy === undefined) return result;
+  return { ...result, fitting: healthy, refusals: [...refusals, avoidance(avoided)] };
 }
 
 function avoidance(loads: readonly NodeLoad[]): Refusal {

@@ -3,19 +3,15 @@ import { isOlderEngine } from '#proto/types/version.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
 import { type Demand, hasVolumePlugin } from './demand.ts';
-import {
-  closestToFitting,
-  type Explanation,
-  explanations,
-  type Reason,
-  type RejectedNodes,
-} from './explain.ts';
+import { closestToFitting, explanations, type Reason, type RejectedNodes } from './explain.ts';
 import type { NodeLoad } from './node-load.ts';
+
+export type FilterName = keyof typeof explanations;
 
 /** One requirement that a node must meet to run a task. */
 interface Filter {
   meetsRequirements(load: NodeLoad, demand: Demand): boolean;
-  readonly explain: Explanation;
+  readonly name: FilterName;
 }
 
 /** In this order; the first filter that rejects a node gives the reason. */
@@ -23,62 +19,62 @@ const FILTERS: readonly Filter[] = [
   {
     meetsRequirements: ({ node }, { ignoresAvailability = false }) =>
       node.status.state === 'ready' && (ignoresAvailability || node.spec.availability === 'active'),
-    explain: explanations.ready,
+    name: 'ready',
   },
   {
     meetsRequirements: ({ node }, { offManagersIn }) => offManagersIn === undefined || !countsAsManager(node),
-    explain: explanations.managers,
+    name: 'managers',
   },
   {
     meetsRequirements: (load, { amounts }) => load.hasFree(amounts),
-    explain: explanations.resources,
+    name: 'resources',
   },
   {
     meetsRequirements: ({ node }, demand) => meetsConstraints(node, demand.constraints),
-    explain: explanations.constraints,
+    name: 'constraints',
   },
   {
     meetsRequirements: ({ node }, demand) => meetsPlatforms(node, demand.platforms),
-    explain: explanations.platforms,
+    name: 'platforms',
   },
   {
     meetsRequirements: ({ node }) => barringConditions(node).length === 0,
-    explain: explanations.conditions,
+    name: 'conditions',
   },
   {
     meetsRequirements: ({ node }, { need }) =>
       need === undefined || !isOlderEngine(node.description?.engine.version ?? '', need.release),
-    explain: explanations.release,
+    name: 'release',
   },
   {
     meetsRequirements: ({ node }, { volumePlugins }) =>
       volumePlugins.every((name) => hasVolumePlugin(node, name)),
-    explain: explanations.volumePlugins,
+    name: 'volumePlugins',
   },
   {
     meetsRequirements: ({ node }, { usesMesh }) => !usesMesh || node.meshIndex !== undefined,
-    explain: explanations.mesh,
+    name: 'mesh',
   },
   {
     meetsRequirements: ({ node }, { encrypted = [] }) =>
       encrypted.every(({ mode }) => node.description?.encryptionModes?.includes(mode)),
-    explain: explanations.encryption,
+    name: 'encryption',
   },
   {
     meetsRequirements: ({ node }, { neighbours = [] }) => neighbours.every((other) => other.accepts(node)),
-    explain: explanations.neighbours,
+    name: 'neighbours',
   },
   {
     meetsRequirements: (load, { hostPorts }) => load.hasPortsFree(hostPorts),
-    explain: explanations.hostPorts,
+    name: 'hostPorts',
   },
   {
     meetsRequirements: (load, { maxReplicas }) => maxReplicas === 0 || load.serviceTasks < maxReplicas,
-    explain: explanations.maxReplicas,
+    name: 'maxReplicas',
   },
-  { meetsRequirements: (load) => load.tasks < load.tasksMax, explain: explanations.tasks },
+  { meetsRequirements: (load) => load.tasks < load.tasksMax, name: 'tasks' },
   // No node has a CSI plugin.
-  { meetsRequirements: (_load, demand) => !demand.clusterVolumes, explain: explanations.clusterVolumes },
+  { meetsRequirements: (_load, demand) => !demand.clusterVolumes, name: 'clusterVolumes' },
 ];
 
 /** Whether a node meets all requirements of a task with its current load. */
@@ -108,7 +104,9 @@ export function explain(
   const reasons = FILTERS.map((filter) => ({ filter, loads: failing.get(filter) ?? [] }))
     .filter(({ loads: { length } }) => length > 0)
     .sort((a, b) => b.loads.length - a.loads.length)
-    .map(({ filter, loads: unfit }) => filter.explain({ loads: unfit, demand, holdersOf }));
+    .map(
+      ({ filter, loads: unfit }): Reason => explanations[filter.name]({ loads: unfit, demand, holdersOf }),
+    );
   if (reasons.length === 0) return 'no suitable node';
   const details = reasons.flatMap((reason) => reason.details || []).join('; ');
   const summary = `no suitable node (${reasons.map((reason) => reason.summary).join('; ')})`;
@@ -141,9 +139,22 @@ export function refusalsOf(
     const onlyHere = unfit.filter((load) => rejecting.get(load)?.length === 1);
     const isOnlyReason = onlyHere.length > 0;
     const closest = closestToFitting(isOnlyReason ? onlyHere : unfit, demand);
-    return [{ loads: unfit, isOnlyReason, ...filter.explain({ loads: unfit, demand, holdersOf, closest }) }];
+    return [
+      {
+        loads: unfit,
+        isOnlyReason,
+        ...explanations[filter.name]({ loads: unfit, demand, holdersOf, closest }),
+      },
+    ];
   });
   return refusals.sort(
     (a, b) => Number(b.isOnlyReason) - Number(a.isOnlyReason) || b.loads.length - a.loads.length,
+  );
+}
+
+/** Returns the first filter that rejects each node, as `explain` names them. */
+export function firstRejections(loads: readonly NodeLoad[], demand: Demand): ReadonlySet<FilterName> {
+  return new Set(
+    loads.flatMap((load) => FILTERS.find((filter) => !filter.meetsRequirements(load, demand))?.name ?? []),
   );
 }

@@ -322,6 +322,12 @@ test('source text: no unfinished places, machine paths or `any` in signatures', 
   }
 });
 
+test('errors: each failure of the command line has a kind', (t) => {
+  for (const [file, { text }] of sources)
+    if (within(file, 'deploy/cli') || within(file, 'deploy/machine'))
+      t.notRegex(text, /new Error\(/, `${file}: throw a ShoalError`);
+});
+
 function saysAny(node: ts.Node): boolean {
   return node.kind === ts.SyntaxKind.AnyKeyword || (ts.forEachChild(node, saysAny) ?? false);
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { MergeReply, SurveyReply, SurveyRequest } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
-import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json, streamReply } from '#proto/http/types.ts';
@@ -138,8 +138,7 @@ class Folders {
   async #requireUnused(name: string): Promise<void> {
     this.#modules.volumes.find(name);
     const { folder } = await this.#disk.read(name);
-    const refuse = (reason: string): ShoalError =>
-      new ShoalError('FAILED_PRECONDITION', `volume ${name} ${reason}`);
+    const refuse = (reason: string): ShoalError => refused(`volume ${name} ${reason}`);
     if (folder === undefined || folder.content === 'missing')
       throw refuse('is no plain folder, or its files are missing');
     if (folder.mountPoint !== undefined)

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, type ShoalError } from '#proto/base/errors.ts';
 import { resultCode, SQLITE } from '#proto/base/sqlite/errors.ts';
 
 /* Opens the engine's database and detects lost state, which matters because the engine deletes unknown containers. */
@@ -122,8 +122,7 @@ function invalidRowsQuery(database: DatabaseSync): string {
 }
 
 function refusal(folder: string, what: string): ShoalError {
-  return new ShoalError(
-    'FAILED_PRECONDITION',
+  return refused(
     `${databasePath(folder)} ${what}. It lists the containers, networks and volumes of this node, which were not changed. ` +
       `Restore ${folder} from a backup, or run "touch ${join(folder, ACCEPT_LOSS)}" and start the daemon again: containers that ` +
       'are not listed any more are then deleted, tasks start anew, and a volume has its data when it is created again',

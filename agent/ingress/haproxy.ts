@@ -1,7 +1,7 @@
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { maybeReadText } from '../core/linux/files/maybe-read.ts';
@@ -83,7 +83,7 @@ export class Haproxy implements Disposable {
       if (program === undefined) continue;
       const remedy =
         'stop it, or set the swarm’s labels shoal.ingress.http-port and shoal.ingress.https-port';
-      throw new ShoalError('FAILED_PRECONDITION', `port ${port} is taken by ${program}: ${remedy}`);
+      throw refused(`port ${port} is taken by ${program}: ${remedy}`);
     }
   }
 

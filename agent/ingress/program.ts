@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { maybeReadText } from '../core/linux/files/maybe-read.ts';
 import { isReachableByAll } from '../core/linux/files/reachable.ts';
 import { runHaproxy } from '../core/linux/processes/haproxy.ts';
@@ -31,16 +31,14 @@ export async function requireUsable(
   program: HaproxyProgram | undefined,
   signal: AbortSignal,
 ): Promise<HaproxyProgram> {
-  if (program === undefined)
-    throw new ShoalError('FAILED_PRECONDITION', `the program haproxy is missing: ${REMEDY}`);
+  if (program === undefined) throw refused(`the program haproxy is missing: ${REMEDY}`);
   if (!isReachableByAll(program.path))
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `${program.path} cannot run without root: let all users execute it and the folders above it`,
     );
   const { output } = await runHaproxy({ folder: '/', argv: [program.path, '-vv'] }, signal);
   const fault = faultIn(output);
-  if (fault !== undefined) throw new ShoalError('FAILED_PRECONDITION', `${program.path} ${fault}: ${REMEDY}`);
+  if (fault !== undefined) throw refused(`${program.path} ${fault}: ${REMEDY}`);
   return program;
 }
 

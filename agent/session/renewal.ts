@@ -1,6 +1,6 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
@@ -159,8 +159,7 @@ export class Renewal implements AsyncDisposable {
 function refuseExpired({ certificate }: TlsIdentity, present: Validity, nowMs: number): void {
   const until = certificatesIn(certificate)[0]?.validToDate;
   if (until === undefined || until.getTime() > nowMs || present.untilMs <= nowMs) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `the new certificate has ended at ${until.toISOString()}: the clock of the leader is behind that of this node`,
   );
 }

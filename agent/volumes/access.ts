@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import type { OperationStep } from '#proto/types/volumes/volume.ts';
 import { DATA } from '../core/files/volume-state.ts';
@@ -17,22 +17,18 @@ export async function readableData(
   step: OperationStep,
   disk: Pick<VolumeDisk, 'read' | 'dataPath' | 'containers'>,
 ): Promise<string> {
-  if (data === undefined)
-    throw new ShoalError('FAILED_PRECONDITION', `volume ${name} has no data that tasks follow`);
+  if (data === undefined) throw refused(`volume ${name} has no data that tasks follow`);
   const [local, path] = [await disk.read(name), disk.dataPath(name)];
-  if (!hasData(local, data.stamp))
-    throw new ShoalError('FAILED_PRECONDITION', lostData(name, data, local, path));
+  if (!hasData(local, data.stamp)) throw refused(lostData(name, data, local, path));
   const mountPoint = local.folder?.mountPoint;
   if (mountPoint?.includes(`/${name}/${DATA}/`))
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `volume ${name}: a copy would lack the files of the file system that is mounted at ${mountPoint}: unmount it, or make it a volume of its own`,
     );
   const writers =
     step === 'finish' ? disk.containers(name).filter((each) => each.isRunning && each.writes) : [];
   if (writers.length === 0) return path;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `volume ${name} cannot be copied completely while these containers write to it: ${namesOf(writers)}: stop them, and try again`,
   );
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import type { OperationKind, OperationStatus, OperationStep } from '#proto/types/volumes/volume.ts';
@@ -91,7 +91,7 @@ export class StepRun implements AsyncDisposable {
     // A complete folder never changes again: the managers may have committed it already.
     if (local.staging?.isComplete && isStagingOf(local.staging, this.#operation)) return local.staging;
     const obstacle = replacementObstacle(name, local);
-    if (obstacle !== undefined) throw new ShoalError('FAILED_PRECONDITION', obstacle);
+    if (obstacle !== undefined) throw refused(obstacle);
     if (step === 'copy') await this.#fetchImages(signal);
     const result = await this.#callRunner(signal);
     signal.throwIfAborted();
@@ -107,8 +107,7 @@ export class StepRun implements AsyncDisposable {
       await fetchImage(image, signal).catch((err: unknown) => {
         signal.throwIfAborted();
         const message = `volume ${this.#volume.id}: the target cannot fetch the image ${image.image}: ${messageOf(err)}`;
-        if (this.#operation.kind === 'move')
-          throw new ShoalError('FAILED_PRECONDITION', message, { cause: err });
+        if (this.#operation.kind === 'move') throw refused(message, { cause: err });
         log.warn('cannot fetch the image for a restored volume', { volume: this.#volume.id, err });
       });
   }

@@ -1,4 +1,4 @@
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -97,7 +97,7 @@ export class VolumeGate {
     const isOpen = async (): Promise<boolean> => {
       const objection = await check();
       signal.throwIfAborted();
-      if (objection?.isFinal) throw new ShoalError('FAILED_PRECONDITION', objection.reason);
+      if (objection?.isFinal) throw refused(objection.reason);
       explain?.(objection?.reason);
       return objection === undefined;
     };

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { ApiError } from '#proto/api/client.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf } from '#proto/base/errors.ts';
 import { currentLogin, endpointOf } from './endpoint.ts';
 import { EngineClient } from './engine-client.ts';
 
@@ -27,7 +27,7 @@ export function clientFor(command: Command): EngineClient {
     const { host, tls } = endpointOf(address);
     return new EngineClient(host, undefined, tls);
   } catch (error) {
-    throw new Error(`${from}: ${messageOf(error)}`, { cause: error });
+    throw invalid(`${from}: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { endpointOf, type TlsFlags } from './endpoint.ts';
 import { EngineClient } from './engine-client.ts';
 
@@ -37,6 +37,6 @@ export async function sourceClient(opts: SourceOpts): Promise<EngineClient> {
     if (error instanceof ApiError) throw error;
     const reason = messageOf(error).trim() || 'it ended the connection';
     const message = `cannot reach the Docker daemon at ${host}: ${reason}; name its address with --from, and TLS with --tlsverify`;
-    throw new Error(message, { cause: error });
+    throw refused(message, { cause: error });
   }
 }

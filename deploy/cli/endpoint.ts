@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { refused } from '#proto/base/errors.ts';
 
 /** Where a daemon listens, and with which certificates to connect to it. */
 export interface Endpoint {
@@ -75,7 +76,7 @@ function storedContext(name: string, environment: Environment): Endpoint | undef
   const stored = readContext(name, environment);
   if (stored === undefined) return undefined;
   const { Host, SkipTLSVerify = false } = stored.Endpoints?.docker ?? {};
-  if (!Host) throw new Error(`the Docker context ${name} has no address of a daemon`);
+  if (!Host) throw refused(`the Docker context ${name} has no address of a daemon`);
   const files = join(contextFolders(name, environment).tls, 'docker');
   if (!SkipTLSVerify && !existsSync(files)) return { host: Host };
   const read = (file: string): string | undefined => readIfPresent(join(files, file));

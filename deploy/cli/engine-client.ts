@@ -9,6 +9,7 @@ import {
   requestOf,
   type SendOpts,
 } from '#proto/api/client.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import type { TlsSettings } from './endpoint.ts';
@@ -61,7 +62,7 @@ export class EngineClient {
     try {
       return (text === '' ? undefined : JSON.parse(text)) as T;
     } catch (error) {
-      throw new Error(`${method} ${path}: the reply is not from a Docker or Shoal daemon`, {
+      throw refused(`${method} ${path}: the reply is not from a Docker or Shoal daemon`, {
         cause: error,
       });
     }
@@ -136,7 +137,7 @@ function targetOf(text: string, tls: TlsSettings | undefined): Target {
   const [scheme, address = ''] = addressOf(text, tls !== undefined)?.split('://') ?? [];
   if (scheme === 'unix') return { socketPath: address };
   if (scheme === 'tcp') return { ...hostAndPort(address), ...tls };
-  throw new Error(
+  throw invalid(
     `invalid host ${JSON.stringify(text)}: expected unix:///PATH, tcp://ADDRESS:PORT or ssh://USER@HOST, such as unix:///run/shoal/docker.sock`,
   );
 }

@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
+import { refused } from '#proto/base/errors.ts';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
@@ -56,7 +57,7 @@ function addChanges(node: Command): void {
       for (const line of tied) console.error(`Warning: ${line}`);
       if (volumes.length > 0) await followDrain(client, volumes);
       if (tied.length > 0 && !opts.detach)
-        throw new Error(`${name} is drained, but host folders keep services there`);
+        throw refused(`${name} is drained, but host folders keep services there`);
     });
   for (const [verb, role] of [
     ['promote', 'manager'],

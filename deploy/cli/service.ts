@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { PublishedPortJson, ServiceJson, ServiceSpecJson } from '#proto/api/docker.ts';
 import type { ServiceExplanation } from '#proto/api/services.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { clientFor, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
@@ -143,7 +144,7 @@ async function scale(client: EngineClient, items: readonly string[], detach: boo
       client,
       name,
       (spec) => {
-        if (!spec.Mode.Replicated) throw new Error(`${name}: scale can only be used with replicated mode`);
+        if (!spec.Mode.Replicated) throw invalid(`${name}: scale can only be used with replicated mode`);
         return { ...spec, Mode: { Replicated: { Replicas: replicas } } };
       },
       detach,
@@ -154,9 +155,7 @@ async function scale(client: EngineClient, items: readonly string[], detach: boo
 function scaleOf(item: string): readonly [string, number] {
   const [, name, replicas] = /^([^=]+)=(\d+)$/.exec(item) ?? [];
   if (name !== undefined) return [name, Number(replicas)];
-  throw new Error(
-    `invalid scale specifier ${JSON.stringify(item)}: expected SERVICE=REPLICAS, such as web=3`,
-  );
+  throw invalid(`invalid scale specifier ${JSON.stringify(item)}: expected SERVICE=REPLICAS, such as web=3`);
 }
 
 async function change(

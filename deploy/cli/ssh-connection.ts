@@ -1,4 +1,5 @@
 import type { Duplex } from 'node:stream';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 
 /** Bytes of ssh's messages that an error shows. */
 const MESSAGE_BYTES_MAX = 4096;
@@ -7,7 +8,7 @@ const MESSAGE_BYTES_MAX = 4096;
 export function sshArguments(address: string): string[] {
   const { username, hostname, port, pathname, password } = new URL(address);
   if (hostname === '' || password !== '')
-    throw new Error(`invalid host ${address}: expected ssh://[USER@]HOST[:PORT], without a password`);
+    throw invalid(`invalid host ${address}: expected ssh://[USER@]HOST[:PORT], without a password`);
   const socket = pathname.length > 1 ? ['--host', `unix://${decodeURIComponent(pathname)}`] : [];
   return [
     ...(username === '' ? [] : ['-l', decodeURIComponent(username)]),
@@ -40,7 +41,10 @@ export function connectBySsh(address: string): Duplex {
   child.on('error', (error) => connection.destroy(error));
   child.on('close', (code) => {
     if (code === 0) connection.push(null);
-    else connection.destroy(new Error(message.trim() || `ssh to ${address} ended with status ${code}`));
+    else
+      connection.destroy(
+        new ShoalError('UNAVAILABLE', message.trim() || `ssh to ${address} ended with status ${code}`),
+      );
   });
   return connection;
 }

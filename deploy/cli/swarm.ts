@@ -1,5 +1,6 @@
 import { Argument, Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { INHERITED_SETTINGS, SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { askToConfirm } from './confirm.ts';
@@ -155,7 +156,7 @@ async function updateSwarm({ workerImages, labelAdd, labelRm }: UpdateOpts, comm
     ...(workerImages !== undefined && { [SWARM_SETTINGS.workerImages.label]: workerImages }),
   };
   if (Object.keys(added).length + labelRm.length === 0)
-    throw new Error('nothing to change: give --label-add, --label-rm or --worker-images');
+    throw invalid('nothing to change: give --label-add, --label-rm or --worker-images');
   const client = clientFor(command);
   const { Version, Spec } = await callApi(client, 'GET /swarm');
   const labels: Record<string, string> = { ...Spec.Labels, ...added };
@@ -235,9 +236,9 @@ async function recover(opts: RecoverOpts, command: Command): Promise<void> {
   for (const step of plan.Steps) console.log(`- ${step}`);
   if (opts.dryRun) return;
   if (plan.Refusals.length > 0 && !opts.force) {
-    throw new Error('not recovered, for the reasons above: use --force to recover anyway');
+    throw refused('not recovered, for the reasons above: use --force to recover anyway');
   }
-  if (!(await askToConfirm('Recover?', opts.yes))) throw new Error('not recovered');
+  if (!(await askToConfirm('Recover?', opts.yes))) throw new ShoalError('CANCELLED', 'not recovered');
   const { NodeID } = await withProgress(
     'recovering the cluster',
     callApi(client, 'POST /shoal/recover', { body: { Force: opts.force } }),

@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError } from 'commander';
+import { refused } from '#proto/base/errors.ts';
 import { errorText } from '../cli/context.ts';
 import { ProgressDisplay } from '../cli/progress/display.ts';
 import { withProgress } from '../cli/progress/waiting.ts';
@@ -29,7 +30,7 @@ export function localCommands(): Command[] {
     .option('--name <name>', 'of the cluster', 'local')
     .action(async ({ name }: { name: string }) => {
       const { findLocalCluster, removeLocalCluster } = await loadClusters();
-      if ((await findLocalCluster(name)) === undefined) throw new Error(await notUp(name));
+      if ((await findLocalCluster(name)) === undefined) throw refused(await notUp(name));
       await withProgress(`removing the cluster ${name}`, removeLocalCluster(name));
     });
   return [upCommand, downCommand];

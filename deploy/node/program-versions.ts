@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { runProgram } from '#agent/core/linux/net/net-program.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { findProgram, isExecutable } from '#proto/base/find-program.ts';
 
 /** The oldest supported version of each program. Older versions fail or omit a protection. */
@@ -33,10 +33,7 @@ export function runtimeProgram(name: 'crun' | 'conmon' | 'haproxy'): string | un
 export async function requirePrograms(): Promise<void> {
   const faults = await programFaults();
   if (faults.length === 0) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    faults.map(({ what, advice }) => `${what}: ${advice}`).join('\n'),
-  );
+  throw refused(faults.map(({ what, advice }) => `${what}: ${advice}`).join('\n'));
 }
 
 /** Runs each program as the daemon finds it, and returns what is wrong with them. */

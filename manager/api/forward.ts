@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { codeOf, FAILURES, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, FAILURES, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { auditFacts } from '#proto/convert/access/audit.ts';
@@ -96,8 +96,7 @@ async function callLeader(
 }
 
 function leaderWithoutRoles(): ShoalError {
-  return new ShoalError(
-    'FAILED_PRECONDITION',
+  return refused(
     `the leader cannot check roles: an administrator must upgrade all managers to Shoal ${ACCESS.release} or later. Nothing was changed`,
   );
 }

@@ -3,7 +3,7 @@ import type { BodyOf } from '#proto/api/routes.ts';
 import { type Answer, implement } from '#proto/api/routes.ts';
 import { booleanField, decodeBody, objectField } from '#proto/api/specs/fields.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
 import type { Member } from '../consensus/consensus.ts';
@@ -83,7 +83,7 @@ async function recover(
   const { force = false, dryRun = false } = decodeBody(recoverRequest, await request.json<unknown>());
   const { refusals, steps } = recoveryPlan(await collectRaftReport(requireManager(modules), request.signal));
   if (dryRun) return json({ Refusals: refusals, Steps: steps });
-  if (refusals.length > 0 && !force) throw new ShoalError('FAILED_PRECONDITION', refusals.join(' '));
+  if (refusals.length > 0 && !force) throw refused(refusals.join(' '));
   return json({ NodeID: await modules.lifecycle.recover(), Refusals: refusals, Steps: steps });
 }
 

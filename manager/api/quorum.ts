@@ -1,4 +1,4 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Member } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
@@ -9,7 +9,7 @@ const NO_LEADER =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
 export function noLeaderError(): ShoalError {
-  return new ShoalError('UNAVAILABLE', NO_LEADER);
+  return new ShoalError('UNAVAILABLE', NO_LEADER, { subcode: 'no-leader' });
 }
 
 /** The number of voting managers, how many are needed for a quorum, and how many are reachable. */
@@ -95,7 +95,7 @@ async function noLeaderCause(manager: QuorumModules): Promise<string | undefined
 
 /** Adds the cause to Docker's "no leader" error if it is known; returns other errors unchanged. */
 export async function withQuorumReason(error: unknown, manager: QuorumModules): Promise<unknown> {
-  if (codeOf(error) !== 'UNAVAILABLE' || messageOf(error) !== NO_LEADER) return error;
+  if (subcodeOf(error) !== 'no-leader') return error;
   const reason = await noLeaderCause(manager).catch(() => undefined);
   return reason === undefined
     ? error

@@ -5,11 +5,8 @@ import { type Route, route } from '#proto/http/router.ts';
 import { emptyReply, json } from '#proto/http/types.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import { findSecretOrConfig } from '../control/lookup.ts';
-import {
-  type SecretOrConfigKind,
-  secretOrConfigSpec,
-  secretOrConfigView,
-} from './convert/secret-or-config.ts';
+import type { SecretOrConfigKind } from '../orchestrator/secret-versions.ts';
+import { secretOrConfigSpec, secretOrConfigView } from './convert/secret-or-config.ts';
 import { useViews } from './convert/secret-or-config-use.ts';
 import { type Handlers, versionQuery } from './handlers.ts';
 

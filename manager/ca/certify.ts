@@ -1,6 +1,6 @@
 import { type KeyObject, X509Certificate } from 'node:crypto';
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, refused } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { issuerOf, keyDigest } from '#proto/rpc/certificates.ts';
 import { identityOf, roleName } from '#proto/rpc/tls.ts';
@@ -78,8 +78,7 @@ function checkedExternal(
     issuerOf(parsed, [new X509Certificate(root.certificate)]) !== undefined;
   if (isRequested)
     return { certificate, expiresAtMs: parsed.validToDate.getTime(), keyDigest: keyDigest(key) };
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `the external CA has not issued the requested certificate: expected ${subject.role} ${subject.nodeId} of swarm ${subject.clusterId}, signed by the swarm's root, found ${role} ${nodeId} of ${clusterId}, signed by ${parsed.issuer}`,
   );
 }

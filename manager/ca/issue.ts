@@ -1,12 +1,13 @@
 import { createHash, createPublicKey, type KeyObject, webcrypto } from 'node:crypto';
-import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { HOUR_MS } from '#proto/base/duration.ts';
+import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { BACKDATED_FOR_OLD_NODES_MS, BACKDATED_MS, keyDigest } from '#proto/rpc/certificates.ts';
 import { base36 } from '#proto/rpc/join-token.ts';
 import { roleName } from '#proto/rpc/tls.ts';
 import type { PeerIdentity } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RootCa } from '#proto/types/objects.ts';
-import { HOUR_MS, type IssuerModules, serialNumber, verifyingKey } from './root.ts';
+import { type IssuerModules, serialNumber, verifyingKey } from './root.ts';
 import { loadX509, type Signer, signerOf } from './x509.ts';
 
 /** Shortest lifetime of a certificate, as in Swarm: shorter ones would be renewed all the time. */
@@ -68,10 +69,7 @@ export async function issueCertificate(
   modules: IssuerModules,
 ): Promise<IssuedCertificate> {
   if (root.key === undefined) {
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
-      "the swarm's root key is kept outside: no certificate can be issued",
-    );
+    throw refused("the swarm's root key is kept outside: no certificate can be issued");
   }
   const x509 = await loadX509();
   const issuer = issuers.get(root) ?? (await readIssuer(x509, root.certificate, root.key));

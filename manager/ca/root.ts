@@ -1,12 +1,12 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
+import { HOUR_MS } from '#proto/base/duration.ts';
 import type { Random } from '#proto/base/random.ts';
 import { BACKDATED_MS } from '#proto/rpc/certificates.ts';
 import { rootDigest } from '#proto/rpc/join-token.ts';
 import type { RootCa } from '#proto/types/objects.ts';
 import { KEY_ALGORITHM, loadX509, signerOf } from './x509.ts';
 
-export const HOUR_MS = 3_600_000;
 const ROOT_LIFETIME_MS = 20 * 365 * 24 * HOUR_MS;
 
 export interface IssuerModules {

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { certificatesIn } from '#proto/rpc/certificates.ts';
 import type { Cluster, RootCa, RootRotation } from '#proto/types/objects.ts';
@@ -43,8 +43,7 @@ function replacedRoots(rotation: RootRotation | undefined, next: RootCa): string
   const all = certificatesIn(replaced + (issuing && last ? last.certificate : '')).map(String);
   const others = all.filter((certificate) => certificate.trim() !== next.certificate.trim());
   if (others.length <= REPLACED_MAX) return others.join('');
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `the root certificate was replaced ${REPLACED_MAX} times while nodes were still changing to it: wait until "docker info" shows that the rotation has ended`,
   );
 }

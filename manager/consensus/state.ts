@@ -1,5 +1,5 @@
 import { ConfChangeType, type Entry, type HardState } from 'raft-ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { confChangeEntry, forceNewClusterEntries } from './force-new-cluster.ts';
 import type { Disk } from './log/disk.ts';
 import { damagedStateError } from './log/encrypted-file.ts';
@@ -128,7 +128,7 @@ function checkIdentity(
   }
   if (found.nodeId === opts.self.nodeId) return found;
   const message = `${stateDir} holds the Raft state of manager ${found.nodeId}, and this is ${opts.self.nodeId}: give it the state that belongs to it`;
-  throw new ShoalError('FAILED_PRECONDITION', message);
+  throw refused(message);
 }
 
 interface Restored {

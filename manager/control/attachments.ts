@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { parseCidrAddress } from '#proto/base/ip.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
@@ -115,8 +115,7 @@ function findAttachable(view: StoreView, ref: string): Network {
 function checkEncryption(view: StoreView, { spec, encryption }: Network, nodeId: NodeId): void {
   const modes = view.nodes.get(nodeId)?.description?.encryptionModes ?? [];
   if (encryption === undefined || modes.includes(encryption.mode)) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `this node cannot encrypt network ${spec.name}: it needs ${ENCRYPTION_NEEDS[encryption.mode]} and Shoal 0.3.0 or later`,
   );
 }

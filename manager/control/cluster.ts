@@ -1,5 +1,5 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
@@ -154,10 +154,7 @@ function requireUpgradedManagers({ nodes }: StoreView, setting: string): void {
     .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', '0.4.0'))
     .map(({ id, description }) => description?.hostname ?? id);
   if (older.length === 0) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    `${setting} needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`,
-  );
+  throw refused(`${setting} needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`);
 }
 
 const HOUR_NS = 3_600_000 * NS_PER_MS;

@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { NetworkEncryption } from '#proto/types/encryption.ts';
@@ -182,16 +182,16 @@ function refuseRemoval(view: StoreView, { id, spec }: Network): void {
   for (const service of view.services.all()) {
     if (service.pendingDelete) continue;
     if (networkIdsOf(service.spec.task).includes(id))
-      throw inUse(`network ${spec.name} (${id}) is in use by service ${service.spec.name} (${service.id})`);
+      throw refused(`network ${spec.name} (${id}) is in use by service ${service.spec.name} (${service.id})`);
     const publishes = service.spec.endpoint?.ports?.some(({ publishMode }) => publishMode === 'ingress');
     if (spec.ingress && publishes)
-      throw inUse(
+      throw refused(
         `ingress network cannot be removed because service ${service.spec.name} (${service.id}) depends on it`,
       );
   }
   const attachment = attachmentOn(view, id);
   if (attachment !== undefined)
-    throw inUse(
+    throw refused(
       `network ${spec.name} (${id}) is in use by container ${attachment.names[0] ?? attachment.id}`,
     );
 }
@@ -208,10 +208,6 @@ function isUnused(view: StoreView, network: Network): boolean {
   for (const { spec, pendingDelete } of view.services.all())
     if (!pendingDelete && networkIdsOf(spec.task).includes(network.id)) return false;
   return !hasTasksOn(view, network.id) && attachmentOn(view, network.id) === undefined;
-}
-
-function inUse(message: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', message);
 }
 
 function notYet(name: string, what: string): ShoalError {
@@ -235,8 +231,7 @@ export function encryptionFor(
     return own.length > 0 ? [own] : [];
   });
   if (modes.length === 0)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `network ${name}: no node can encrypt it: nodes need Shoal 0.3.0 or later, and ESP in the kernel or the device /dev/net/tun`,
     );
   if (!modes.every((own) => own.includes('esp'))) return newEncryption('userspace', atMs, random);

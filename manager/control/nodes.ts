@@ -1,4 +1,4 @@
-import { codeOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
@@ -138,8 +138,4 @@ function titleOf(node: Node): string {
 
 function wantedManagers(view: StoreView): Node[] {
   return [...view.nodes.managers.all()].filter(({ spec }) => spec.role === 'manager');
-}
-
-function refused(message: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', message);
 }

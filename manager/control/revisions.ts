@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
@@ -70,8 +70,7 @@ export function specOfRevision(view: StoreView, service: Service, number: number
       'NOT_FOUND',
       `service ${name} has no revision ${number}: it has ${revisions.map((each) => each.number).join(', ')}`,
     );
-  if (found === revisions.at(-1))
-    throw new ShoalError('FAILED_PRECONDITION', `service ${name} has revision ${number} already`);
+  if (found === revisions.at(-1)) throw refused(`service ${name} has revision ${number} already`);
   return found.spec;
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { Service, UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
@@ -38,10 +38,7 @@ export class Rollouts {
       const service = findService(view, ref);
       const { id, spec, previousSpec } = service;
       if (previousSpec === undefined)
-        throw new ShoalError(
-          'FAILED_PRECONDITION',
-          `service ${spec.name} (${id}) does not have a previous spec`,
-        );
+        throw refused(`service ${spec.name} (${id}) does not have a previous spec`);
       refuseFailedSpec(view, service);
       checkClusterState(store.view(), previousSpec, id);
       checkRoutes(view, { written: [previousSpec], nowMs: clock.wallMs() });
@@ -61,8 +58,7 @@ export class Rollouts {
     const { store } = this.#modules;
     const service = findService(store.view(), ref);
     const refusal = rebalancingRefusal(service);
-    if (refusal !== undefined)
-      throw new ShoalError('FAILED_PRECONDITION', `service ${service.spec.name}: ${refusal}`);
+    if (refusal !== undefined) throw refused(`service ${service.spec.name}: ${refusal}`);
     await store.update({ changes: [{ kind: 'setRebalancing', serviceId: service.id, on: true }] });
   }
 
@@ -72,8 +68,7 @@ export class Rollouts {
     const service = findService(store.view(), ref);
     const { id, version, spec, update } = service;
     if (update === undefined || openCanaryOf(service) === undefined)
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
+      throw refused(
         `service ${spec.name} has no canaries to promote: ${update?.message ?? 'it was never updated'}`,
       );
     await store.update({
@@ -137,8 +132,7 @@ function refuseFailedSpec(view: StoreView, service: Service): void {
   const isOfOneDeployment = current.deployment !== undefined && current.deployment === previous.deployment;
   if (!current.isRollback && !(isOfOneDeployment && hasGoneBack(view, service, current.deployment))) return;
   const { name } = service.spec;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `service ${name} was rolled back already, and its previous spec, revision ${previous.number}, is the one that was undone: to choose a revision, run "shoal service history ${name}" and "shoal service rollback ${name} REVISION"`,
   );
 }

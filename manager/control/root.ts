@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { Clock } from '#proto/base/clock.ts';
+import { HOUR_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { certificatesIn } from '#proto/rpc/certificates.ts';
 import { rootDigest } from '#proto/rpc/join-token.ts';
@@ -8,7 +9,7 @@ import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { crossSignRequest } from '../ca/cross-sign-request.ts';
 import { externalCasOf, isAnyReachable, signExternally } from '../ca/external.ts';
-import { createRootCa, crossSign, HOUR_MS } from '../ca/root.ts';
+import { createRootCa, crossSign } from '../ca/root.ts';
 import { rotationTo } from '../ca/rotation.ts';
 import { signerOf } from '../ca/x509.ts';
 

@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { NetworkAttachmentConfig, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
@@ -13,8 +13,7 @@ export function findIngress({ networks }: StoreView): Network | undefined {
 /** Throws FAILED_PRECONDITION if a port needs the ingress network, and that was removed. */
 export function checkIngress(view: StoreView, ports: readonly PortConfig[]): void {
   if (ports.some(({ publishMode }) => publishMode === 'ingress') && findIngress(view) === undefined)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       'service needs ingress network, but no ingress network is present: docker network create -d overlay --ingress ingress',
     );
 }

@@ -1,6 +1,6 @@
 import { assert } from '#proto/base/assert.ts';
 import { inBatches } from '#proto/base/batches.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import { assignments } from '#proto/convert/assignments.ts';
 import type { ManagerMessage } from '#proto/gen/shoal.ts';
@@ -112,7 +112,7 @@ export class AgentSession {
 
   /** Records the arrival of a batch of reports. For flow control, throws if the previous batch is not stored yet. */
   reportsReceived(): void {
-    if (this.#storing) throw new ShoalError('FAILED_PRECONDITION', 'the last reports are not stored yet');
+    if (this.#storing) throw refused('the last reports are not stored yet');
     this.#storing = true;
   }
 

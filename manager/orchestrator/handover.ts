@@ -1,5 +1,6 @@
+import { assert } from '#proto/base/assert.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
+import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan } from './controller.ts';
@@ -37,6 +38,7 @@ function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
     return { changes: active.map(shutDown) };
   if (active.length < 2) return EMPTY_PLAN;
   const successor = taskToKeep(state, slot);
+  assert(successor === undefined || !isAskedToStop(successor), 'no task stops in favour of one that stops');
   const others = active.filter((task) => task !== successor);
   // Only the most advanced old task has to run until the successor takes over.
   const keeper = mostAdvanced(others);

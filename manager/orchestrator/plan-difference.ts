@@ -39,7 +39,7 @@ export function serviceDifference(
   return { Name: service.spec.name, Action: action, Tasks: tasks, Kept: kept - started };
 }
 
-function presentService({ services }: StoreView, id: ServiceId): Service | undefined {
+export function presentService({ services }: StoreView, id: ServiceId): Service | undefined {
   const service = services.get(id);
   return service?.pendingDelete ? undefined : service;
 }

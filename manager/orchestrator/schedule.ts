@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
@@ -16,6 +17,7 @@ import { nextGeneration } from './volumes/operations/operation.ts';
 import { pinOf } from './volumes/pins.ts';
 import { rowOf } from './volumes/records.ts';
 import { groupPinOf } from './volumes/spec-groups.ts';
+import { isUnused } from './volumes/unused.ts';
 
 /**
  * Assigns pending tasks to nodes, and gives new volumes the node of their first task. If a task finds no node, writes the
@@ -75,9 +77,17 @@ function assignments(view: StoreView, placed: Placement['placed']): Plan {
     const moved = volumes.filter(({ id, data }) => !chosen.has(id) && data?.nodeId !== nodeId);
     for (const { id } of volumes) chosen.set(id, nodeId);
     if (moved.length === 0) return { changes: [assignment] };
+    assert(
+      moved.every((volume) => hasNoData(view, volume)),
+      'a task is assigned only to the node of its data',
+    );
     return indivisible([...moved.map((volume) => putOnNode(volume, nodeId)), assignment]);
   });
   return joinPlans(plans);
+}
+
+function hasNoData(view: StoreView, volume: Volume): boolean {
+  return volume.data?.nodeId === undefined || volume.data.state === 'new' || isUnused(view, volume);
 }
 
 function putOnNode(volume: Volume, nodeId: NodeId): Change {

@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Requester } from '../control/control.ts';
@@ -47,6 +48,7 @@ export function admitted(
 ): readonly Change[] {
   const { isAdministrator } = caller.rights;
   const before = store.view();
+  assert(before.whole === undefined, 'a write is judged on the rows of all projects');
   if (isAdministrator && before.owners.size === 0 && caller.project === undefined) return requested;
   const changes = isAdministrator ? requested : confined(requested);
   const draft = store.draft();

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
@@ -281,8 +281,5 @@ function isUsedByOthers(
 }
 
 function inUse(object: string): ShoalError {
-  return new ShoalError(
-    'FAILED_PRECONDITION',
-    `${object} is in use outside the project: ask an administrator`,
-  );
+  return refused(`${object} is in use outside the project: ask an administrator`);
 }

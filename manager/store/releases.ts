@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import {
@@ -103,8 +103,7 @@ export function refuseOldManager(engineVersion: string, name: string, view: Stor
   if (!isOlderEngine(engineVersion, SHOAL_VERSION)) return;
   const need = newestNeed(needsOfRows(view));
   if (need === undefined || !isOlderEngine(engineVersion, need.release)) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `${name} runs Shoal ${releaseOf(engineVersion)}, which cannot read ${need.what} of this swarm, as managers must: upgrade it to ${need.release} or later first. It can be a worker until then`,
   );
 }
@@ -148,8 +147,7 @@ function unreadable({ release, what }: Need, nodes: readonly Node[]): ShoalError
   const others = nodes.length > NAMES_MAX ? ` and ${nodes.length - NAMES_MAX} more` : '';
   const isDown = nodes.some(({ status }) => status.state === 'down');
   const orDemote = isDown ? ', or demote managers that will not return' : '';
-  return new ShoalError(
-    'FAILED_PRECONDITION',
+  return refused(
     `${names.join(', ')}${others} cannot read ${what}: upgrade to Shoal ${release} or later there first${orDemote}. Nothing was changed`,
   );
 }

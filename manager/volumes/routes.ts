@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { MergeReply } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
 import type { MergedView, StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
@@ -143,7 +143,7 @@ export async function mergeFolders(
     if ((head.statusCode ?? 500) < 300) return head;
     const reply = maybeParseJson((await wholeBody(node, head)).toString());
     const reason = isJsonObject(reply) ? reply['message'] : head.statusMessage;
-    throw new ShoalError('FAILED_PRECONDITION', `node ${nameOf(node)}: ${reason}`);
+    throw refused(`node ${nameOf(node)}: ${reason}`);
   };
   const Merged: MergedView['Merged'][number][] = [];
   for (const source of sources) {

@@ -4,7 +4,7 @@ import type { Idleness } from './observing.ts';
 
 /* The objects and routes of Docker's API, as far as Shoal's clients read them. Docker's own description has all fields. */
 
-type Json = Readonly<Record<string, unknown>>;
+export type Json = Readonly<Record<string, unknown>>;
 type List<Item> = readonly Item[] | null;
 
 interface Meta {

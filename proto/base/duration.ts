@@ -1,5 +1,8 @@
 /** The Engine API and stored specs give durations in nanoseconds. */
 export const NS_PER_MS = 1_000_000;
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const DAY_MS = 24 * HOUR_MS;
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   ns: 1e-6,

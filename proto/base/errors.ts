@@ -30,18 +30,32 @@ export const FAILURES = {
 
 export type FailureCode = keyof typeof FAILURES;
 
+/** Tells apart failures of one code, for callers in the same thread. */
+type Subcode = 'no-container' | 'no-leader' | 'no-user' | 'wrong-key';
+
+export function subcodeOf(error: unknown): Subcode | undefined {
+  return error instanceof ShoalError ? error.subcode : undefined;
+}
+
 /**
  * An expected failure that is shown to the user. The message names the object, what was expected, what was found, and
  * what to do. Where a Docker client shows the message, it is Docker's own text.
  */
 export class ShoalError extends Error {
   readonly code: FailureCode;
+  declare readonly subcode?: Subcode;
 
-  constructor(code: FailureCode, message: string, options?: ErrorOptions) {
+  constructor(code: FailureCode, message: string, options?: ErrorOptions & { readonly subcode?: Subcode }) {
     super(message, options);
     this.name = 'ShoalError';
     this.code = code;
+    if (options?.subcode) this.subcode = options.subcode;
   }
+}
+
+/** Returns the error for a valid request that the present state does not allow. */
+export function refused(message: string, options?: ErrorOptions): ShoalError {
+  return new ShoalError('FAILED_PRECONDITION', message, options);
 }
 
 /** Returns the error for a request or setting that is not valid. */

@@ -1,3 +1,4 @@
+import { percentDecoded } from '../base/text.ts';
 import type { Action } from './access.ts';
 import type { ApiHandler } from './types.ts';
 
@@ -32,16 +33,8 @@ export function findRoute(
 ): { readonly route: Route; readonly ref: string; readonly refs: readonly string[] } | undefined {
   for (const route of routes) {
     const match = route.pattern.exec(line);
-    if (match) return { route, ref: decoded(match[1] ?? ''), refs: match.slice(1).map(decoded) };
+    if (match)
+      return { route, ref: percentDecoded(match[1] ?? ''), refs: match.slice(1).map(percentDecoded) };
   }
   return undefined;
-}
-
-/** An invalid escape stays unchanged, so that the request fails with "not found". */
-function decoded(value: string): string {
-  try {
-    return decodeURIComponent(value);
-  } catch {
-    return value;
-  }
 }

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import { drained } from '../base/wake.ts';
 import type { CompleteReply, Reply } from './types.ts';
 
 export interface EncodedReply {
@@ -49,16 +50,4 @@ async function pour(response: ServerResponse, body: AsyncIterable<Uint8Array | s
     response.destroy(error instanceof Error ? error : new Error(String(error)));
     throw error;
   }
-}
-
-function drained(response: ServerResponse): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      response.off('drain', done);
-      response.off('close', done);
-      resolve();
-    };
-    response.on('drain', done);
-    response.on('close', done);
-  });
 }

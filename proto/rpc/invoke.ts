@@ -8,7 +8,7 @@ import { abortReason, receivedMessages, sendAll } from './streams.ts';
 import type { CallOpts } from './types.ts';
 
 /** Provides the connection for the calls of one client object. */
-export interface Route {
+export interface CallTarget {
   readonly addr: string;
   /** Aborts when the dialer is disposed. */
   readonly closing: AbortSignal;
@@ -26,7 +26,7 @@ interface Outgoing {
 const asItIs = (bytes: Buffer): Buffer => bytes;
 
 /** Returns the client function for one method, with the signature described in types.ts. */
-export function invoke(method: Method, route: Route): (request: unknown, opts?: CallOpts) => unknown {
+export function invoke(method: Method, route: CallTarget): (request: unknown, opts?: CallOpts) => unknown {
   if (method.requestStream) {
     return (requests, opts = {}) => converse(method, route, requests as Source, opts);
   }
@@ -35,7 +35,7 @@ export function invoke(method: Method, route: Route): (request: unknown, opts?: 
 }
 
 /** Calls a method with one request and one response. */
-function ask(method: Method, route: Route, request: unknown, opts: CallOpts): Promise<unknown> {
+function ask(method: Method, route: CallTarget, request: unknown, opts: CallOpts): Promise<unknown> {
   const options = deadlineOf({ timeoutMs: LIMITS.requestTimeoutMs, ...opts });
   return answered(method, route, opts, (client, done) => {
     const bytes = method.request.encode(request);
@@ -47,7 +47,7 @@ type Done = (error: ServiceError | null, answer?: Buffer) => void;
 
 async function answered(
   method: Method,
-  route: Route,
+  route: CallTarget,
   opts: CallOpts,
   start: (client: Client, done: Done) => Outgoing,
 ): Promise<unknown> {
@@ -78,7 +78,7 @@ function feed(call: Writable, requests: Source, method: Method, limits: Limits):
 /** Calls a method with one request and a stream of responses. */
 async function* listen(
   method: Method,
-  route: Route,
+  route: CallTarget,
   request: unknown,
   opts: CallOpts,
 ): AsyncGenerator<unknown> {
@@ -102,7 +102,7 @@ async function* listen(
 /** Calls a method with streams in both directions, each with its own flow control. */
 async function* converse(
   method: Method,
-  route: Route,
+  route: CallTarget,
   requests: Source,
   opts: CallOpts,
 ): AsyncGenerator<unknown> {
@@ -130,7 +130,7 @@ interface Limits extends Disposable {
 }
 
 /** Combines the signals that can cancel a call. Remove its listeners by disposing it. */
-function combined(route: Route, opts: CallOpts): Limits {
+function combined(route: CallTarget, opts: CallOpts): Limits {
   const own = new AbortController();
   const parents = [route.closing, ...(opts.signal === undefined ? [] : [opts.signal])];
   const forward = (event: Event): void => own.abort((event.target as AbortSignal).reason);
@@ -170,6 +170,6 @@ function decodeAnswer(method: Method, bytes: Buffer): unknown {
  * Returns the failure for the caller: the reason if this side cancelled the call, else the failure of the peer or
  * connection.
  */
-function failureOf(error: unknown, method: Method, route: Route, signal: AbortSignal): ShoalError {
+function failureOf(error: unknown, method: Method, route: CallTarget, signal: AbortSignal): ShoalError {
   return signal.aborted ? abortReason(signal) : fromStatus(error, `${method.path} at ${route.addr}`);
 }

@@ -1,13 +1,5 @@
 import type { NetworkJson, ServiceJson, TaskJson } from '../api/docker.ts';
-
-/** One node's load-balancing state for a task. */
-export interface TaskConnections {
-  readonly TaskID: string;
-  /** Whether the node sends new connections to the task. */
-  readonly Active: boolean;
-  /** Open TCP connections to the task through this node; absent if the node has too many to count them. */
-  readonly Connections?: number;
-}
+import type { ConnectionsView } from '../api/node.ts';
 
 /** Engine API data about a service and its tasks, nodes and networks. */
 export interface PathFacts {
@@ -20,7 +12,7 @@ export interface PathFacts {
   /** Hostname of the node that answers. */
   readonly answeredBy: string;
   /** Undefined if the node's release does not count connections. */
-  readonly connections: readonly TaskConnections[] | undefined;
+  readonly connections: readonly ConnectionsView[] | undefined;
 }
 
 /** How requests reach a service: the output of `shoal network inspect --paths SERVICE --json`. */

@@ -54,6 +54,7 @@ viewer:
   - GET /shoal/history/services/{id}
   - GET /shoal/load
   - GET /shoal/managers-backup
+  - GET /shoal/openapi.json
   - GET /shoal/projects
   - GET /shoal/projects/{name}
   - GET /shoal/raft
@@ -63,6 +64,7 @@ viewer:
   - GET /shoal/services/{id}/explain
   - GET /shoal/services/{id}/load
   - GET /shoal/services/{id}/revisions
+  - GET /shoal/services/{id}/rollout
   - GET /shoal/services/{id}/schedule
   - GET /shoal/stacks
   - GET /shoal/stacks/{name}/deployments

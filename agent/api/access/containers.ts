@@ -80,7 +80,7 @@ export const useExec: Rule = async (scope) => {
   const { container, config } = engine.execs.find(request.ref);
   const project = projectOf(container);
   if (project === '' || config.privileged)
-    throw new ShoalError('NOT_FOUND', `No such exec instance: ${request.ref}`);
+    throw new ShoalError('NOT_FOUND', `No such exec instance: ${request.ref}`, { subcode: 'no-container' });
   await admit(scope, container, project);
   return handle(request);
 };

@@ -1,4 +1,4 @@
-import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { subcodeOf } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { isAboutContainer, type TaskRelay } from '#proto/http/task-relay.ts';
 import type { ApiRequest, Reply } from '#proto/http/types.ts';
@@ -22,7 +22,7 @@ async function answer(route: Route, given: ApiRequest, relayOf: RelayOf): Promis
   try {
     return await route.handle(request);
   } catch (error) {
-    const reply = isUnknownHere(error) ? await (await relayOf())?.(route, request) : undefined;
+    const reply = subcodeOf(error) === 'no-container' ? await (await relayOf())?.(route, request) : undefined;
     if (reply === undefined) throw error;
     return reply;
   }
@@ -38,8 +38,4 @@ function withKeptJson(request: ApiRequest): ApiRequest {
       return body as Promise<T>;
     },
   };
-}
-
-function isUnknownHere(error: unknown): boolean {
-  return codeOf(error) === 'NOT_FOUND' && /^No such (container|exec instance): /.test(messageOf(error));
 }

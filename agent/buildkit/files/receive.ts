@@ -1,5 +1,5 @@
 import type { OutgoingHttpHeaders } from 'node:http2';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName } from '#proto/image/tar-entry.ts';
 import { countStreamed } from '../../core/linux/memory.ts';
 import { FETCH_FILES } from '../session/session-methods.ts';
@@ -48,7 +48,7 @@ export async function receiveFiles(
   let [listed, bytes, isListComplete, isDone] = [0, 0, false, false];
   for await (const packets of exchange.batches) {
     for (const { type, stat, id, data } of packets) {
-      if (type === PACKET.error) throw new ShoalError('FAILED_PRECONDITION', Buffer.from(data).toString());
+      if (type === PACKET.error) throw refused(Buffer.from(data).toString());
       if (type === PACKET.end) exchange.end();
       else if (type === PACKET.data) await files.write(id, data);
       else if (type === PACKET.stat && stat) {

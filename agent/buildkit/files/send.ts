@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import type { BuildInput } from '#proto/rpc/h2/buildkit-codec.ts';
@@ -30,7 +30,7 @@ export async function sendFiles(
   const files = await listFiles(exchange, folder, epoch);
   let bytes = 0;
   for await (const { type, id, data } of exchange.received) {
-    if (type === PACKET.error) throw new ShoalError('FAILED_PRECONDITION', Buffer.from(data).toString());
+    if (type === PACKET.error) throw refused(Buffer.from(data).toString());
     if (type === PACKET.request) {
       const path = files.get(id);
       if (path === undefined) throw invalid(`the build client asked for file ${id}`);

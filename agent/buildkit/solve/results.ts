@@ -1,4 +1,5 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
+import { sha256Of } from '#proto/image/digest.ts';
 import { type BuildInput, type BuildMessages, buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import type { StepResults } from '../../core/build/step-results.ts';
@@ -78,13 +79,9 @@ export class BuildResultsById {
  */
 export function resultReferenceOf({ id }: BuildResult): BuildInput<'Ref'> {
   const source = buildkitCodec.encode('Op', { source: { identifier: PREFIX + id }, constraints: {} });
-  const digest = digestOf(source);
+  const digest = sha256Of(source);
   const last = buildkitCodec.encode('Op', { inputs: [{ digest }] });
-  return { id, def: { def: [source, last], metadata: { [digest]: {}, [digestOf(last)]: {} } } };
-}
-
-function digestOf(bytes: Uint8Array): string {
-  return `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
+  return { id, def: { def: [source, last], metadata: { [digest]: {}, [sha256Of(last)]: {} } } };
 }
 
 /** Returns the only source of a definition; undefined if it has build steps of other kinds. */

@@ -1,6 +1,6 @@
 import { closeSync, constants, existsSync, fchownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import { withCdiEdits, withReadOnlyAfterHooks } from '../cdi/edits.ts';
 import { requestedEdits } from '../cdi/requests.ts';
@@ -269,8 +269,5 @@ function rootPropagation(mounts: readonly MountPoint[]): string | undefined {
 function initProgram(): string {
   const found = INIT_PROGRAMS.find((path) => existsSync(path));
   if (found) return found;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    'docker-init: no init program on this machine: install catatonit, or run without --init',
-  );
+  throw refused('docker-init: no init program on this machine: install catatonit, or run without --init');
 }

@@ -68,6 +68,6 @@ export class ContainerSet {
     const matches = /^[0-9a-f]+$/.test(prefix) ? this.all().filter(({ id }) => id.startsWith(prefix)) : [];
     if (matches.length > 1) throw invalid(`Multiple IDs found with provided prefix: ${prefix}`);
     if (matches[0]) return matches[0];
-    throw new ShoalError('NOT_FOUND', `No such container: ${prefix}`);
+    throw new ShoalError('NOT_FOUND', `No such container: ${prefix}`, { subcode: 'no-container' });
   }
 }

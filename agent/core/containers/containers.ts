@@ -1,4 +1,4 @@
-import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { logOptions } from '#proto/logs/options.ts';
 import { imagePortsOf } from '#proto/types/ingress/task-target.ts';
 import type { CoreModules } from '../core-modules.ts';
@@ -300,12 +300,8 @@ export class ContainerEngine implements Containers {
     const settled = (): boolean => !container.hasProcess || status() === undefined || status() !== 'starting';
     await container.waitUntil(settled, signal);
     if (!container.hasProcess)
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
-        `container ${container.id} has ended with code ${container.run.exitCode}`,
-      );
-    if (status() === 'unhealthy')
-      throw new ShoalError('FAILED_PRECONDITION', `container ${container.id} is unhealthy`);
+      throw refused(`container ${container.id} has ended with code ${container.run.exitCode}`);
+    if (status() === 'unhealthy') throw refused(`container ${container.id} is unhealthy`);
   }
 
   waitUntilUnhealthy(idOrName: string, signal: AbortSignal): Promise<void> {

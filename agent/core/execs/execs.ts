@@ -117,7 +117,8 @@ export class Execs {
   /** Throws NOT_FOUND `No such exec instance: X`. */
   find(id: string): Exec {
     const exec = this.#byId.get(id);
-    if (exec === undefined) throw new ShoalError('NOT_FOUND', `No such exec instance: ${id}`);
+    if (exec === undefined)
+      throw new ShoalError('NOT_FOUND', `No such exec instance: ${id}`, { subcode: 'no-container' });
     return exec;
   }
 

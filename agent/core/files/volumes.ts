@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -390,10 +390,7 @@ export function restrictionsAt(path: string): string[] {
 
 function missingData(name: string, path: string): ShoalError {
   const waysOut = `put the files back or mount their disk, or start empty after "docker volume rm ${name}"`;
-  return new ShoalError(
-    'FAILED_PRECONDITION',
-    `volume ${name}: its data is missing from ${path}: ${waysOut}`,
-  );
+  return refused(`volume ${name}: its data is missing from ${path}: ${waysOut}`);
 }
 
 function namesOf(mounts: readonly MountPoint[]): string[] {

@@ -12,7 +12,7 @@ import {
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert } from '#proto/base/assert.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { chainIds, type Digest } from '#proto/image/digest.ts';
 import { syncFileSystem } from '../linux/sys.ts';
@@ -238,10 +238,7 @@ export class LayerStore {
     try {
       const done = await this.#modules.pool.run('unpack', { blob, target, lowers }, opts);
       if (done.diffId !== diffId) {
-        throw new ShoalError(
-          'FAILED_PRECONDITION',
-          `layer has diff id ${done.diffId}, expected ${diffId} as in the image config`,
-        );
+        throw refused(`layer has diff id ${done.diffId}, expected ${diffId} as in the image config`);
       }
       return await this.#store(chainId, diffId, target, done.contentBytes);
     } catch (error) {

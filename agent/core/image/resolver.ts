@@ -1,4 +1,4 @@
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { configPlatform } from '#proto/image/platform.ts';
 import {
   familiarName,
@@ -143,7 +143,7 @@ export class Resolver {
     const refusal = worker && workerTagRefusal({ failure, isAllowed, canWarn: opts.purpose !== 'task' });
     if (refusal) {
       const message = `image ${image} of ${worker} is not used, because ${refusal}. Its registry gave none: ${messageOf(error)}`;
-      throw new ShoalError('FAILED_PRECONDITION', message, { cause: error });
+      throw refused(message, { cause: error });
     }
     const warning = fallbackWarning(image, tag, messageOf(error));
     this.#modules.store.modules.log.warn('an image is taken from a node instead of its registry', {

@@ -1,6 +1,6 @@
 import { lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import { isCdiName } from '#proto/types/cdi-names.ts';
 import { splitDeviceRule } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
@@ -105,10 +105,7 @@ function realPathOf(host: string): string {
 }
 
 function gathering(path: string, reason: string): ShoalError {
-  return new ShoalError(
-    'FAILED_PRECONDITION',
-    `error gathering device information while adding custom device "${path}": ${reason}`,
-  );
+  return refused(`error gathering device information while adding custom device "${path}": ${reason}`);
 }
 
 /** Entries of /dev that every container has its own version of, or that are no devices. */

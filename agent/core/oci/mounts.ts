@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { MountPoint } from '../containers/record.ts';
 import type { OciMount } from './types.ts';
 
@@ -66,10 +66,7 @@ export function accessOption(
   if (nonRecursive || submounts === 'writable') return 'ro';
   if (recursiveReadOnly) return 'rro';
   if (submounts === undefined) return 'ro';
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    `recursively read-only mounts need Linux 5.12, and this node has ${kernel}`,
-  );
+  throw refused(`recursively read-only mounts need Linux 5.12, and this node has ${kernel}`);
 }
 
 /** Returns a tmpfs mount; `options` as in `docker run --tmpfs`. */

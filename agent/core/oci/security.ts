@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { invalidSeccompProfile, seccompProfile, splitSecurityOption } from '#proto/types/container-rules.ts';
 import type { HostConfig } from '../containers/container-types.ts';
 import type { SeccompProfile, SyscallArg, SyscallRule } from '../linux/security/seccomp-profile.ts';
@@ -38,8 +38,7 @@ export const NO_SECCOMP =
 /** Call this on a kernel without seccomp. Throws FAILED_PRECONDITION if the container requests a seccomp profile. */
 export function refuseNamedSeccomp(hostConfig: HostConfig): void {
   if ((namedProfile(hostConfig, 'seccomp') || 'unconfined') === 'unconfined') return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     'seccomp is not enabled in your kernel, cannot run a custom seccomp profile: use a kernel with CONFIG_SECCOMP_FILTER',
   );
 }

@@ -47,6 +47,7 @@ function accountOf(user: string, passwd: string): { name: string; uid: number; g
   throw new ShoalError(
     'FAILED_PRECONDITION',
     `unable to find user ${user}: no matching entries in passwd file`,
+    { subcode: 'no-user' },
   );
 }
 
@@ -57,6 +58,7 @@ function groupId(group: string, groups: readonly string[][]): number {
   throw new ShoalError(
     'FAILED_PRECONDITION',
     `unable to find group ${group}: no matching entries in group file`,
+    { subcode: 'no-user' },
   );
 }
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 
 /** The certificates in `certs.d/HOST` for one registry, in PEM format. */
 export interface RegistryCertificates {
@@ -60,16 +60,13 @@ function clientOf(folder: string, name: string, names: readonly string[]): { cer
 }
 
 function missing(folder: string, what: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `${folder}: missing ${what}`);
+  return refused(`${folder}: missing ${what}`);
 }
 
 function authoritiesIn(file: string): string[] {
   const found = certificatesIn(readFileSync(file, 'utf8'));
   if (found.length > 0 && found.every(isCertificate)) return found;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    `${file}: expected certificates in PEM format, found something else`,
-  );
+  throw refused(`${file}: expected certificates in PEM format, found something else`);
 }
 
 /** Returns the certificates in a PEM text, each without a final newline. */

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { type Digest, isDigest, sha256Of } from '#proto/image/digest.ts';
 import { isTag } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '../engine.ts';
@@ -110,7 +110,7 @@ export class RegistryClient {
     const bytes = await response.bytes();
     const digest = isDigest(tagOrDigest) ? tagOrDigest : sha256Of(bytes);
     if (isDigest(tagOrDigest) && digest.startsWith('sha256:') && sha256Of(bytes) !== digest) {
-      throw new ShoalError('FAILED_PRECONDITION', `manifest verification failed for digest ${digest}`);
+      throw refused(`manifest verification failed for digest ${digest}`);
     }
     const mediaType = manifestTypeOf(bytes, response.headers['content-type']);
     return { descriptor: { mediaType, digest, size: bytes.length }, bytes };

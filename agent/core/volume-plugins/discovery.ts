@@ -1,6 +1,6 @@
 import { readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { decodeText } from '#proto/base/text.ts';
 import { entryNames } from '../linux/files/maybe-read.ts';
@@ -71,7 +71,7 @@ export function addressOf({ path }: PluginFile): PluginAddress {
     const text = decodeText(readFileSync(path));
     return path.endsWith('.json') ? parseJsonSpec(text) : parseAddress(text.trim(), undefined);
   } catch (cause) {
-    throw new ShoalError('FAILED_PRECONDITION', `plugin file ${path}: ${messageOf(cause)}`, { cause });
+    throw refused(`plugin file ${path}: ${messageOf(cause)}`, { cause });
   }
 }
 

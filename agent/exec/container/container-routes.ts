@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { RoutePort } from '#proto/types/assignments.ts';
 import { portOfTask, whyNoPort } from '#proto/types/ingress/task-target.ts';
@@ -64,7 +64,7 @@ export class ContainerRoutes implements TaskRoutes {
   async check(containerId: string): Promise<void> {
     if (!this.hasRoutes) return;
     const problem = this.#problem(await this.#modules.containers.imagePorts(containerId));
-    if (problem !== undefined) throw new ShoalError('FAILED_PRECONDITION', problem);
+    if (problem !== undefined) throw refused(problem);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
 import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
@@ -75,8 +75,7 @@ export class TaskFiles {
       throw new TemporaryError(`${name} has not arrived at this node yet: a manager must be reachable`);
     // Managers refuse empty secrets, so an empty one comes from restoring a backup that left secrets out.
     if (object.data.length === 0)
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
+      throw refused(
         `secret ${name} is empty, because the cluster was restored from a backup without secrets: run shoal secret rotate ${name} FILE`,
       );
     return object;

@@ -1,4 +1,5 @@
 import { memoize } from '#proto/base/memoize.ts';
+import { wildcardOf } from '#proto/types/ingress/certificate.ts';
 import type { IngressPlan } from './ingress-plan.ts';
 
 /**
@@ -16,10 +17,6 @@ export const wildcardExceptions = memoize(
     return Map.groupBy(hosts.sort(), wildcardOf);
   },
 );
-
-function wildcardOf(host: string): string {
-  return host.replace(/^[^.]+/, '*');
-}
 
 /** The object identifier 1.2.840.10045.2.1, which a key in PKCS #8 has in its first bytes (RFC 5480, section 2.1.1). */
 const EC_KEY = '\x2a\x86\x48\xce\x3d\x02\x01';

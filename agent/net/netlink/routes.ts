@@ -1,7 +1,7 @@
 import { ipBytes } from '#proto/base/ip.ts';
 import { AF_INET, attribute, familyOf, NLM_F, netlinkMessage, uint32 } from '../../core/linux/net/netlink.ts';
 import type { NetlinkRequest } from '../../core/linux/net/rtnetlink.ts';
-import type { NetworkCommand, PolicyRule, Route } from '../plan/network-command.ts';
+import type { KernelRoute, NetworkCommand, PolicyRule } from '../plan/network-command.ts';
 
 /* Messages about routes and policy rules. Numbers: linux/rtnetlink.h, linux/fib_rules.h. */
 
@@ -14,7 +14,7 @@ const RTPROT_BOOT = 3;
 const RTN = { UNSPEC: 0, UNICAST: 1, LOCAL: 2 } as const;
 const RTNH_F_ONLINK = 4;
 
-export function routeRequest(verb: NetworkCommand['verb'], route: Route): NetlinkRequest {
+export function routeRequest(verb: NetworkCommand['verb'], route: KernelRoute): NetlinkRequest {
   const [address = '', length] = route.to === 'default' ? [route.via, '0'] : route.to.split('/');
   const family = familyOf(address);
   const prefix = Number(length ?? (family === AF_INET ? 32 : 128));
@@ -43,7 +43,7 @@ export function routeRequest(verb: NetworkCommand['verb'], route: Route): Netlin
 }
 
 /** The scope that `ip route` chooses. IPv6 routes have none. */
-function scopeOf(route: Route, family: number): number {
+function scopeOf(route: KernelRoute, family: number): number {
   if (family !== AF_INET) return SCOPE.UNIVERSE;
   if (route.local) return SCOPE.HOST;
   return route.via === undefined ? SCOPE.LINK : SCOPE.UNIVERSE;

@@ -9,7 +9,7 @@ import {
   type Link,
   type NetworkCommand,
   type PolicyRule,
-  type Route as RouteObject,
+  type KernelRoute as RouteObject,
   ruleText,
 } from './network-command.ts';
 import type { AttachmentRecord } from './sandbox-record.ts';

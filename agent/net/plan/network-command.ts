@@ -10,7 +10,7 @@ export interface NetworkCommand {
     | Link
     | LinkGroup
     | Address
-    | Route
+    | KernelRoute
     | Neighbour
     | ForwardingEntry
     | PolicyRule
@@ -66,7 +66,7 @@ export interface Address {
   readonly noDad?: boolean;
 }
 
-export interface Route {
+export interface KernelRoute {
   readonly type: 'route';
   /** CIDR, an address, or `default`. */
   readonly to: string;
@@ -204,7 +204,7 @@ function addressText({ cidr, device, noPrefixRoute, noDad }: Address): string {
   return words(cidr, `dev ${device}`, noPrefixRoute && 'noprefixroute', noDad && 'nodad');
 }
 
-function routeText(route: Route): string {
+function routeText(route: KernelRoute): string {
   return words(
     route.local && 'local',
     route.to,
@@ -230,7 +230,7 @@ export function ruleText({ from, mark, action }: Pick<PolicyRule, 'from' | 'mark
   );
 }
 
-function hex(value: number): string {
+export function hex(value: number): string {
   return `0x${value.toString(16).padStart(8, '0')}`;
 }
 

@@ -15,6 +15,7 @@ import {
   routingSettings,
 } from './items.ts';
 import { type InstanceNames, routerNamespace } from './names.ts';
+import { hex } from './network-command.ts';
 import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
@@ -148,10 +149,6 @@ export function nextHop(meshIndex: number): string {
 /** Like `nextHop`, for IPv6. */
 export function nextHop6(meshIndex: number): string {
   return `fe80::5a:${meshIndex.toString(16)}`;
-}
-
-function hex(value: number): string {
-  return `0x${value.toString(16).padStart(8, '0')}`;
 }
 
 /**

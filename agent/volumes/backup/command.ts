@@ -1,5 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
 
 /** A running container of a task. */
@@ -26,7 +26,7 @@ export async function runBackupCommand(
   signal: AbortSignal,
 ): Promise<void> {
   if (task === undefined)
-    throw failure(`no task runs in which ${label} could run: start the service, or remove that label`);
+    throw refused(`no task runs in which ${label} could run: start the service, or remove that label`);
   const timeout = new AbortController();
   const cancel = clock.timer(COMMAND_MS_MAX, () => timeout.abort(new Error('the time limit has passed')));
   const { exitCode, output } = await task
@@ -40,11 +40,7 @@ export async function runBackupCommand(
       .replace(/\p{Cc}+/gu, ' ')
       .trim()
       .slice(-SHOWN_CHARS_MAX) || 'no output';
-  throw failure(
+  throw refused(
     `${label} ${how} in task ${task.name} (${lastWords}). Nothing was backed up: correct the command`,
   );
-}
-
-function failure(message: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', message);
 }

@@ -1,7 +1,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, type ShoalError } from '#proto/base/errors.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { entryNames, maybeReadText } from '../../core/linux/files/maybe-read.ts';
 import { isWithin, readMounts, unescaped } from '../../core/linux/files/mounts.ts';
@@ -93,7 +93,7 @@ async function create(
 }
 
 function notThere({ repository }: RepositoryAccess, hostname: string, why: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `${hostname} finds no repository at ${repository}: ${why}`);
+  return refused(`${hostname} finds no repository at ${repository}: ${why}`);
 }
 
 const MOUNT_UNITS = '/etc/systemd/system';

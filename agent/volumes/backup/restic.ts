@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import {
@@ -85,8 +85,7 @@ export class Restic {
   #program(): string {
     const program = this.#modules.findRestic();
     if (program !== undefined) return program;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `restic is not installed on ${this.#opts.hostname}: install it there, for example with "apt-get install restic"`,
     );
   }

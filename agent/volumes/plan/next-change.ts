@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
@@ -29,7 +30,10 @@ export function nextChange(facts: VolumeFacts): FolderChange | undefined {
     const isPending = isSameStamp(local.removed, volume?.data?.stamp);
     return isPending && !hasData(local, local.removed) ? undefined : { kind: 'forgetRemoval' };
   }
-  return stagingChange(facts) ?? folderChange(facts);
+  const change = stagingChange(facts) ?? folderChange(facts);
+  const isClearing = change?.kind === 'remove' || change?.kind === 'setAside';
+  assert(!isClearing || !hasData(local, volume?.data?.stamp), 'the current data is never cleared away');
+  return change;
 }
 
 /** Whether the node has the data of this generation. */

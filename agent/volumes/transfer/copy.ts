@@ -1,6 +1,6 @@
 import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { StepJob } from '../step-runner.ts';
@@ -117,8 +117,7 @@ function unreachable({ volume }: StepJob, { hostname }: TransferOpts, cause: unk
 function tooFast({ job, bytesPerSecondMax }: TargetPass, passes: number, last: PassReport): ShoalError {
   const rest = `${Math.ceil(last.receivedBytes / 1_000_000)} MB in ${Math.round(last.sendMs / 1000)} seconds`;
   const faster = bytesPerSecondMax === undefined ? '' : 'allow a higher rate, ';
-  return new ShoalError(
-    'FAILED_PRECONDITION',
+  return refused(
     `volume ${job.volume.id} changes faster than it can be copied: pass ${passes} still sent ${rest}: ${faster}try again when it is less busy, or scale its services to 0 first`,
   );
 }

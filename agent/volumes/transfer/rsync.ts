@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { ConfinedEnd } from '../../core/linux/processes/confined/confined-process.ts';
 import { CHANNEL_FD, LAUNCH_FAILED } from '../../core/linux/processes/confined/spec.ts';
 import { BASE, FILES_FROM, PEER_ENDED } from './helper/protocol.ts';
@@ -54,8 +54,7 @@ export function requireRsync(
 ): string {
   const path = modules.findRsync();
   if (path !== undefined) return path;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `rsync is not installed on node ${hostname}, and copying a volume needs it: install it there, for example with "apt install rsync"`,
   );
 }
@@ -85,7 +84,7 @@ export function failureOf(
   if (/No space left on device|Disk quota exceeded|ENOSPC|EDQUOT/.test(target.stderr))
     return new ShoalError('RESOURCE_EXHAUSTED', `${cannot}: its disk is full: free some space there`);
   if (target.code === LAUNCH_FAILED && target.stderr !== PEER_ENDED)
-    return new ShoalError('FAILED_PRECONDITION', `${cannot}: ${reasonOf(target)}`);
+    return refused(`${cannot}: ${reasonOf(target)}`);
   const reasons = failed
     .filter(({ stderr }) => stderr !== PEER_ENDED)
     .map((end) => `on the ${end === source ? 'source' : 'target'}: ${reasonOf(end)}`);

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { LoginView } from '#proto/api/access.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import {
   type ContextFile,
   configFolder,
@@ -28,12 +28,15 @@ export interface StoredLogin {
 /** Throws unless a context of this name can be written. Called before an invitation is used up. */
 export function checkContext(name: string, environment: Environment): void {
   if (!CONTEXT_NAME.test(name) || name === 'default')
-    throw new Error(
+    throw invalid(
       `invalid context name ${JSON.stringify(name)}: expected two or more letters, digits and _ . + -, other than "default"`,
     );
   const stored = readContext(name, environment);
   if (stored !== undefined && stored.Metadata?.ShoalCredential === undefined)
-    throw new Error(`the Docker context ${name} exists and is no login: choose another name with --context`);
+    throw new ShoalError(
+      'CONFLICT',
+      `the Docker context ${name} exists and is no login: choose another name with --context`,
+    );
   readConfig(environment);
   mkdirSync(join(configFolder(environment), 'contexts'), { recursive: true, mode: 0o700 });
 }
@@ -84,7 +87,7 @@ function readConfig(environment: Environment): Record<string, unknown> {
   try {
     return JSON.parse(readIfPresent(file)?.trim() || '{}') as Record<string, unknown>;
   } catch (error) {
-    throw new Error(`cannot read ${file}: ${messageOf(error)}`, { cause: error });
+    throw refused(`cannot read ${file}: ${messageOf(error)}`, { cause: error });
   }
 }
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from 'node:tls';
-import { messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { isIpv4, isIpv6 } from '#proto/base/ip.ts';
 import { hostAndPort } from '#proto/http/hosts.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
@@ -15,7 +15,7 @@ const ADDRESS = /^(?:(?:https|tcp):\/\/)?(\[[0-9a-f:.]+\]|[a-z0-9][a-z0-9.-]*)(?
 export function parseLoginAddress(text: string): string {
   const [, host, port = DEFAULT_ACCESS_PORT] = ADDRESS.exec(text.toLowerCase()) ?? [];
   if (host === undefined || Number(port) < 1 || Number(port) > 65_535)
-    throw new Error(
+    throw invalid(
       'invalid address of the cluster: expected HOST or HOST:PORT, with an IPv6 address in brackets',
     );
   return `${host}:${Number(port)}`;
@@ -29,9 +29,7 @@ export function parseFingerprint(text: string): string {
     .replace(/^sha256:/, '')
     .replaceAll(':', '');
   if (/^[0-9a-f]{64}$/.test(hex)) return hex;
-  throw new Error(
-    'invalid fingerprint: expected the 64 hexadecimal digits that "shoal access status" prints',
-  );
+  throw invalid('invalid fingerprint: expected the 64 hexadecimal digits that "shoal access status" prints');
 }
 
 /** Returns the roots that this machine trusts, with those of NODE_EXTRA_CA_CERTS. */
@@ -54,7 +52,8 @@ export async function verifiedClient(
     const ca = publicRoots().join('\n');
     const failure = await verificationFailure(address, ca);
     if (failure === undefined) return clientWith({ ca });
-    throw new Error(
+    throw new ShoalError(
+      'UNAUTHENTICATED',
       `cannot verify ${address} by a public certificate (${failure}): give --invitation, or --fingerprint with what "shoal access status" prints`,
     );
   }
@@ -68,7 +67,10 @@ export async function verifiedClient(
     failure === 'ERR_TLS_CERT_ALTNAME_INVALID'
       ? `an administrator adds the name with "shoal access enable --host ${hostAndPort(address).host}"`
       : 'check the clock of this machine, and name the root of a private authority in NODE_EXTRA_CA_CERTS';
-  throw new Error(`the certificate of ${address} is not valid here (${failure}): ${remedy}`);
+  throw new ShoalError(
+    'UNAUTHENTICATED',
+    `the certificate of ${address} is not valid here (${failure}): ${remedy}`,
+  );
 }
 
 /** Returns the certificate in the server's chain that has the fingerprint. The server has not proved anything yet. */
@@ -76,7 +78,8 @@ async function rootWith(fingerprint: string, address: string): Promise<string> {
   const chain = await inspect(address, {}, (socket) => chainOf(socket.getPeerCertificate(true)));
   const root = chain.find(({ fingerprint256 }) => parseFingerprint(fingerprint256) === fingerprint);
   if (root === undefined)
-    throw new Error(
+    throw new ShoalError(
+      'UNAUTHENTICATED',
       `${address} is not the cluster with the fingerprint ${fingerprint}, so nothing was sent to it: check the address. If the cluster was set up anew, give its --fingerprint`,
     );
   return new (process.getBuiltinModule('node:crypto').X509Certificate)(root.raw).toString();
@@ -116,7 +119,8 @@ async function inspect<T>(
     return read(socket);
   } catch (error) {
     const reason = late.aborted ? 'no answer' : messageOf(error).trim() || 'the connection failed';
-    throw new Error(
+    throw new ShoalError(
+      'UNAVAILABLE',
       `cannot reach ${address} by HTTPS: ${reason}. "shoal access status" on a manager shows the port`,
       {
         cause: error,

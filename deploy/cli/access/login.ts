@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import type { CodeKind } from '#proto/api/access.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { hostAndPort } from '#proto/http/hosts.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
@@ -63,18 +64,18 @@ function contextNameOf(address: string): string {
 async function withToken(opts: LoginOpts): Promise<LoginOpts> {
   const ofEnvironment = METHODS.some((method) => method.isChosen(opts)) ? '' : process.env['SHOAL_TOKEN'];
   const token = opts.tokenStdin ? (await inputLines())[0] : ofEnvironment;
-  if (opts.tokenStdin && !token) throw new Error('--token-stdin: the standard input has no token');
+  if (opts.tokenStdin && !token) throw invalid('--token-stdin: the standard input has no token');
   return token ? { ...opts, token: token.trim() } : opts;
 }
 
 function methodOf(opts: LoginOpts): LoginMethod {
   const [method, ...others] = METHODS.filter((each) => each.isChosen(opts));
   if (method === undefined || others.length > 0)
-    throw new Error(
+    throw invalid(
       'expected one way to log in, such as --invitation CODE, --user NAME, --sso, --ci or a token in SHOAL_TOKEN: see "shoal login --help"',
     );
   if (opts.passwordStdin && method !== BY_PASSWORD && method !== BY_INVITATION)
-    throw new Error('--password-stdin needs --user or --invitation');
+    throw invalid('--password-stdin needs --user or --invitation');
   return method;
 }
 
@@ -85,7 +86,10 @@ async function expectedFingerprint(address: string, opts: LoginOpts): Promise<st
   const text = opts.fingerprint ?? (process.env['SHOAL_FINGERPRINT'] || undefined);
   const given = text === undefined ? undefined : parseFingerprint(text);
   if (given !== undefined && ofCode !== undefined && given !== ofCode)
-    throw new Error(`the invitation or token is not of the cluster with the fingerprint ${given}`);
+    throw new ShoalError(
+      'UNAUTHENTICATED',
+      `the invitation or token is not of the cluster with the fingerprint ${given}`,
+    );
   return given ?? ofCode ?? knownFingerprint(address, process.env);
 }
 
@@ -95,7 +99,7 @@ async function fingerprintIn(kind: CodeKind, text: string | undefined): Promise<
   const { parseCode } = await import('#proto/api/login-codes.ts');
   const code = parseCode(text);
   if (code?.kind === kind) return code.fingerprint;
-  throw new Error(`invalid ${kind}: expected the whole text, which begins with shoal_${kind}_`);
+  throw invalid(`invalid ${kind}: expected the whole text, which begins with shoal_${kind}_`);
 }
 
 function newKeys(): { readonly publicKey: string; readonly privateKey: string } {

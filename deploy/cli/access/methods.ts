@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import type { LoginView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { askHidden, askNewPassword, inputLines } from './secret-input.ts';
 
@@ -80,7 +81,7 @@ export const BY_TOKEN: LoginMethod = {
 
 async function inputPassword(): Promise<string> {
   const [password] = await inputLines();
-  if (!password) throw new Error('--password-stdin: the standard input has no password');
+  if (!password) throw invalid('--password-stdin: the standard input has no password');
   return password;
 }
 

@@ -2,6 +2,7 @@ import { Command, Option } from 'commander';
 import type { PortJson, PortView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { clientFor, collectValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -83,7 +84,7 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
       settledStatus(client).catch((cause: unknown) => {
         const message =
           'the port is set, but its state cannot be read here: run "shoal access status" on a manager';
-        throw new Error(message, { cause });
+        throw refused(message, { cause });
       }),
     );
     printStatus(status);
@@ -91,7 +92,8 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
       ({ Hostname }) => Hostname,
     );
     if (failed.length > 0)
-      throw new Error(
+      throw new ShoalError(
+        'UNAVAILABLE',
         `the port is on, but does not answer on ${failed.join(', ')}. Managers keep trying to listen`,
       );
   } finally {

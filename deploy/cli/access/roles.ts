@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { RightsView } from '#proto/api/access.ts';
 import { parseDuration } from '#proto/base/duration.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { ROLES, type Role } from '#proto/types/access/rights.ts';
 import { collectValues } from '../context.ts';
@@ -26,15 +27,15 @@ export function withRoleOptions(command: Command): Command {
 /** Returns the fields of a request for `--role` and `--project`; none without these options. */
 export function rightsOf({ role, project = [] }: RoleOpts): Partial<RightsView> {
   if (role === undefined) {
-    if (project.length > 0) throw new Error(`--project needs --role: ${ROLES.join(', ')}`);
+    if (project.length > 0) throw invalid(`--project needs --role: ${ROLES.join(', ')}`);
     return {};
   }
   if (role === 'administrator') {
     if (project.length > 0)
-      throw new Error('an administrator has all rights in all projects: leave out --project');
+      throw invalid('an administrator has all rights in all projects: leave out --project');
     return { Administrator: true };
   }
-  if (project.length === 0) throw new Error(`--role ${role} needs --project NAME, or --project '*' for all`);
+  if (project.length === 0) throw invalid(`--role ${role} needs --project NAME, or --project '*' for all`);
   return { Grants: project.map((name) => ({ Project: name, Role: role })) };
 }
 
@@ -51,7 +52,7 @@ export function addRoleCommands(
     .description(`Give a ${holder} a role; it replaces the ${holder}'s role in those projects`)
     .action(async (name: string, opts: RoleOpts) => {
       if (opts.role === undefined)
-        throw new Error('expected --role ROLE --project NAME, or --role administrator');
+        throw invalid('expected --role ROLE --project NAME, or --role administrator');
       await change(name, rightsOf(opts));
     });
   parent
@@ -62,7 +63,7 @@ export function addRoleCommands(
     .action(
       async (name: string, { project, administrator }: { project?: string[]; administrator?: true }) => {
         if (project === undefined && !administrator)
-          throw new Error('expected --project NAME or --administrator');
+          throw invalid('expected --project NAME or --administrator');
         await change(name, { RemoveProjects: project, ...(administrator && { Administrator: false }) });
       },
     );

@@ -1,6 +1,7 @@
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { invalid, refused } from '#proto/base/errors.ts';
 
 /** Returns the lines of the standard input. */
 export async function inputLines(): Promise<string[]> {
@@ -9,7 +10,7 @@ export async function inputLines(): Promise<string[]> {
 
 /** Reads a line from the terminal without showing it. `instead` names the option for scripts. */
 export async function askHidden(question: string, instead: string): Promise<string> {
-  if (!process.stdin.isTTY) throw new Error(`a password is needed, but there is no terminal: use ${instead}`);
+  if (!process.stdin.isTTY) throw refused(`a password is needed, but there is no terminal: use ${instead}`);
   const output = new Writable({ write: (_chunk, _encoding, done) => done() });
   const terminal = createInterface({ input: process.stdin, output, terminal: true, historySize: 0 });
   process.stderr.write(`${question}: `);
@@ -25,6 +26,6 @@ export async function askHidden(question: string, instead: string): Promise<stri
 export async function askNewPassword(question: string): Promise<string> {
   const password = await askHidden(question, '--password-stdin');
   if (password !== '' && password !== (await askHidden('The same again', '--password-stdin')))
-    throw new Error('the two passwords differ: nothing was changed');
+    throw invalid('the two passwords differ: nothing was changed');
   return password;
 }

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import { endpointOf, readContext } from '../endpoint.ts';
@@ -45,10 +46,13 @@ export function logoutCommand(): Command {
       const context = name ?? addressFor(command).address;
       const login = storedLogin(context);
       if (login === undefined)
-        throw new Error(`${context} is no context of "shoal login": "docker context ls" lists the contexts`);
+        throw new ShoalError(
+          'NOT_FOUND',
+          `${context} is no context of "shoal login": "docker context ls" lists the contexts`,
+        );
       await login.revoke().catch((error: unknown) => {
         const failure = `cannot revoke the credential ${login.credential}: ${errorText(error)}`;
-        if (!force) throw new Error(`${failure}\nTry again, or remove only the context with --force.`);
+        if (!force) throw refused(`${failure}\nTry again, or remove only the context with --force.`);
         console.error(`${failure}\nIt stays valid until it expires, or "shoal credential rm" revokes it.`);
       });
       removeContext(context, process.env);

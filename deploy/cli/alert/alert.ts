@@ -3,6 +3,7 @@ import type { ListedAlertView, ReceiverView, SilenceView } from '#proto/api/aler
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { receiverScopeText } from '#proto/text/alerts.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
 import type { ProblemKind, ProblemLevel } from '#proto/types/problem.ts';
@@ -153,7 +154,7 @@ async function add(name: string, url: string, opts: AddOpts, command: Command): 
 
 async function silence(name: string | undefined, opts: SilenceOpts, command: Command): Promise<void> {
   if (opts.all === Boolean(name || opts.project || opts.kind))
-    throw new Error('say what to silence: either a name, --project or --kind, or else --all');
+    throw invalid('say what to silence: either a name, --project or --kind, or else --all');
   const body = {
     Name: name,
     Project: opts.project,

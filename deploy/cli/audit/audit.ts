@@ -1,6 +1,7 @@
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { AuditView } from '#proto/api/observing.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
@@ -44,7 +45,11 @@ export function auditCommand(): Command {
 
 function explain(cause: unknown): never {
   if (!isUnknownRoute(cause)) throw cause;
-  throw new Error('this daemon keeps no audit records: that needs Shoal 0.4.0 or later', { cause });
+  throw new ShoalError(
+    'NOT_IMPLEMENTED',
+    'this daemon keeps no audit records: that needs Shoal 0.4.0 or later',
+    { cause },
+  );
 }
 
 function rowOf(record: AuditView['Records'][number]): string[] {

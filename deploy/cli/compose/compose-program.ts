@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 
 export interface RunOpts {
   readonly cwd: string;
@@ -38,8 +38,7 @@ export async function findCompose(opts: RunOpts, fetched?: string): Promise<Comp
       return { version, run: (args, runOpts) => run(program, [...first, ...args], runOpts) };
     if (succeeded) found = `this machine has version ${version}`;
   }
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `Docker Compose 2 or later reads the Compose files, but ${found}. Install the package docker-compose (Debian 13), docker-compose-v2 (Ubuntu) or docker-compose-plugin (Docker's repository), or see https://docs.docker.com/compose/install/`,
   );
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ExportView } from '#proto/api/observing.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
 import { inputLines } from '../access/secret-input.ts';
 import { clientFor } from '../context.ts';
@@ -52,10 +53,10 @@ async function readHeaders(file: string): Promise<Record<string, string>> {
   const headers = lines.flatMap((line, index): [string, string][] => {
     if (line.trim() === '') return [];
     const colon = line.indexOf(':');
-    if (colon < 1) throw new Error(`--header-file ${file}, line ${index + 1}: expected NAME: VALUE`);
+    if (colon < 1) throw invalid(`--header-file ${file}, line ${index + 1}: expected NAME: VALUE`);
     return [[line.slice(0, colon).trim(), line.slice(colon + 1).trim()]];
   });
-  if (headers.length === 0) throw new Error(`--header-file ${file} is empty: expected lines NAME: VALUE`);
+  if (headers.length === 0) throw invalid(`--header-file ${file} is empty: expected lines NAME: VALUE`);
   return Object.fromEntries(headers);
 }
 

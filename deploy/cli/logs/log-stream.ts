@@ -1,6 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { refused } from '#proto/base/errors.ts';
 import { printable } from '../printable.ts';
 
 /* What the commands have in common that read a log from all nodes. */
@@ -29,7 +30,7 @@ export async function printLog<Entry extends object>(
 ): Promise<void> {
   async function* lines(): AsyncGenerator<string> {
     for await (const entry of entries) {
-      if ('error' in entry) throw new Error(printable(entry.error, process.stderr));
+      if ('error' in entry) throw refused(printable(entry.error, process.stderr));
       if ('warning' in entry) {
         console.error(`WARNING: ${printable(entry.warning, process.stderr)}`);
         process.exitCode = 1;

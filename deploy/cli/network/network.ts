@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
+import { invalid } from '#proto/base/errors.ts';
 import type { EndpointPath, PathFacts } from '#proto/text/service-paths.ts';
 import { servicePaths } from '#proto/text/service-paths.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from '../context.ts';
@@ -40,7 +41,7 @@ export function networkCommand(): Command {
       const client = clientFor(command);
       if (opts.paths !== undefined && names.length === 0) return printPaths(client, opts.paths, opts.json);
       if (opts.paths !== undefined || names.length === 0)
-        throw new Error('name either networks, or one service with --paths SERVICE');
+        throw invalid('name either networks, or one service with --paths SERVICE');
       printJson(await Promise.all(names.map((name) => callApi(client, 'GET /networks/{id}', { id: name }))));
     });
   network

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { LoginView } from '#proto/api/access.ts';
 import type { CodeFlowView } from '#proto/api/single-sign-on.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { isLoopbackUri } from '#proto/types/access/oidc.ts';
 import { maybeOpenBrowser } from '../access/browser.ts';
 import { withProgress } from '../progress/waiting.ts';
@@ -14,7 +14,7 @@ const WAIT_MINUTES_MAX = 5;
 export async function browserLogin(call: LoginCall): Promise<LoginView> {
   const flow = (await call('sso/start', {})) as CodeFlowView;
   if (!isLoopbackUri(flow.RedirectUri) || !flow.Url.startsWith('https://'))
-    throw new Error('the cluster has sent an invalid address for the login');
+    throw refused('the cluster has sent an invalid address for the login');
   const server = await listenAt(new URL(flow.RedirectUri));
   try {
     const { href } = new URL(flow.Url);
@@ -37,7 +37,7 @@ async function listenAt({ port }: URL): Promise<Server> {
     await once(server.listen(Number(port), '127.0.0.1'), 'listening');
   } catch (cause) {
     const advice = 'end the program that uses the port, or use --device';
-    throw new Error(`cannot wait for the browser on port ${port} (${messageOf(cause)}): ${advice}`, {
+    throw refused(`cannot wait for the browser on port ${port} (${messageOf(cause)}): ${advice}`, {
       cause,
     });
   }
@@ -47,7 +47,10 @@ async function listenAt({ port }: URL): Promise<Server> {
 /** Returns the query with which the browser comes back. Requests without this login's state, as from an old tab, are refused. */
 function redirectedQuery(server: Server, { RedirectUri, Checks }: CodeFlowView): Promise<string> {
   return new Promise((resolve, reject) => {
-    const late = new Error(`the login was not finished in ${WAIT_MINUTES_MAX} minutes: try again`);
+    const late = new ShoalError(
+      'DEADLINE_EXCEEDED',
+      `the login was not finished in ${WAIT_MINUTES_MAX} minutes: try again`,
+    );
     setTimeout(() => reject(late), WAIT_MINUTES_MAX * 60_000).unref();
     server.on('request', ({ url = '' }, reply) => {
       const target = URL.parse(url, RedirectUri);

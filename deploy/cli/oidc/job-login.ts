@@ -1,7 +1,7 @@
 import { decodeJwt } from 'jose';
 import type { LoginView } from '#proto/api/access.ts';
 import { ApiError } from '#proto/api/client.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { Environment } from '../endpoint.ts';
 import type { LoginCall } from './login-call.ts';
@@ -28,7 +28,8 @@ export async function jobLogin(
     return await call('ci', { Token: token, Rule: rule });
   } catch (cause) {
     if (!(cause instanceof ApiError && cause.status === 401)) throw cause;
-    throw new Error(
+    throw new ShoalError(
+      'UNAUTHENTICATED',
       `the cluster has refused the job's token (${claims}): it must be unused and valid now, and a rule of "shoal trust ls" must have its issuer, audience and repository`,
       { cause },
     );
@@ -40,14 +41,15 @@ function claimsText(token: string): string {
     const claims = Object.entries(decodeJwt(token)).filter(([name]) => SHOWN_CLAIMS.includes(name));
     return claims.map(([name, value]) => `${name}=${JSON.stringify(value)}`).join(', ');
   } catch (cause) {
-    throw new Error("the job's token is no JSON Web Token: check SHOAL_ID_TOKEN", { cause });
+    throw invalid("the job's token is no JSON Web Token: check SHOAL_ID_TOKEN", { cause });
   }
 }
 
 async function githubToken(audience: string, env: Environment): Promise<string> {
   const { ACTIONS_ID_TOKEN_REQUEST_URL: address, ACTIONS_ID_TOKEN_REQUEST_TOKEN: bearer } = env;
   if (!address || !bearer)
-    throw new Error(
+    throw new ShoalError(
+      'UNAUTHENTICATED',
       'the job has no token. On GitHub Actions, give it "permissions: {id-token: write}"; on GitLab, "id_tokens: {SHOAL_ID_TOKEN: {aud: AUDIENCE}}"; elsewhere, set SHOAL_ID_TOKEN',
     );
   try {
@@ -55,13 +57,15 @@ async function githubToken(audience: string, env: Environment): Promise<string> 
     url.searchParams.set('audience', audience);
     const headers = { authorization: `Bearer ${bearer}` };
     const reply = await fetch(url, { headers, signal: AbortSignal.timeout(REQUEST_MS_MAX) });
-    if (!reply.ok) throw new Error(`status ${reply.status}`);
+    if (!reply.ok) throw new ShoalError('UNAVAILABLE', `status ${reply.status}`);
     // The parser's message would quote the reply.
     const body: unknown = await reply.json().catch(() => undefined);
     if (isJsonObject(body) && typeof body['value'] === 'string') return body['value'];
-    throw new Error('its reply has none');
+    throw new ShoalError('UNAVAILABLE', 'its reply has none');
   } catch (cause) {
     const reason = messageOf(cause instanceof Error ? (cause.cause ?? cause) : cause);
-    throw new Error(`cannot get the job's token from GitHub Actions: ${reason}`, { cause });
+    throw new ShoalError('UNAVAILABLE', `cannot get the job's token from GitHub Actions: ${reason}`, {
+      cause,
+    });
   }
 }

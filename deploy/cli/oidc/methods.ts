@@ -3,6 +3,7 @@ import type { LoginView } from '#proto/api/access.ts';
 import type { DeviceFlowView } from '#proto/api/single-sign-on.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { defaultAudience } from '#proto/types/access/oidc.ts';
 import type { LoginMethod } from '../access/methods.ts';
 import { ProgressDisplay } from '../progress/display.ts';
@@ -42,7 +43,7 @@ export const BY_JOB: LoginMethod = {
   async exchange(exchange) {
     const { audience, rule } = exchange.opts;
     if (audience !== undefined && process.env['SHOAL_ID_TOKEN'])
-      throw new Error(
+      throw invalid(
         '--audience cannot change the token in SHOAL_ID_TOKEN: set the audience where the job asks for it',
       );
     const { jobLogin } = await import('./job-login.ts');
@@ -74,5 +75,5 @@ export async function deviceLogin(
     if (!('Waiting' in answer)) return answer;
     if (answer.Waiting === 'slow_down') intervalSeconds += SLOW_DOWN_SECONDS;
   }
-  throw new Error(`the code ${flow.UserCode} was not confirmed in time: try again`);
+  throw new ShoalError('DEADLINE_EXCEEDED', `the code ${flow.UserCode} was not confirmed in time: try again`);
 }

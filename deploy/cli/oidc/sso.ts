@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import type { Loose } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { ProviderJson, ProviderView } from '#proto/api/single-sign-on.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { addRoleCommands, parseLifetime } from '../access/roles.ts';
 import { inputLines } from '../access/secret-input.ts';
@@ -88,8 +89,7 @@ async function providerBody(opts: SetOpts): Promise<Loose<ProviderJson>> {
 
 async function readSecret(file: string): Promise<string> {
   const secret = (file === '-' ? (await inputLines()).join('\n') : readFileSync(file, 'utf8')).trim();
-  if (secret === '')
-    throw new Error(`--client-secret-file ${file} is empty: leave it out for a public client`);
+  if (secret === '') throw invalid(`--client-secret-file ${file} is empty: leave it out for a public client`);
   return secret;
 }
 

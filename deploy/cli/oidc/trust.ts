@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ClaimView, RuleView } from '#proto/api/single-sign-on.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { type RoleOpts, rightsOf, withRoleOptions } from '../access/roles.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
@@ -110,13 +111,13 @@ const SYSTEMS = {
 
 export function ruleClaims(opts: ClaimOpts): RuleClaims {
   if ([opts.github, opts.gitlab, opts.repository].filter((each) => each !== undefined).length !== 1)
-    throw new Error('name the repository with one of --github ID, --gitlab ID and --repository CLAIM=VALUE');
+    throw invalid('name the repository with one of --github ID, --gitlab ID and --repository CLAIM=VALUE');
   const others = (opts.claim ?? []).map((text) => parseClaim('--claim', text));
   if (opts.github !== undefined) return ofSystem('github', opts.github, opts, others);
   if (opts.gitlab !== undefined) return ofSystem('gitlab', opts.gitlab, opts, others);
-  if (opts.issuer === undefined) throw new Error('--repository needs --issuer URL');
+  if (opts.issuer === undefined) throw invalid('--repository needs --issuer URL');
   if (opts.ref !== undefined || opts.environment !== undefined)
-    throw new Error(
+    throw invalid(
       '--ref and --environment need --github or --gitlab: for other issuers, use --claim CLAIM=VALUE',
     );
   return {
@@ -134,7 +135,7 @@ function ofSystem(
 ): RuleClaims {
   const { issuer, claims, findId } = SYSTEMS[system];
   if (!/^[1-9]\d*$/.test(id))
-    throw new Error(
+    throw invalid(
       `--${system} ${id}: expected the number of the repository, which never passes to another: ${findId}`,
     );
   const { ref, environment } = opts;
@@ -144,7 +145,7 @@ function ofSystem(
     ...others,
   ];
   if (Conditions.length === 0)
-    throw new Error(
+    throw invalid(
       "say which jobs the rule is for: give --ref BRANCH or --environment NAME, or --ref '*' for all branches",
     );
   const Repository = { Claim: claims.id, Value: id };
@@ -158,12 +159,12 @@ function ofSystem(
 }
 
 function fullRef(ref: string): string {
-  if (ref === '') throw new Error('--ref is empty: expected a branch, or refs/tags/NAME');
+  if (ref === '') throw invalid('--ref is empty: expected a branch, or refs/tags/NAME');
   return ref.startsWith('refs/') ? ref : `refs/heads/${ref}`;
 }
 
 function parseClaim(option: string, text: string): ClaimView {
   const [, Claim, Value] = /^([^=]+)=(.+)$/.exec(text) ?? [];
-  if (Claim === undefined || Value === undefined) throw new Error(`${option} ${text}: expected CLAIM=VALUE`);
+  if (Claim === undefined || Value === undefined) throw invalid(`${option} ${text}: expected CLAIM=VALUE`);
   return { Claim, Value };
 }

@@ -8,6 +8,7 @@ import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { ApiError, callApi } from '#proto/api/client.ts';
 import type { PlannedRequestJson, PlanView } from '#proto/api/plans.ts';
+import { refused } from '#proto/base/errors.ts';
 import { errorText } from '../context.ts';
 import { dockerClient } from '../docker-programs.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -46,9 +47,9 @@ async function runDocker(host: string, args: readonly string[]): Promise<void> {
   const errors = buffer(child.stderr);
   const [code] = await once(child, 'close').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ENOENT') throw error;
-    throw new Error("a plan needs docker's client, which reads the options: no program docker in PATH");
+    throw refused("a plan needs docker's client, which reads the options: no program docker in PATH");
   });
-  if (code !== 0) throw new Error((await errors).toString().trim() || `docker ended with exit code ${code}`);
+  if (code !== 0) throw refused((await errors).toString().trim() || `docker ended with exit code ${code}`);
 }
 
 class Recorder {

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { RolloutView } from '#proto/api/services.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { patient } from '../stack/retry.ts';
 import { harmless } from '../stack/terminal.ts';
@@ -63,7 +63,7 @@ export async function followVolumeStart(client: Client, id: string, volume: stri
 }
 
 function failure(message: string, advice = ''): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `${harmless(message)}${advice}`);
+  return refused(`${harmless(message)}${advice}`);
 }
 
 async function awaitVerdict(

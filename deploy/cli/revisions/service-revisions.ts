@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RevisionView } from '#proto/api/services.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
 import type { Hider } from '#proto/text/credentials.ts';
 import { credentialHider } from '#proto/text/credentials.ts';
@@ -82,7 +83,7 @@ function revisionIn(revisions: readonly RevisionView[], name: string, text: stri
   const found = revisions.find(({ Revision }) => Revision === parseWhole(text));
   if (found !== undefined) return found;
   const known = revisions.map(({ Revision }) => Revision).join(', ');
-  throw new Error(`service ${name} has no revision ${text}: it has ${known}`);
+  throw new ShoalError('NOT_FOUND', `service ${name} has no revision ${text}: it has ${known}`);
 }
 
 /** Sends a rollback request and follows the updates that it starts. */

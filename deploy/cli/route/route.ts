@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RouteView } from '#proto/api/ingress.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import { clientFor } from '../context.ts';
 import { apiLines, type EngineClient, isUnknownRoute } from '../engine-client.ts';
@@ -66,7 +67,9 @@ async function fetchRoutes(client: EngineClient, query: Record<string, string>):
     return await callApi(client, 'GET /shoal/routes', { query });
   } catch (cause) {
     if (isUnknownRoute(cause))
-      throw new Error('routes need Shoal 0.4.0 or later: upgrade the daemon', { cause });
+      throw new ShoalError('NOT_IMPLEMENTED', 'routes need Shoal 0.4.0 or later: upgrade the daemon', {
+        cause,
+      });
     throw cause;
   }
 }

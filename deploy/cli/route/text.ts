@@ -1,4 +1,5 @@
 import type { CertificateView, RouteHostView, RouteTaskView, RouteView } from '#proto/api/ingress.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { humanAge } from '../output.ts';
 
 export const HEADINGS = ['ADDRESS', 'ROUTE', 'STATE', 'TASKS', 'NODES', 'CERTIFICATE', 'EXPIRES'];
@@ -102,7 +103,8 @@ export function nameOf({ Service, Name }: RouteView): string {
 export function chosenRoutes(routes: readonly RouteView[], ref: string): RouteView[] {
   const named = routes.filter((route) => [route.Service, route.ServiceID, nameOf(route)].includes(ref));
   const chosen = named.length > 0 ? named : servingRoutes(routes, ref);
-  if (chosen.length === 0) throw new Error(`no such route: ${ref}. "shoal route ls" lists all`);
+  if (chosen.length === 0)
+    throw new ShoalError('NOT_FOUND', `no such route: ${ref}. "shoal route ls" lists all`);
   return chosen;
 }
 

@@ -1,7 +1,9 @@
+import { refused, ShoalError } from '#proto/base/errors.ts';
+
 /** Copies a multiplexed stream to this process's output. Throws the daemon's reason if the stream has one. */
 export async function copyFrames(chunks: AsyncIterable<Buffer>): Promise<void> {
   for await (const { stream, data } of framesOf(chunks)) {
-    if (stream === 'error') throw new Error(data.toString().trim());
+    if (stream === 'error') throw refused(data.toString().trim());
     await write(stream === 'stderr' ? process.stderr : process.stdout, data);
   }
 }
@@ -37,7 +39,7 @@ export async function* framesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<F
     }
     for (const { stream, pieces } of runs) yield { stream, data: Buffer.concat(pieces) };
   }
-  if (rest.length > 0) throw new Error('the output ends within a frame');
+  if (rest.length > 0) throw new ShoalError('UNAVAILABLE', 'the output ends within a frame');
 }
 
 function frameEnd(bytes: Buffer): number {

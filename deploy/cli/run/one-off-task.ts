@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import type { TaskJson } from '#proto/api/docker.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { ProgressDisplay } from '../progress/display.ts';
@@ -82,7 +83,8 @@ export class OneOffTask {
     const query = { filters: { service: [this.#jobId] } };
     const tasks = await unlessNotFound(callApi(patient(this.#client), 'GET /tasks', { query }));
     if (tasks === undefined || (tasks.length === 0 && this.#taskId !== undefined))
-      throw new Error(
+      throw new ShoalError(
+        'NOT_FOUND',
         `the task was removed before the command had ended${this.#reason ? `: ${this.#reason}` : ''}`,
       );
     return tasks[0];
@@ -102,7 +104,9 @@ export class OneOffTask {
       );
       await copyFrames(response);
     } catch (error) {
-      throw new Error(`cannot read all output of the command: ${errorText(error)}`, { cause: error });
+      throw new ShoalError('UNAVAILABLE', `cannot read all output of the command: ${errorText(error)}`, {
+        cause: error,
+      });
     }
     // The output ends with the command, so its status is about to arrive.
     this.#pauseMs = POLL.firstMs;

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { Command, type CommanderError, Option } from 'commander';
 import { ApiError, callApi } from '#proto/api/client.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { clientFor, collectValues, errorText } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
@@ -53,14 +54,15 @@ export function exitForUsage({ code, exitCode }: CommanderError): never {
 /** Throws unless the command is the end of the command line. Without `--`, commander takes the `-e` of `grep -e` as its own. */
 export function checkWhole(name: string, args: readonly string[], words: readonly string[]): void {
   if (args.some((arg, at) => arg !== words.at(at - args.length)))
-    throw new Error(
+    throw invalid(
       `put -- before the command, and shoal's options before that: ${name} SERVICE -- ${args[0]} …`,
     );
 }
 
 function bodyOf(args: readonly string[], opts: RunOpts): object {
   if (opts.interactive || opts.tty)
-    throw new Error(
+    throw new ShoalError(
+      'NOT_IMPLEMENTED',
       'shoal run -i and -t: not implemented. For a command that reads input, use "shoal service exec"',
     );
   return {
@@ -104,12 +106,16 @@ async function start(client: EngineClient, service: string, body: object): Promi
     return ID;
   } catch (error) {
     if (isUnknownRoute(error))
-      throw new Error('shoal run needs Shoal 0.4.0 or later on the managers: upgrade them first', {
-        cause: error,
-      });
+      throw new ShoalError(
+        'NOT_IMPLEMENTED',
+        'shoal run needs Shoal 0.4.0 or later on the managers: upgrade them first',
+        {
+          cause: error,
+        },
+      );
     const names = error instanceof ApiError && error.status === 404 ? await fullNames(client, service) : [];
     if (names.length === 0) throw error;
-    throw new Error(`${errorText(error)}: name it with its stack, as ${names.join(' or ')}`, {
+    throw invalid(`${errorText(error)}: name it with its stack, as ${names.join(' or ')}`, {
       cause: error,
     });
   }

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
+import type { Json } from '#proto/api/docker.ts';
 import { clientFor } from '../context.ts';
-import type { Json } from './options/edits.ts';
 import { GivenFlags } from './options/flags.ts';
 import { editedSpec, SPEC_FLAGS } from './options/table.ts';
 import { NO_RESOLVE, REQUEST_FLAGS, sendSpec, waitUnlessDetached } from './requests.ts';

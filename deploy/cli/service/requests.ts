@@ -1,8 +1,8 @@
 import type { ArgList, Args, ReplyOf } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
-import type { CreatedJson, ServiceJson } from '#proto/api/docker.ts';
+import type { CreatedJson, Json, ServiceJson } from '#proto/api/docker.ts';
 import { followProgress } from '../progress/service.ts';
-import { CONTAINER, type EditContext, type Json, valueAt } from './options/edits.ts';
+import { CONTAINER, type EditContext, valueAt } from './options/edits.ts';
 import { switchFlag } from './options/flags.ts';
 
 /* How `shoal service create` and `update` send a spec and wait for its effect. */

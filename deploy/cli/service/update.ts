@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { clientFor } from '../context.ts';
 import { IMAGE } from './options/container.ts';
 import type { EditContext } from './options/edits.ts';
@@ -21,7 +22,7 @@ async function update(name: string, context: EditContext): Promise<void> {
   const { client, given } = context;
   const isRollback = given.last(ROLLBACK) ?? false;
   if (isRollback && given.flags.some((flag) => !WITH_ROLLBACK.includes(flag)))
-    throw new Error('other flags may not be combined with --rollback');
+    throw invalid('other flags may not be combined with --rollback');
   const service = await callApi(client, 'GET /services/{id}', { id: name });
   const query = {
     version: service.Version.Index,

@@ -1,3 +1,5 @@
+import { ShoalError } from '#proto/base/errors.ts';
+
 interface Interrupt extends Disposable {
   readonly signal: AbortSignal;
 }
@@ -7,7 +9,7 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** Until disposal, Ctrl-C and SIGTERM abort the signal instead of ending the process. */
 export function catchInterrupt(): Interrupt {
   const controller = new AbortController();
-  const abort = (): void => controller.abort(new Error('Interrupted.'));
+  const abort = (): void => controller.abort(new ShoalError('CANCELLED', 'Interrupted.'));
   for (const name of SIGNALS) process.on(name, abort);
   return {
     signal: controller.signal,

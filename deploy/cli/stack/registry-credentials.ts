@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { DEFAULT_DOMAIN, tryParseReference } from '#proto/image/reference.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { configFolder, readIfPresent } from '../endpoint.ts';
@@ -71,7 +71,7 @@ function parseJson<T extends object>(source: string, text: string | undefined): 
   try {
     return { ...(JSON.parse(text?.trim() || '{}') as T) };
   } catch {
-    throw new Error(`${source} is not valid JSON`);
+    throw invalid(`${source} is not valid JSON`);
   }
 }
 
@@ -104,7 +104,7 @@ async function askHelper(
   call.child.stdin?.on('error', () => undefined).end(server);
   const { stdout } = await call.catch((error: Error & { readonly stdout?: string }) => {
     if (error.stdout?.includes('credentials not found')) return { stdout: '' };
-    throw new Error(`${program} failed: ${error.stdout?.trim() || error.message.trim()}`);
+    throw refused(`${program} failed: ${error.stdout?.trim() || error.message.trim()}`);
   });
   const { Username = '', Secret } = parseJson<{ Username: string; Secret: string }>(
     `the answer of ${program}`,

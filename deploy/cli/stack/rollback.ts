@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
+import { refused } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clientFor } from '../context.ts';
@@ -124,7 +125,7 @@ async function knowsDeployments(client: EngineClient): Promise<boolean> {
 async function showPlan(number: number | undefined, { stack, out }: WatchModules): Promise<RollbackPlanView> {
   const query = { deployment: number, 'dry-run': true };
   const plan = (await stack.ask(ROLLBACK, { query })) as RollbackPlanView;
-  if (plan.Problems.length > 0) throw new Error(plan.Problems.map(formatProblem).join('\n'));
+  if (plan.Problems.length > 0) throw refused(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores}`;
   if (plan.Unchanged) out.print([`${title}: nothing changes.`]);
   else printStackPlan(out, title, plan);

@@ -10,6 +10,7 @@ import {
 } from '#proto/api/client.ts';
 import type { DeploymentRequest, DeploymentStatusView, StackPlanView } from '#proto/api/stacks.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { isRefusal, type RetryClock, withRetries } from './retry.ts';
 
@@ -40,7 +41,7 @@ export class StackClient {
   readonly #clock: RetryClock;
 
   constructor(name: string, client: Transport, clock: RetryClock = systemClock) {
-    if (name === '') throw new Error('an empty name was given: name a stack');
+    if (name === '') throw invalid('an empty name was given: name a stack');
     this.name = name;
     this.#client = client;
     this.#clock = clock;
@@ -121,7 +122,9 @@ export class StackClient {
       );
     } catch (error) {
       if (late.aborted)
-        throw new Error(`The Shoal daemon gave no answer in ${msMax / 1_000} s.`, { cause: error });
+        throw new ShoalError('DEADLINE_EXCEEDED', `The Shoal daemon gave no answer in ${msMax / 1_000} s.`, {
+          cause: error,
+        });
       throw isUnknownRoute(error) ? tooOld() : error;
     }
   }

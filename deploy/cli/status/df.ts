@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import { type ClusterDisks, DISK_PART_NAMES, DISK_PARTS } from '#proto/api/node.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { humanSize, printJson, printTable } from '../output.ts';
@@ -30,7 +31,7 @@ export function dfCommand(): Command {
     .option('-q, --quiet', 'print only the names of the nodes that have answered')
     .addHelpText('after', NOTE)
     .action(async (node: string | undefined, opts: DfOpts, command: Command) => {
-      if (opts.local && node !== undefined) throw new Error('give either a node or --local');
+      if (opts.local && node !== undefined) throw invalid('give either a node or --local');
       const disks = await withProgress('measuring the disks', readDisks(clientFor(command), node, opts));
       if (opts.json) printJson(disks);
       else if (opts.quiet) for (const { Node } of disks.Nodes) console.log(printable(Node));

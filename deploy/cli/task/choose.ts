@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { TaskJson } from '#proto/api/docker.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
 
 export interface ChoiceOpts {
@@ -18,7 +19,7 @@ const STATES = ['running', 'starting'];
 export async function chooseTask(client: EngineClient, name: string, { node }: ChoiceOpts): Promise<string> {
   const [, service, slot] = /^([^.]+)(?:\.([1-9]\d*))?$/.exec(name) ?? [];
   if (service === undefined)
-    throw new Error(`invalid task ${JSON.stringify(name)}: expected SERVICE or SERVICE.SLOT, such as web.2`);
+    throw invalid(`invalid task ${JSON.stringify(name)}: expected SERVICE or SERVICE.SLOT, such as web.2`);
   const filters = { service: [service], ...(node !== undefined && { node: [node] }) };
   const tasks = await callApi(client, 'GET /tasks', { query: { filters } });
   const rank = ({ DesiredState, Status }: TaskJson): number =>
@@ -30,5 +31,5 @@ export async function chooseTask(client: EngineClient, name: string, { node }: C
     .sort((a, b) => rank(a) - rank(b) || (a.Slot ?? 0) - (b.Slot ?? 0) || a.ID.localeCompare(b.ID));
   if (task !== undefined) return task.ID;
   const where = node === undefined ? '' : ` on node ${node}`;
-  throw new Error(`${name} has no running task${where}: see "shoal service ps ${service}"`);
+  throw new ShoalError('NOT_FOUND', `${name} has no running task${where}: see "shoal service ps ${service}"`);
 }

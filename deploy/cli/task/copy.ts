@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printable } from '../printable.ts';
@@ -36,7 +37,7 @@ export function addCopy(service: Command): void {
       const [from, to] = [inTask(source), inTask(target)];
       const remote = from ?? to;
       if (remote === undefined || (from && to))
-        throw new Error('one of source and target must be SERVICE[.SLOT]:PATH, and the other a local path');
+        throw invalid('one of source and target must be SERVICE[.SLOT]:PATH, and the other a local path');
       const client = clientFor(command);
       const archive = { client, id: await chooseTask(client, remote.name, opts) };
       await withProgress(
@@ -55,15 +56,14 @@ function inTask(argument: string): { readonly name: string; readonly path: strin
 /** Returns the path that the copy of `source` gets. */
 function placeOf(source: string, target: string, isFolder: boolean): string {
   if (/(^|\/)\.$/.test(source)) return target;
-  if (!isFolder && target.endsWith('/')) throw new Error(`${target} is no folder: create it first`);
+  if (!isFolder && target.endsWith('/')) throw refused(`${target} is no folder: create it first`);
   return isFolder ? join(target, basename(resolve('/', source))) : target;
 }
 
 /** Unpacks into a new folder first: a broken copy changes nothing, and the task chooses no path outside the target. */
 async function download({ client, id }: Archive, source: string, target: string): Promise<void> {
   const path = resolve('/', source);
-  if (path === '/')
-    throw new Error('cannot copy the root folder: use "docker export" with the id of the task');
+  if (path === '/') throw invalid('cannot copy the root folder: use "docker export" with the id of the task');
   const isFolder = (await stat(target).catch(() => undefined))?.isDirectory() ?? false;
   const place = placeOf(source, target, isFolder);
   const staging = await mkdtemp(join(isFolder ? target : dirname(target), '.shoal-cp-'));
@@ -80,7 +80,7 @@ async function download({ client, id }: Archive, source: string, target: string)
     if (copied.status === 'rejected' && (copied.reason as NodeJS.ErrnoException).code === 'ECONNRESET')
       // A second request tells which node is lost.
       throw await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } })).then(
-        () => new Error(`the connection was lost while ${path} was copied: try again`),
+        () => new ShoalError('UNAVAILABLE', `the connection was lost while ${path} was copied: try again`),
         (error: unknown) => error,
       );
     if (unpacked.status === 'rejected') throw unpacked.reason;
@@ -99,7 +99,7 @@ async function moveOrMerge(from: string, to: string): Promise<void> {
 async function upload(archive: Archive, source: string, target: string): Promise<void> {
   const from = resolve(source);
   if (lstatSync(from, { throwIfNoEntry: false }) === undefined)
-    throw new Error(`${source} does not exist on this machine`);
+    throw new ShoalError('NOT_FOUND', `${source} does not exist on this machine`);
   const folder = await folderAt(archive, resolve('/', target));
   const place = resolve('/', placeOf(source, folder ?? target, folder !== undefined));
   await callApi(archive.client, 'PUT /containers/{id}/archive', {
@@ -145,5 +145,5 @@ async function* packed(path: string, name: string): AsyncGenerator<Uint8Array> {
 
 async function success(tar: ChildProcessWithoutNullStreams): Promise<void> {
   const [message, [code]] = await Promise.all([text(tar.stderr), once(tar, 'close')]);
-  if (code !== 0) throw new Error(printable(message.split('\n', 1)[0] ?? '', process.stderr));
+  if (code !== 0) throw refused(printable(message.split('\n', 1)[0] ?? '', process.stderr));
 }

@@ -2,6 +2,7 @@ import { constants } from 'node:os';
 import type { Duplex } from 'node:stream';
 import type { Command } from 'commander';
 import { callApi, requestOf } from '#proto/api/client.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { clientFor, collectValues, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
@@ -58,7 +59,7 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   const { stdin, stdout } = process;
   const { interactive = true, tty: Tty = stdin.isTTY && stdout.isTTY } = opts;
   if (Tty && interactive && !stdin.isTTY)
-    throw new Error('the input is no terminal: leave out -t, or add --no-interactive');
+    throw refused('the input is no terminal: leave out -t, or add --no-interactive');
   const terminal = { Tty, ...(Tty && stdout.isTTY && { ConsoleSize: [stdout.rows, stdout.columns] }) };
   const { Id } = await callApi(client, 'POST /containers/{id}/exec', {
     id: taskId,
@@ -73,8 +74,10 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   const failure = await converse(connection, { Tty, interactive }).catch((error: unknown) => error);
   // If the connection has broken, the manager knows why.
   const { ExitCode } = await callApi(client, 'GET /exec/{id}/json', { id: Id });
-  if (ExitCode === null) throw new Error('the connection has ended, and the command still runs');
-  if (failure !== undefined) throw new Error(`cannot read all output of the command: ${errorText(failure)}`);
+  if (ExitCode === null)
+    throw new ShoalError('UNAVAILABLE', 'the connection has ended, and the command still runs');
+  if (failure !== undefined)
+    throw new ShoalError('UNAVAILABLE', `cannot read all output of the command: ${errorText(failure)}`);
   return ExitCode;
 }
 

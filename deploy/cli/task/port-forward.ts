@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { Command } from 'commander';
 import { callApi, requestOf } from '#proto/api/client.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { splice } from '#proto/http/splice.ts';
 import { clientFor, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
@@ -37,7 +38,7 @@ function portsOf(pair: string): Ports {
   const [, local, remote] = /^(?:(\d+):)?([1-9]\d*)$/.exec(pair) ?? [];
   const ports = { local: Number(local ?? remote), remote: Number(remote) };
   if (ports.local <= PORT_MAX && ports.remote <= PORT_MAX) return ports;
-  throw new Error(
+  throw invalid(
     `invalid ports ${JSON.stringify(pair)}: expected LOCAL:REMOTE, such as 8080:80, with numbers up to ${PORT_MAX}`,
   );
 }
@@ -72,9 +73,7 @@ async function serve(
   });
   server.maxConnections = CONNECTIONS_MAX;
   await once(server.listen(local, LOOPBACK), 'listening').catch((cause: unknown) =>
-    Promise.reject(
-      new Error(`${errorText(cause)}: choose another local port, or 0 for a free one`, { cause }),
-    ),
+    Promise.reject(refused(`${errorText(cause)}: choose another local port, or 0 for a free one`, { cause })),
   );
   console.log(
     `Forwarding ${LOOPBACK}:${(server.address() as AddressInfo).port} to port ${remote} of ${name}`,

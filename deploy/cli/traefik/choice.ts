@@ -19,14 +19,14 @@ export interface ChoiceOpts {
   readonly newNameOf: (spec: ServiceSpec) => string;
 }
 
-export interface Route {
+export interface ChosenRoute {
   readonly router: Router;
   readonly draft: Draft;
   readonly values: RouteValues;
 }
 
 export interface Choice {
-  readonly routes: readonly Route[];
+  readonly routes: readonly ChosenRoute[];
   /** The routers without a route, each with the reason. */
   readonly refused: ReadonlyMap<Router, string>;
 }
@@ -59,7 +59,7 @@ export function chooseRoutes(routers: readonly Router[], opts: ChoiceOpts): Choi
 }
 
 /** Returns the labels of a service's routes. A single route needs no name. */
-export function labelsOfRoutes(routes: readonly Route[]): LabelMap {
+export function labelsOfRoutes(routes: readonly ChosenRoute[]): LabelMap {
   const names = new Set<string>();
   const labels = routes.map(({ router, values }) => {
     const base = routes.length === 1 ? '' : router.name.replace(/^[^a-z\d]|[^\w-]/g, 'x').slice(0, 50);
@@ -103,10 +103,10 @@ function overrulingOf(claim: Claim, all: readonly Claim[]): Claim | undefined {
 function withOverruled(
   refused: ReadonlyMap<Router, string>,
   claims: readonly Claim[],
-  routes: readonly Route[],
+  routes: readonly ChosenRoute[],
 ): Map<Router, string> {
   const overruled = claims.flatMap((claim) => {
-    const isRival = (route: Route): boolean =>
+    const isRival = (route: ChosenRoute): boolean =>
       route.router.spec !== claim.router.spec &&
       scopesOf(route).some(({ host, path }) => host === claim.host && path === claim.path);
     const other = (overrulingOf(claim, claims) ?? routes.find(isRival))?.router.name;
@@ -117,7 +117,7 @@ function withOverruled(
 }
 
 /** Returns one route for each router and path. A host and path have one route for both HTTP and HTTPS. */
-function routesOf(claims: readonly Claim[]): Route[] {
+function routesOf(claims: readonly Claim[]): ChosenRoute[] {
   const rank = ({ router }: Claim): number => 2 * Number(router.servesTls) + Number(router.isGuard);
   const winners = [...Map.groupBy(claims, ({ host, path }) => host + path).values()].map((rivals) => {
     const best = rivals.reduce((one, other) => (rank(other) > rank(one) ? other : one));
@@ -138,12 +138,12 @@ function servesPlainLike({ router, draft }: Claim, chosen: Claim): boolean {
   return router.spec === chosen.router.spec && textOf(draft) === textOf(chosen.draft);
 }
 
-export function scopesOf({ values: { hosts = '', path = '/' } }: Route): Scope[] {
+export function scopesOf({ values: { hosts = '', path = '/' } }: ChosenRoute): Scope[] {
   return hosts.split(',').map((host) => ({ host, path }));
 }
 
 /** Returns a problem if the route would take requests that a router without a route has protected. */
-function exposure(route: Route, guards: readonly Router[]): string | undefined {
+function exposure(route: ChosenRoute, guards: readonly Router[]): string | undefined {
   const guard = guards.find(
     ({ priority, rule }) =>
       priority >= route.router.priority &&
@@ -159,13 +159,17 @@ function authUrlOf({ effects }: Draft): string | undefined {
   return effects.find(({ authUrl }) => authUrl !== undefined)?.authUrl;
 }
 
-function authProblem(route: Route, routes: readonly Route[]): string | undefined {
+function authProblem(route: ChosenRoute, routes: readonly ChosenRoute[]): string | undefined {
   const url = authUrlOf(route.draft);
   if (url === undefined || authTargetOf(route, routes) !== undefined) return undefined;
   return 'its forward authentication does not ask a service that has a route to that port';
 }
 
-function withAuth(route: Route, routes: readonly Route[], { newNameOf }: ChoiceOpts): Route {
+function withAuth(
+  route: ChosenRoute,
+  routes: readonly ChosenRoute[],
+  { newNameOf }: ChoiceOpts,
+): ChosenRoute {
   const target = authTargetOf(route, routes);
   if (target === undefined) return route;
   return { ...route, values: { ...route.values, forwardAuth: newNameOf(target.spec) + target.path } };
@@ -173,8 +177,8 @@ function withAuth(route: Route, routes: readonly Route[], { newNameOf }: ChoiceO
 
 /** Returns the service and path that the route's address of forward authentication names, if a route can ask them. */
 function authTargetOf(
-  { draft }: Route,
-  routes: readonly Route[],
+  { draft }: ChosenRoute,
+  routes: readonly ChosenRoute[],
 ): { readonly spec: ServiceSpec; readonly path: string } | undefined {
   const url = URL.parse(authUrlOf(draft) ?? '');
   if (url?.protocol !== 'http:' || url.username !== '') return undefined;

@@ -5,9 +5,9 @@ import type { LabelMap, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import {
   type Choice,
   type ChoiceOpts,
+  type ChosenRoute,
   chooseRoutes,
   labelsOfRoutes,
-  type Route,
   scopesOf,
 } from './choice.ts';
 import { isIngressPort, isTraefik, type StaticSetup, staticSetupOf } from './entry-points.ts';
@@ -127,7 +127,7 @@ function refusalOf(router: Router, { routes, refused }: Choice): string[] {
   return reason === undefined ? [] : [`Traefik router ${router.name} gets no route: ${reason}`];
 }
 
-function routeNotes(route: Route, all: readonly Route[]): string[] {
+function routeNotes(route: ChosenRoute, all: readonly ChosenRoute[]): string[] {
   const { router, draft, values } = route;
   const { path = '/' } = values;
   const hasWider = (): boolean =>
@@ -170,6 +170,6 @@ function withoutPorts(spec: ServiceSpec, taken: readonly PortConfig[]): ServiceS
   return { ...spec, endpoint: { ...endpoint, ...(others.length > 0 && { ports: others }) } };
 }
 
-function withRoutes(spec: ServiceSpec, routes: readonly Route[]): ServiceSpec {
+function withRoutes(spec: ServiceSpec, routes: readonly ChosenRoute[]): ServiceSpec {
   return routes.length === 0 ? spec : { ...spec, labels: { ...spec.labels, ...labelsOfRoutes(routes) } };
 }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { callApi } from '#proto/api/client.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
+import { refused } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { patient } from '../stack/retry.ts';
@@ -41,7 +42,7 @@ export async function followDrain(client: Client, before: readonly VolumeView[])
       );
   }
   if (obstacles.length > 0)
-    throw new Error(
+    throw refused(
       `${obstacles.join('\n')}\nThe node stays drained, and the managers keep trying: see "shoal volume ls". To try at once: shoal volume move VOLUME`,
     );
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { patient, unlessNotFound } from '../stack/retry.ts';
@@ -15,7 +16,8 @@ export async function followOperation(
   started: StartedView,
 ): Promise<VolumeView> {
   const volume = await waitForEnd(client, started);
-  if (volume === undefined) throw new Error(`volume ${started.Volume} was removed during its ${kind}`);
+  if (volume === undefined)
+    throw new ShoalError('NOT_FOUND', `volume ${started.Volume} was removed during its ${kind}`);
   requireSuccess(volume, kind, started);
   return volume;
 }
@@ -51,9 +53,9 @@ function requireSuccess(
 ): void {
   const outcome = Outcomes.find(({ ID }) => ID === OperationID);
   if (outcome === undefined)
-    throw new Error(
+    throw new ShoalError(
+      'CONFLICT',
       `volume ${Name}: a later ${kind} has replaced the result of this one: see "shoal volume inspect ${Name}"`,
     );
-  if (outcome.Error !== undefined)
-    throw new Error(`volume ${Name}: the ${kind} has failed: ${outcome.Error}`);
+  if (outcome.Error !== undefined) throw refused(`volume ${Name}: the ${kind} has failed: ${outcome.Error}`);
 }

@@ -1,4 +1,5 @@
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { askToConfirm } from '../confirm.ts';
 import { humanSize } from '../output.ts';
@@ -34,7 +35,8 @@ export async function backUp(client: Client, name: string, { detach }: DetachOpt
 }
 
 function backupText({ Name, LastBackup }: VolumeView): string {
-  if (LastBackup === undefined) throw new Error(`volume ${Name} was replaced during its backup`);
+  if (LastBackup === undefined)
+    throw new ShoalError('CONFLICT', `volume ${Name} was replaced during its backup`);
   const { ID, SizeBytes, Warning } = LastBackup;
   const written = `Backup ${ID} of volume ${Name} is written (${humanSize(SizeBytes)}).`;
   return Warning === undefined ? written : `${written}\nWARNING: ${Warning}`;
@@ -46,7 +48,7 @@ export async function reset(
   { node, yes, detach }: DetachOpts & { readonly node?: string; readonly yes: boolean },
 ): Promise<void> {
   const question = `Replace ${dataText(await readVolume(client, name))} by an empty folder?`;
-  if (!(await askToConfirm(question, yes))) throw new Error(`volume ${name} was not reset`);
+  if (!(await askToConfirm(question, yes))) throw new ShoalError('CANCELLED', `volume ${name} was not reset`);
   const started = await requestOperation(client, 'reset', name, { node });
   await followToEnd(client, 'reset', started, {
     detach,
@@ -63,7 +65,8 @@ export interface RemoveOpts {
 export async function remove(client: Client, name: string, { node, force, yes }: RemoveOpts): Promise<void> {
   const volume = await readVolume(client, name);
   const what = node === undefined ? dataText(volume) : `the copies of volume ${name} on ${node}`;
-  if (!(await askToConfirm(`Delete ${what}?`, yes))) throw new Error(`nothing of volume ${name} was deleted`);
+  if (!(await askToConfirm(`Delete ${what}?`, yes)))
+    throw new ShoalError('CANCELLED', `nothing of volume ${name} was deleted`);
   await followRemoval(client, await requestOperation(client, 'remove', name, { node, force: String(force) }));
 }
 

@@ -1,4 +1,5 @@
 import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
@@ -22,7 +23,7 @@ export async function restore(client: Client, name: string, opts: RestoreOpts): 
   const backup = await announceBackup(client, name, opts.backup);
   const replaced = opts.as === undefined ? await unlessNotFound(readVolume(client, name)) : undefined;
   if (replaced && !(await askToConfirm(`Replace ${dataText(replaced)} by it?`, opts.yes)))
-    throw new Error(`volume ${name} was not restored`);
+    throw new ShoalError('CANCELLED', `volume ${name} was not restored`);
   const started = await requestOperation(client, 'restore', name, { backup, node: opts.node, as: opts.as });
   await followToEnd(client, 'restore', started, { detach: opts.detach, resultOf: restoredText });
 }
@@ -39,7 +40,7 @@ export async function restoreLost(client: Client, { node, yes }: RestoreOpts): P
     backup: await announceBackup(client, name),
   }));
   if (chosen.length > 0 && !(await askToConfirm('Replace the data of these volumes by these backups?', yes)))
-    throw new Error('no volume was restored');
+    throw new ShoalError('CANCELLED', 'no volume was restored');
   const restored = await mapSuccesses(chosen, async ({ name, backup }) => {
     const volume = await followOperation(
       client,
@@ -52,7 +53,7 @@ export async function restoreLost(client: Client, { node, yes }: RestoreOpts): P
   await mapSuccesses(restored, (volume) => followTasks(client, [volume]));
   const left = lost.filter((name) => !restored.some(({ Name }) => Name === name));
   if (left.length > 0)
-    throw new Error(
+    throw refused(
       `not restored: ${left.join(', ')}. To start a volume empty instead: shoal volume reset VOLUME`,
     );
 }
@@ -88,17 +89,18 @@ async function announceBackup(client: Client, name: string, wantedId?: string): 
 /** Returns the backup with this id, or without one the newest backup of this cluster. `backups` has the oldest first. */
 export function chooseBackup(name: string, backups: readonly BackupView[], wantedId?: string): BackupView {
   const list = `see "shoal volume backups ${name}"`;
-  if (backups.length === 0) throw new Error(`volume ${name} has no backup in its repository`);
+  if (backups.length === 0)
+    throw new ShoalError('NOT_FOUND', `volume ${name} has no backup in its repository`);
   if (wantedId === undefined) {
     const newest = backups.findLast(({ Origin }) => Origin !== 'other cluster');
     if (newest !== undefined) return newest;
-    throw new Error(`all backups of volume ${name} are of other clusters: choose one with --backup; ${list}`);
+    throw refused(`all backups of volume ${name} are of other clusters: choose one with --backup; ${list}`);
   }
   const [found, ...more] = backups.filter(
     ({ ID }) => wantedId !== '' && ID.startsWith(wantedId.slice(0, ID.length)),
   );
   if (found !== undefined && more.length === 0) return found;
-  throw new Error(
+  throw refused(
     `volume ${name} has ${found ? 'several backups' : 'no backup'} whose id starts with "${wantedId}": ${list}`,
   );
 }

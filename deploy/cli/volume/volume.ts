@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { isGone, isLost } from '#proto/text/volumes.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
@@ -95,7 +96,7 @@ function addRestore(volume: Command): void {
     .addHelpText('after', WAITS)
     .action((name: string | undefined, opts: RestoreOpts & { lost?: true }, command: Command) => {
       if ((name === undefined) !== (opts.lost === true))
-        throw new Error('name one volume, or use --lost without a name');
+        throw invalid('name one volume, or use --lost without a name');
       return name === undefined
         ? restoreLost(clientFor(command), opts)
         : restore(clientFor(command), name, opts);
@@ -194,7 +195,7 @@ async function untilReported(client: Client, name: string, target: string): Prom
     const { Copies } = await readVolume(client, name);
     if (Copies.every(({ Kind, Node }) => Kind === 'aside' || Node === target)) return;
   }
-  throw new Error(
+  throw refused(
     `volume ${name} is merged, but other nodes still report a folder: see "shoal volume ls" before you deploy`,
   );
 }

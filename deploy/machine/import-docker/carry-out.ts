@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { replaceFile } from '#agent/core/linux/files/durable.ts';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import type { VolumeJson } from '#proto/api/docker.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import { apiLines } from '../../cli/engine-client.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
@@ -57,7 +57,7 @@ async function copyImage(name: string, { docker, shoal }: Daemons): Promise<void
   const data = await docker.open(...requestOf('GET /images/get', { query: { names: name } }));
   const content = { type: 'application/x-tar', data };
   for await (const { error } of apiLines(shoal, 'POST /images/load', { content }))
-    if (error !== undefined) throw new Error(error);
+    if (error !== undefined) throw refused(error);
 }
 
 /** Creates the volume if it is missing, and copies its files. Returns false if it was copied before or has other files. */
@@ -69,7 +69,7 @@ async function importVolume(volume: VolumeJson, { docker, shoal }: Daemons): Pro
   if (Object.keys(DriverOpts ?? {}).length > 0) return true;
   for (const path of docker.isLocal ? [from, to] : [to])
     if (!existsSync(path))
-      throw new Error(`${path} is missing: run this command as root on the daemon's machine`);
+      throw refused(`${path} is missing: run this command as root on the daemon's machine`);
   return copyOnce(to, () => (docker.isLocal ? copyFiles(from, to) : fetchFiles(Name, docker, to)));
 }
 
@@ -79,7 +79,7 @@ async function fetchFiles(volume: string, docker: EngineClient, to: string): Pro
   const [user] = await callApi(docker, 'GET /containers/json', { query });
   const mount = user?.Mounts.find(({ Name }) => Name === volume);
   if (user === undefined || mount === undefined)
-    throw new Error(
+    throw refused(
       'no container there has this volume: "docker create -v" makes one, then repeat this command',
     );
   const path = `${mount.Destination}/.`;
@@ -137,5 +137,5 @@ export async function unpack(archive: Readable, to: string): Promise<void> {
     ended,
   ]);
   const reasons = [failure, code === 0 ? '' : `tar: ${message.trim()}`].filter(Boolean);
-  if (reasons.length > 0) throw new Error(reasons.join('; '));
+  if (reasons.length > 0) throw refused(reasons.join('; '));
 }

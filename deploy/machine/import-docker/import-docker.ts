@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { invalid } from '#proto/base/errors.ts';
 import { askToConfirm } from '../../cli/confirm.ts';
 import { clientFor } from '../../cli/context.ts';
 import { type SourceOpts, sourceClient, sourceOptions } from '../../cli/docker-source.ts';
@@ -34,7 +35,7 @@ async function importDocker(opts: ImportOpts, command: Command): Promise<void> {
     Promise.all([readDocker(daemons.docker), readDocker(daemons.shoal)]),
   );
   if (docker.daemonId === shoal.daemonId)
-    throw new Error(`${from} is the daemon to which to import: name Shoal's address with --host`);
+    throw invalid(`${from} is the daemon to which to import: name Shoal's address with --host`);
   const plan = planImport(docker, shoal);
   for (const line of linesOf(plan, start)) console.log(line);
   if (!(await askToConfirm('Import this?', yes))) return;

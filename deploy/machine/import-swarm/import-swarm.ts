@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Command } from 'commander';
+import { ShoalError } from '#proto/base/errors.ts';
 import { shellLine } from '#proto/base/text.ts';
 import { type SourceOpts, sourceClient, sourceOptions } from '../../cli/docker-source.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
@@ -29,7 +30,7 @@ export function importSwarmCommand(): Command {
         await withProgress('reading the swarm', readSwarm(await sourceClient(opts))),
         opts,
       );
-      if (stacks.length === 0) throw new Error(`${opts.from}: the swarm has no services`);
+      if (stacks.length === 0) throw new ShoalError('NOT_FOUND', `${opts.from}: the swarm has no services`);
       await writeFiles(
         folder,
         stacks.flatMap(({ files }) => files),
@@ -46,7 +47,8 @@ async function writeFiles(folder: string, files: ImportedStack['files'], force: 
   const paths = new Map(files.map(({ path, data }) => [join(folder, path), data]));
   const existing = [...paths.keys()].filter((path) => existsSync(path));
   if (existing.length > 0 && !force)
-    throw new Error(
+    throw new ShoalError(
+      'CONFLICT',
       `${existing.join(', ')}: the file exists; choose another folder, or overwrite it with --force`,
     );
   for (const [path, data] of paths) {

@@ -2,12 +2,11 @@ import { scryptSync } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { type Disk, machineDisk } from '#manager/consensus/log/disk.ts';
-import { WRONG_KEY } from '#manager/consensus/log/encrypted-file.ts';
 import type { DataKey, KeyRing } from '#manager/consensus/log/keys.ts';
 import { NO_MEMBERSHIP } from '#manager/consensus/log/membership.ts';
 import { SnapshotReader, SnapshotWriter } from '#manager/consensus/snapshots/snapshot-store.ts';
 import { messageWithoutAdvice } from '#manager/consensus/tools/finding.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 
 /*
@@ -76,7 +75,7 @@ function ofBackup(path: string, error: unknown): unknown {
   const reason = messageWithoutAdvice(error);
   if (reason === messageOf(error)) return error;
   const message = `backup ${path}: ${reason}. Nothing was changed. Use another backup, or create a new one`;
-  return new ShoalError('FAILED_PRECONDITION', message, { cause: error });
+  return refused(message, { cause: error });
 }
 
 /** With a wrong passphrase the first record cannot be decrypted. */
@@ -84,8 +83,8 @@ function openFile(path: string, passphrase: string | undefined): SnapshotReader 
   try {
     return new SnapshotReader(path, { disk: machineDisk, keys: keysOf(path, passphrase) });
   } catch (error) {
-    if (!messageOf(error).startsWith(WRONG_KEY)) throw ofBackup(path, error);
-    throw new ShoalError('FAILED_PRECONDITION', `${path} is encrypted with another passphrase`, {
+    if (subcodeOf(error) !== 'wrong-key') throw ofBackup(path, error);
+    throw refused(`${path} is encrypted with another passphrase`, {
       cause: error,
     });
   }
@@ -122,7 +121,7 @@ function keysOf(path: string, passphrase: string | undefined): KeyRing {
     find(id) {
       if (id === OPEN_ID) return { id, secret: new Uint8Array(SECRET_BYTES) };
       if (passphrase !== undefined) return keyOf(passphrase, id);
-      throw new ShoalError('FAILED_PRECONDITION', `${path} is encrypted: give --passphrase-file`);
+      throw refused(`${path} is encrypted: give --passphrase-file`);
     },
   };
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { ApiError, callApi } from '#proto/api/client.ts';
 import type { ManagersBackupView, RestoredManagersView } from '#proto/api/managers.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
 
@@ -19,7 +20,7 @@ export async function backupToRepository(client: EngineClient): Promise<void> {
     Warning,
     Error: error,
   } = await withProgress('backing up the managers', untilEnded(client));
-  if (error !== undefined) throw new Error(`the managers were not backed up: ${error}`);
+  if (error !== undefined) throw refused(`the managers were not backed up: ${error}`);
   console.log(`Backup ${LastID} of the managers is in ${Repository}.`);
   if (Warning !== undefined) console.error(`Warning: ${Warning}`);
 }
@@ -39,7 +40,8 @@ async function untilEnded(client: EngineClient): Promise<ManagersBackupView> {
   for (;;) {
     await systemClock.sleep(POLL_MS);
     const state = await callApi(client, 'GET /shoal/managers-backup');
-    if (state === null) throw new Error("the swarm's label shoal.backup.repository was removed meanwhile");
+    if (state === null)
+      throw new ShoalError('NOT_FOUND', "the swarm's label shoal.backup.repository was removed meanwhile");
     if (!state.Running) return state;
   }
 }
@@ -59,7 +61,7 @@ export function restoreFromRepository(
   query: Readonly<Record<string, string>>,
 ): Promise<RestoredManagersView> {
   if (passwordFile === undefined)
-    throw new Error("--repository needs --password-file, a file with the repository's password");
+    throw invalid("--repository needs --password-file, a file with the repository's password");
   const body = {
     Repository: repository,
     Password: readFileSync(passwordFile, 'utf8'),

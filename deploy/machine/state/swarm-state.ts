@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { readBackup } from '#manager/api/backup.ts';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { clientFor } from '../../cli/context.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
@@ -25,7 +26,7 @@ export async function backupSwarm(
 ): Promise<void> {
   if (file !== undefined) return await backupToFile(file, opts, command);
   if (opts.passphraseFile !== undefined || opts.stale)
-    throw new Error('--passphrase-file and --stale are for a backup in a file: name the file');
+    throw invalid('--passphrase-file and --stale are for a backup in a file: name the file');
   await backupToRepository(clientFor(command));
 }
 
@@ -87,7 +88,7 @@ function checkSource(file: string | undefined, opts: RestoreOpts): void {
   const ofFile = file ?? opts.passphraseFile;
   const ofRepository = opts.repository ?? opts.passwordFile ?? opts.keysFile ?? opts.backup;
   if ((file ?? opts.repository) === undefined || (ofFile !== undefined && ofRepository !== undefined))
-    throw new Error(
+    throw invalid(
       'name either a file, with --passphrase-file, or --repository, with --password-file, --keys-file and --backup',
     );
 }
@@ -145,6 +146,6 @@ function describeBackup({ ClusterID, CreatedAt, Index, Version, Counts }: Backup
 function passphraseIn(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
   const passphrase = readFileSync(file, 'utf8').trim();
-  if (passphrase === '') throw new Error(`${file} is empty: expected a passphrase`);
+  if (passphrase === '') throw invalid(`${file} is empty: expected a passphrase`);
   return passphrase;
 }

@@ -1,6 +1,6 @@
 import { recordTest } from '#agent/core/build/cache/filters.ts';
 import type { CacheRule } from '#agent/core/build/cache/records.ts';
-import { parseDuration } from '#proto/base/duration.ts';
+import { HOUR_MS, parseDuration } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { bytesOf } from './sizes.ts';
 
@@ -38,7 +38,6 @@ export interface BuilderSetting {
 const RESERVED_SHARE = 0.1;
 const USED_SHARE_MAX = 0.8;
 const FREE_SHARE_MIN = 0.2;
-const HOUR_MS = 3_600_000;
 
 /** Cache folders are quick to fill again: above this size, those that were unused for two days are removed. */
 const FOLDERS: CacheRule = {

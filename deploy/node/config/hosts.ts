@@ -1,5 +1,5 @@
 import { readFileSync, readlinkSync } from 'node:fs';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort, USUAL_SOCKET } from '#proto/http/hosts.ts';
 import type { Listen } from '#proto/http/server.ts';
 import { passedDescriptors, STORED_PREFIX } from '../passed-descriptors.ts';
@@ -54,16 +54,10 @@ function passedSockets(wanted: string): number[] {
     .filter(({ name }) => !name.startsWith(STORED_PREFIX))
     .map(({ fd }) => fd);
   if (all.length === 0)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
-      'no sockets found via socket activation: make sure the service was started by systemd',
-    );
+    throw refused('no sockets found via socket activation: make sure the service was started by systemd');
   if (wanted === '' || wanted === '*') return all;
   if (all.includes(Number(wanted))) return [Number(wanted)];
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    `fd://${wanted}: systemd passed the file descriptors ${all.join(', ')} alone`,
-  );
+  throw refused(`fd://${wanted}: systemd passed the file descriptors ${all.join(', ')} alone`);
 }
 
 function isUnix(fd: number): boolean {

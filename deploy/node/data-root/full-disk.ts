@@ -1,5 +1,5 @@
 import { statfsSync } from 'node:fs';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { spaceCondition } from './disk-space.ts';
 import type { Reserve } from './reserve.ts';
@@ -28,7 +28,7 @@ export function withRoomForRemovals(
 export function explainedStartFailure(cause: unknown, dataRoot: string): unknown {
   const { code, path = '' } = cause as NodeJS.ErrnoException;
   if (code === 'EROFS' && path.startsWith(dataRoot))
-    return new ShoalError('FAILED_PRECONDITION', unwritableText(dataRoot, cause), { cause });
+    return refused(unwritableText(dataRoot, cause), { cause });
   if (!isFull(dataRoot)) return cause;
   const message = `${messageOf(cause)}. The disk of ${dataRoot} is full: delete some MB of files on it, for example logs in ${dataRoot}/containers/*/container.log*`;
   return new ShoalError('RESOURCE_EXHAUSTED', message, { cause });

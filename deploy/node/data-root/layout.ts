@@ -1,7 +1,7 @@
 import { lstatSync, rmSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 
 /* Paths below the data root. Folders end in a slash and come before their content; `*` stands for any text in a name. */
 
@@ -41,8 +41,7 @@ const KEPT = [
 export function checkLayout(dataRoot: string): void {
   for (const pattern of KEPT)
     for (const path of misfits(dataRoot, pattern))
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
+      throw refused(
         `${path} is not a ${pattern.endsWith('/') ? 'folder' : 'regular file'}. Nothing was changed. Restore it from a backup, or move it away, and start the daemon again`,
       );
   for (const pattern of REBUILT)

@@ -1,9 +1,9 @@
+import { DAY_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { ALL_PROJECTS, DEFAULT_PROJECT, type Rights } from '#proto/types/access/rights.ts';
 import type { StoreView } from '../../store/view.ts';
 
 const GRANTS_MAX = 200;
-export const DAY_MS = 86_400_000;
 
 export function checkRights(view: StoreView, { grants }: Rights): void {
   if (grants.length > GRANTS_MAX)

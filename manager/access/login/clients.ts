@@ -1,9 +1,9 @@
 import type { IdentityView, LoginView } from '#proto/api/access.ts';
 import { fingerprintOf, newCode, sessionDigest } from '#proto/api/login-codes.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { parseClientKey, signClient } from './authority.ts';
-import { DAY_MS } from './checks.ts';
 import type { LoginModules } from './rows.ts';
 
 interface NewLogin {

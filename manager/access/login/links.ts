@@ -1,10 +1,10 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
+import { refused } from '#proto/base/errors.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Credential } from '#proto/types/access/login.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { LoginFields } from './callers.ts';
-import { DAY_MS } from './checks.ts';
 import { additionOf, type LoginModules, type Minted, mint, originOf, requirePort } from './rows.ts';
 
 /* A link is a code that logs one browser in as its creator. The session ends with the creator's credential. */
@@ -41,8 +41,7 @@ function creatorOf(view: StoreView, caller: Caller): Omit<LoginFields, 'expiresA
   const row = view.credentials.get(credential);
   if (row?.kind === 'certificate' || row?.kind === 'token')
     return { ...identityOf(row), origin: originOf(row) };
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `${name} cannot log a browser in: that needs "shoal login", a token, or the Unix socket of a manager`,
   );
 }

@@ -1,5 +1,7 @@
 import type { CodeKind, IdentityView } from '#proto/api/access.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { assert } from '#proto/base/assert.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -15,7 +17,7 @@ import {
   proofOfCode,
   userOf,
 } from './callers.ts';
-import { checkProject, DAY_MS } from './checks.ts';
+import { checkProject } from './checks.ts';
 import type { LoginClient } from './clients.ts';
 import { FailedLogins } from './failed-logins.ts';
 import { createLink, loginOfLink } from './links.ts';
@@ -143,8 +145,7 @@ export class Logins {
     const { store, mutex } = this.#modules;
     const name = userOf(store.view(), caller);
     if (name === undefined || store.view().users.get(name)?.secret === undefined)
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
+      throw refused(
         `${caller.name} has no password: a user sets one with an invitation, which an administrator creates with "shoal user invite NAME"`,
       );
     const hash = await this.#verify(name, current, caller.address);
@@ -210,6 +211,7 @@ export class Logins {
     const port = requirePort(view);
     const id = newId(random);
     const expiresAtMs = Math.floor(Math.min(fields.expiresAtMs, clock.wallMs() + lifetimeMsMax));
+    assert(Number.isFinite(expiresAtMs), 'every login ends');
     const { secret, given } = await client.equip({ port, id, expiresAtMs }, this.#modules);
     const credential: NewCredential = {
       ...{ ...fields, id, kind, secret, expiresAtMs },

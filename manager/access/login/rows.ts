@@ -1,7 +1,7 @@
 import type { CodeKind } from '#proto/api/access.ts';
 import { codeDigest, fingerprintOf, newCode } from '#proto/api/login-codes.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { ACCESS_PORT_ID, type AccessPort, type Credential } from '#proto/types/access/login.ts';
@@ -33,10 +33,7 @@ const LOGINS_PER_HOLDER_MAX = 256;
 export function requirePort(view: StoreView): AccessPort {
   const port = view.accessPorts.get(ACCESS_PORT_ID);
   if (port?.isEnabled) return port;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    'the HTTPS port for users is off: an administrator turns it on with "shoal access enable"',
-  );
+  throw refused('the HTTPS port for users is off: an administrator turns it on with "shoal access enable"');
 }
 
 export function mint(

@@ -1,11 +1,12 @@
 import { checkName } from '#proto/api/user-names.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { Credential } from '#proto/types/access/login.ts';
 import { includesRights, type Rights } from '#proto/types/access/rights.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ownerCheck, userOf } from './callers.ts';
-import { checkRights, DAY_MS, endOf } from './checks.ts';
+import { checkRights, endOf } from './checks.ts';
 import {
   additionOf,
   credentialsWhere,

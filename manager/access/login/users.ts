@@ -1,10 +1,11 @@
 import { checkName } from '#proto/api/user-names.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { AccessPort, User } from '#proto/types/access/login.ts';
 import type { Rights } from '#proto/types/access/rights.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
-import { checkRights, DAY_MS, endOf } from './checks.ts';
+import { checkRights, endOf } from './checks.ts';
 import { additionOf, type LoginModules, type Minted, mint, requirePort, revocationsOf } from './rows.ts';
 
 const USERS_MAX = 5_000;

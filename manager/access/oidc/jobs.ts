@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { decodeJwt } from 'jose';
 import type { LoginView } from '#proto/api/access.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
@@ -8,7 +9,6 @@ import type { ClaimValue, SpentToken, TrustRule } from '#proto/types/access/oidc
 import type { Stored } from '#proto/types/objects.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
-import { DAY_MS } from '../login/checks.ts';
 import { keyHolder } from '../login/clients.ts';
 import type { JobRequest } from './bodies.ts';
 import type { Claims } from './claims.ts';

@@ -1,6 +1,6 @@
 import * as client from 'openid-client';
 import type { CodeChecks, CodeFlowView, DeviceFlowView, WaitingView } from '#proto/api/single-sign-on.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { SsoProvider } from '#proto/types/access/oidc.ts';
 import { type Claims, listClaim, printable, textClaim } from './claims.ts';
 import { type Issuer, ownErrorIn, REASON_CHARS_MAX, reasonOf } from './issuer.ts';
@@ -60,8 +60,7 @@ export class PersonFlows {
   startDevice(): Promise<DeviceFlowView> {
     return this.#withClient(async (config) => {
       if (config.serverMetadata().device_authorization_endpoint === undefined)
-        throw new ShoalError(
-          'FAILED_PRECONDITION',
+        throw refused(
           `${this.#provider.issuer} has no device flow: log in without --device, on a machine with a browser`,
         );
       const reply = await client.initiateDeviceAuthorization(config, {
@@ -119,8 +118,7 @@ export class PersonFlows {
 function authenticationOf({ clientSecret }: SsoProvider, metadata: client.ServerMetadata): client.ClientAuth {
   if (clientSecret === undefined) return client.None();
   if (clientSecret === '')
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       'the cluster was restored without the secret of single sign-on: an administrator must run "shoal sso set" again',
     );
   // Providers differ in how they decode the header of the basic method.

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { type ExternalIdentity, SSO_PROVIDER_ID, type SsoProvider } from '#proto/types/access/oidc.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -7,10 +7,7 @@ import { credentialsWhere, removalOf } from '../login/rows.ts';
 export function requireProvider(view: StoreView): SsoProvider {
   const provider = view.ssoProviders.get(SSO_PROVIDER_ID);
   if (provider !== undefined) return provider;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    'the cluster has no single sign-on: an administrator sets it up with "shoal sso set"',
-  );
+  throw refused('the cluster has no single sign-on: an administrator sets it up with "shoal sso set"');
 }
 
 /** Returns the changes that remove the credentials of some people or jobs. */

@@ -1,4 +1,4 @@
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { parseException } from '#proto/types/access/exceptions.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
@@ -227,8 +227,5 @@ const NAMED_MAX = 5;
 function refuseRemoval(project: string, users: readonly string[], remedy: string): void {
   if (users.length === 0) return;
   const more = users.length > NAMED_MAX ? ` and ${users.length - NAMED_MAX} more` : '';
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
-    `project ${project} still has ${users.slice(0, NAMED_MAX).join(', ')}${more}: ${remedy}`,
-  );
+  throw refused(`project ${project} still has ${users.slice(0, NAMED_MAX).join(', ')}${more}: ${remedy}`);
 }

@@ -1,10 +1,10 @@
 import type { UseView } from '#proto/api/services.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { acmeFilesOf, routeFileIdsOf } from '../../orchestrator/routes/files.ts';
+import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { secretAndConfigIdsOf, versionOf } from '../../orchestrator/secret-versions.ts';
 import { whyBackupsNeed } from '../../orchestrator/volumes/backup-secrets.ts';
 import type { StoreView } from '../../store/view.ts';
-import type { SecretOrConfigKind } from './secret-or-config.ts';
 import { timestamp } from './time.ts';
 
 export function useViews(view: StoreView, kind: SecretOrConfigKind): UseView[] {

@@ -11,13 +11,12 @@ import { driverField } from '#proto/api/specs/task-spec.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
 import type { SecretOrConfigSpec } from '#proto/types/specs.ts';
+import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { metaView } from './time.ts';
 
 /*
  * Converts secrets and configs.
  */
-
-export type SecretOrConfigKind = 'secret' | 'config';
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 

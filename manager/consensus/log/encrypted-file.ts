@@ -200,7 +200,9 @@ export class RecordCipher {
     try {
       decipher.final();
     } catch {
-      throw new ShoalError('FAILED_PRECONDITION', `${WRONG_KEY}: restore the key file that belongs to it`);
+      throw new ShoalError('FAILED_PRECONDITION', `${WRONG_KEY}: restore the key file that belongs to it`, {
+        subcode: 'wrong-key',
+      });
     }
     return content;
   }

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import { lockBox, openBox } from '#proto/base/locked-box.ts';
 import type { Random } from '#proto/base/random.ts';
 import { type Disk, readWholeFile, writeAtomically } from './disk.ts';
@@ -64,8 +64,7 @@ export class Keys implements KeyRing {
   find(id: number): DataKey {
     const key = this.#keys.find((candidate) => candidate.id === id);
     if (key !== undefined) return key;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `the Raft state is encrypted with key ${id}, which ${FILE} does not hold: restore the ${FILE} that belongs to it`,
     );
   }
@@ -221,5 +220,5 @@ function parse<T>(path: string, text: string): T {
 }
 
 function refuse(path: string, why: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `key file ${path} ${why}`);
+  return refused(`key file ${path} ${why}`);
 }

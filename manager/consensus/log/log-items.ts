@@ -1,6 +1,6 @@
 import type { Entry, EntryType, HardState } from 'raft-ts';
 import { assert } from '#proto/base/assert.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 
 /** Identity of a member. It never changes within a state directory. */
 export interface Identity {
@@ -101,8 +101,7 @@ function readItem(content: Buffer, at: number): { item: LogItem; end: number } {
     const identity = { raftId: number(1), nodeId: content.toString('utf8', at + 9, end) };
     return { item: { kind: 'identity', identity }, end };
   }
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `the Raft log holds an item of kind ${kind}, which this Shoal does not know: run the version that wrote it`,
   );
 }

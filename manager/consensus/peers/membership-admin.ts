@@ -8,7 +8,7 @@ import {
   type RawNode,
 } from 'raft-ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Member } from '../consensus.ts';
 import {
@@ -187,10 +187,7 @@ export class MembershipAdmin {
     const rest = voters.filter((id) => id !== raftId);
     const reachable = rest.filter((id) => id === this.#opts.self.raftId || this.#modules.isReachable(id));
     if (rest.length > 0 && reachable.length > rest.length / 2) return;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
-      'raft: member cannot be removed, because removing it may result in loss of quorum',
-    );
+    throw refused('raft: member cannot be removed, because removing it may result in loss of quorum');
   }
 
   #isOneOfTwo(raftId: number): boolean {

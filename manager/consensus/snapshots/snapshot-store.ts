@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Disk, DiskFile } from '../log/disk.ts';
 import {
@@ -337,9 +337,8 @@ function ownInfo(path: string, modules: SnapshotStoreModules): SnapshotInfo {
     reader.close();
     return reader.info;
   } catch (error) {
-    if (!(error instanceof ShoalError && error.message.startsWith(WRONG_KEY))) throw error;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    if (subcodeOf(error) !== 'wrong-key') throw error;
+    throw refused(
       `${SNAPSHOT.name} ${path} is not this manager's, or keys.json is not: ${WRONG_KEY}. Nothing was changed. ` +
         'Put back the file that belongs to this manager',
       { cause: error },

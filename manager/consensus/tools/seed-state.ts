@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { createKeys, hasKeys } from '../log/keys.ts';
 import type { Membership, Peer } from '../log/membership.ts';
 import { Wal } from '../log/wal.ts';
@@ -31,8 +31,7 @@ export async function seedState(
   const { stateDir, self, index, term, segmentBytes } = opts;
   const { disk, random } = modules;
   disk.makeDirectory(stateDir);
-  if (hasKeys(disk, stateDir))
-    throw new ShoalError('FAILED_PRECONDITION', `${stateDir} holds the state of a manager already`);
+  if (hasKeys(disk, stateDir)) throw refused(`${stateDir} holds the state of a manager already`);
   const keys = createKeys(disk, stateDir, random);
   const snapshots = new SnapshotStore(
     { directory: snapshotDirectory(stateDir), keep: 1 },

@@ -1,14 +1,15 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
-import type { Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
+import type { FilterName } from '#scheduler/filters.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
-import { explainService } from '../../orchestrator/explain/service.ts';
+import { examineService, explainService } from '../../orchestrator/explain/service.ts';
 import { desiredOf } from '../../orchestrator/rollout/readiness.ts';
 import { ServiceState, updateOrderOf } from '../../orchestrator/service-state.ts';
 import type { Slot } from '../../orchestrator/slots.ts';
@@ -103,52 +104,74 @@ async function placementProblems(
   nowMs: number,
 ): Promise<StackProblem[]> {
   const services = writes.flatMap(({ id }) => after.services.get(id) ?? []);
-  const problems = services.flatMap((service) => {
-    const state = new ServiceState(after, service);
-    return unplacedProblem(state, stack) ?? cpuLimitProblem(state, stack) ?? [];
-  });
-  const taskless = services.filter((service) => lacksTasksToJudge(after, service));
-  if (taskless.length === 0) return problems;
-  const usage = await countedUsage(after);
-  for (const service of taskless) {
-    const { FittingNodes, Refusals } = explainService(after, usage, service, nowMs);
-    const reasons = Refusals.map(({ Reason, Remedy }) => `${Reason} (${Remedy})`).join('; ');
-    if (FittingNodes.length === 0)
-      problems.push(
-        problemAt(
-          stack,
-          { service: service.spec.name, key: keyOf(reasons) },
-          `no node can run it: ${withoutOptions(reasons)}`,
-        ),
-      );
+  const states = services.map((service) => new ServiceState(after, service));
+  const problems: StackProblem[] = [];
+  let usage: CountedNodes | undefined;
+  for (const state of states) {
+    const waiting = waitingTaskOf(state);
+    const isTaskless = lacksTasksToJudge(state);
+    if (waiting || isTaskless) usage ??= await countedUsage(after);
+    const problem =
+      waiting && usage ? unplacedProblem(state, waiting, usage, stack) : cpuLimitProblem(state, stack);
+    if (problem) problems.push(problem);
+    if (isTaskless && usage) problems.push(...unfitProblems(state, usage, stack, nowMs));
   }
   return problems;
 }
 
+function unfitProblems(
+  state: ServiceState,
+  usage: CountedNodes,
+  stack: string,
+  nowMs: number,
+): StackProblem[] {
+  const { FittingNodes, Refusals } = explainService(state.view, usage, state.service, nowMs);
+  if (FittingNodes.length > 0) return [];
+  const reasons = Refusals.map(({ Reason, Remedy }) => `${Reason} (${Remedy})`).join('; ');
+  const place = { service: state.service.spec.name, key: keyOf(rejectionsOf(state, usage), state) };
+  return [problemAt(stack, place, `no node can run it: ${withoutOptions(reasons)}`)];
+}
+
 /** A scheduled job gets its tasks later, and a global service gets none for nodes that are excluded or take no tasks. */
-function lacksTasksToJudge(view: StoreView, service: Service): boolean {
-  const state = new ServiceState(view, service);
+function lacksTasksToJudge(state: ServiceState): boolean {
+  const { service } = state;
   if (isScheduled(service.spec)) return !state.slots.some(({ tasks }) => tasks.some(isActive));
   return state.isGlobal && !service.withoutRun && desiredOf(service.spec, state) === 0;
 }
 
-function unplacedProblem(state: ServiceState, stack: string): StackProblem | undefined {
-  const service = state.service.spec.name;
+interface WaitingTask {
+  readonly slot: Slot;
+  /** The scheduler's text, for the user. */
+  readonly reason: string;
+}
+
+function waitingTaskOf(state: ServiceState): WaitingTask | undefined {
   for (const slot of state.slotsWhere((tasks) => tasks.some((task) => task.state === TaskState.Pending))) {
-    const waiting = slot.tasks.find(
+    const reason = slot.tasks.find(
       (task) => isActive(task) && task.status.state === TaskState.Pending && !state.isOutdated(task),
-    );
-    const reason = waiting?.status.error;
-    if (reason === undefined) continue;
-    if (!lacksRoomBeside(state, slot, reason))
-      return problemAt(stack, { service, key: keyOf(reason) }, withoutOptions(reason));
-    return problemAt(
-      stack,
-      { service, key: 'deploy.update_config.order' },
-      `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${withoutOptions(reason)}`,
-    );
+    )?.status.error;
+    if (reason !== undefined) return { slot, reason };
   }
   return undefined;
+}
+
+function unplacedProblem(
+  state: ServiceState,
+  { slot, reason }: WaitingTask,
+  usage: CountedNodes,
+  stack: string,
+): StackProblem {
+  const service = state.service.spec.name;
+  const filters = rejectionsOf(state, usage);
+  const hasOldTask = slot.tasks.some((task) => isActive(task) && task.status.state === TaskState.Running);
+  const lacksRoom = filters.has('resources') || filters.has('maxReplicas');
+  if (!(hasOldTask && lacksRoom && updateOrderOf(state.service) === 'start-first'))
+    return problemAt(stack, { service, key: keyOf(filters, state) }, withoutOptions(reason));
+  return problemAt(
+    stack,
+    { service, key: 'deploy.update_config.order' },
+    `a new task has no room beside the old one, which keeps running until then: set the order to stop-first, or make room. The scheduler says: ${withoutOptions(reason)}`,
+  );
 }
 
 /** The scheduler ignores limits, but a node does not start a task whose limit exceeds its processors. */
@@ -169,25 +192,25 @@ function withoutOptions(reason: string): string {
   return reason.replace(/--reserve-(cpu|memory)/g, 'the $1 reservation');
 }
 
-function lacksRoomBeside({ service }: ServiceState, { tasks }: Slot, reason: string): boolean {
-  const hasOldTask = tasks.some((task) => isActive(task) && task.status.state === TaskState.Running);
-  return (
-    hasOldTask &&
-    updateOrderOf(service) === 'start-first' &&
-    /insufficient resources|max replicas/.test(reason)
-  );
+/** Also for a global service, all nodes count: one whose old task is in the way has a task. */
+function rejectionsOf({ view, service }: ServiceState, usage: CountedNodes): ReadonlySet<FilterName> {
+  const found = examineService({ view, service, isGlobal: false }, usage);
+  return typeof found === 'string' ? new Set() : found.rejectedBy;
 }
 
-/** The scheduler's reasons, whose texts are Swarm's, with the Compose keys that cause them. */
-const KEYS: readonly (readonly [RegExp, string])[] = [
-  [/scheduling constraints/, 'deploy.placement.constraints'],
-  [/insufficient resources/, 'deploy.resources.reservations'],
-  [/max replicas/, 'deploy.placement.max_replicas_per_node'],
-  [/unsupported platform/, 'image'],
-  [/host-mode port/, 'ports'],
-  [/volume|missing plugin/, 'volumes'],
+/** The scheduler's filters, with the Compose keys that cause their refusals. */
+const KEYS: readonly (readonly [FilterName, string])[] = [
+  ['constraints', 'deploy.placement.constraints'],
+  ['resources', 'deploy.resources.reservations'],
+  ['maxReplicas', 'deploy.placement.max_replicas_per_node'],
+  ['platforms', 'image'],
+  ['hostPorts', 'ports'],
+  ['volumePlugins', 'volumes'],
+  ['clusterVolumes', 'volumes'],
 ];
 
-function keyOf(reason: string): string {
-  return KEYS.find(([pattern]) => pattern.test(reason))?.[1] ?? 'deploy.placement';
+/** A task that no filter keeps from a node waits for its data. */
+function keyOf(filters: ReadonlySet<FilterName>, { service }: ServiceState): string {
+  const otherwise = service.spec.task.container.mounts?.length ? 'volumes' : 'deploy.placement';
+  return KEYS.find(([name]) => filters.has(name))?.[1] ?? otherwise;
 }

@@ -1,5 +1,5 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { type Deployment, type DeploymentId, firstStatus } from '#proto/types/deployment.ts';
 import { deriveId, newId } from '#proto/types/ids.ts';
@@ -79,8 +79,7 @@ export class Deployments {
         .filter((each) => each.number === (number ?? each.number));
       if (chosen.length === 0) {
         const which = number === undefined ? 'deployment' : `deployment ${number}`;
-        throw new ShoalError(
-          'FAILED_PRECONDITION',
+        throw refused(
           `stack ${stack} has no unfinished ${which}: to undo a finished one, run "shoal stack rollback ${stack}"`,
         );
       }

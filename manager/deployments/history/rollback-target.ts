@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -21,10 +21,8 @@ export function rollbackTargetOf(view: StoreView, stack: string, number?: number
   const known = history.map((each) => each.number).join(', ');
   if (number !== undefined)
     throw new ShoalError('NOT_FOUND', `stack ${stack} has no deployment ${number}: it has ${known}`);
-  if (history.length < 2)
-    throw new ShoalError('FAILED_PRECONDITION', `stack ${stack} has no deployment before the last one`);
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  if (history.length < 2) throw refused(`stack ${stack} has no deployment before the last one`);
+  throw refused(
     `stack ${stack} has no earlier deployment that succeeded: to restore one all the same, name its number (${known})`,
   );
 }

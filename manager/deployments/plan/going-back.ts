@@ -6,6 +6,7 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { hasFailed } from '#proto/types/verdict.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { resultOfRun } from '../../orchestrator/jobs.ts';
+import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isFailure, judgeRollout } from '../../orchestrator/rollout/judge.ts';
 import { startPolicy } from '../../orchestrator/rollout/policies.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
@@ -16,16 +17,7 @@ import type { Change } from '../../store/changes.ts';
 import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { restartsOf } from './restarts.ts';
-import {
-  enter,
-  finish,
-  presentService,
-  removal,
-  type Step,
-  type StepInput,
-  stoppingUntilMs,
-  withStatus,
-} from './step.ts';
+import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
 import { type Cause, causeOfStoppedUpdate } from './verdicts.ts';
 import { isUnchangedButScaled, specToWrite } from './wanted-spec.ts';
 

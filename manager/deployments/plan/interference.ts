@@ -1,7 +1,7 @@
 import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
+import { presentService } from '../../orchestrator/plan-difference.ts';
 import { currentUpdateOf } from '../../orchestrator/service-state.ts';
 import type { StoreView } from '../../store/view.ts';
-import { presentService } from './step.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
 
 /** What has happened to a service apart from its deployment. Scaling does not count. */

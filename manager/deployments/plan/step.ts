@@ -5,7 +5,6 @@ import type {
   DeploymentStatus,
 } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
-import type { Service } from '#proto/types/objects.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { Observations } from '../../orchestrator/controller.ts';
 import { isLost } from '../../orchestrator/slots.ts';
@@ -56,12 +55,6 @@ export function finish({ view, deployment, nowMs }: StepInput, result: Deploymen
     status: endedStatus(deployment.status, result, nowMs),
     changes: settleObjects(view, deployment, ending),
   };
-}
-
-/** Returns a service unless it was removed. */
-export function presentService({ services }: StoreView, id: ServiceId): Service | undefined {
-  const service = services.get(id);
-  return service?.pendingDelete ? undefined : service;
 }
 
 export function removal(id: ServiceId): Change {

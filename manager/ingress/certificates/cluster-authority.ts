@@ -1,7 +1,8 @@
 import { createPublicKey } from 'node:crypto';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { BACKDATED_MS } from '#proto/rpc/certificates.ts';
 import type { CertificateIssuer, Issued } from '#proto/types/ingress/certificate.ts';
-import { HOUR_MS, type IssuerModules, serialNumber, verifyingKey } from '../../ca/root.ts';
+import { type IssuerModules, serialNumber, verifyingKey } from '../../ca/root.ts';
 import { loadX509, signerOf } from '../../ca/x509.ts';
 import { newKey } from '../../control/certificates/pem.ts';
 import { ensureIssuer, type RowStore } from './rows.ts';
@@ -11,7 +12,6 @@ import { ensureIssuer, type RowStore } from './rows.ts';
  * add its root to their browsers, and ingress nodes hold its certificates, which must give no access to the cluster.
  */
 
-const DAY_MS = 24 * HOUR_MS;
 const ROOT_LIFETIME_MS = 20 * 365 * DAY_MS;
 const LIFETIME_MS = 90 * DAY_MS;
 /** For clients whose clock is behind. */

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { acmeSettingsOf, obstacleFor } from '../../orchestrator/certificates/acme-settings.ts';
 import { maybeCurrent, retryAtMsOf } from '../../orchestrator/certificates/retries.ts';
 import { wantedCertificates } from '../../orchestrator/certificates/wanted.ts';
@@ -65,5 +65,5 @@ function refuseOrder(view: StoreView, host: string, nowMs: number): void {
 }
 
 function refusal(host: string, reason: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `cannot renew the certificate of ${host}: ${reason}`);
+  return refused(`cannot renew the certificate of ${host}: ${reason}`);
 }

@@ -11,7 +11,7 @@ import {
   word,
 } from '#proto/api/specs/fields.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
@@ -122,8 +122,7 @@ async function testReceiver(
   const { id, format, secret } = receiver;
   const call = secret && callOf(format, secret, testMessage(view, id, nowMs), nowMs);
   const error = call ? (await manager.callReceiver(call, signal))?.error : receiverView(receiver).Error;
-  if (error !== undefined)
-    throw new ShoalError('FAILED_PRECONDITION', `receiver ${id} did not get the test: ${error}`);
+  if (error !== undefined) throw refused(`receiver ${id} did not get the test: ${error}`);
   await manager.control.alerts.markWorking(receiver);
   return emptyReply();
 }

@@ -2,9 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { LoadSummary } from '#proto/api/live-page.ts';
+import type { ConnectionsView } from '#proto/api/node.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { answerPings } from '#proto/http/pings.ts';
-import type { PathFacts, ServicePaths, TaskConnections } from '#proto/text/service-paths.ts';
+import type { PathFacts, ServicePaths } from '#proto/text/service-paths.ts';
 import { servicePaths } from '#proto/text/service-paths.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { isTerminal } from '#proto/types/states.ts';
@@ -28,7 +29,7 @@ export interface LocalBalancing {
   /** Name of this node. */
   readonly hostname: string;
   /** Returns this node's load-balancing state for each task of a service. */
-  readonly connections: (serviceId: string) => Promise<readonly TaskConnections[]>;
+  readonly connections: (serviceId: string) => Promise<readonly ConnectionsView[]>;
 }
 
 export interface FeedModules {
@@ -127,7 +128,7 @@ const TASKS_MAX = 200;
 export function pathsOf(
   view: StoreView,
   id: ServiceId,
-  connections: readonly TaskConnections[],
+  connections: readonly ConnectionsView[],
   answeredBy: string,
 ): ServicePaths | undefined {
   const service = view.services.get(id);

@@ -1,12 +1,11 @@
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import { ExpendableDatabase } from '#proto/base/sqlite/expendable-database.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { type Entry, FIELDS, RollUp, type Subject, sampleOf, type Values, valuesOf } from './sample.ts';
-
-export const MINUTE_MS = 60_000;
 export const QUARTER = 15;
 /**
  * Two days of minutes, and as many quarters: 30 days. Frames expire by their number and not by their age, so that a

@@ -1,4 +1,5 @@
 import type { Clock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RequestCounts, ServiceRequests } from '#proto/types/ingress/measured-requests.ts';
@@ -8,7 +9,7 @@ import type { MeasuredLoads } from '../../dispatcher/measured-loads.ts';
 import type { RequestHistory } from '../../dispatcher/requests/request-history.ts';
 import { taskEndOf } from '../../orchestrator/explain/task-ends.ts';
 import type { EventBatch, Store, StoreView } from '../../store/view.ts';
-import { type Frames, MINUTE_MS } from './frames.ts';
+import type { Frames } from './frames.ts';
 import { type Measurements, measureAll } from './measure.ts';
 import { RollUp, type Sample, type Subject } from './sample.ts';
 

@@ -1,6 +1,6 @@
 import type { ChartView, ClusterLoadView, LoadView } from '#proto/api/observing.ts';
 import { implement } from '#proto/api/routes.ts';
-import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { MINUTE_MS, parseDurationOrDays } from '#proto/base/duration.ts';
 import { codeOf, invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import { parseMoment } from '#proto/http/filters.ts';
@@ -15,7 +15,7 @@ import { idlenessOf } from '../../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import type { Frames, Series } from './frames.ts';
-import { FRAMES_KEPT, MINUTE_MS, QUARTER } from './frames.ts';
+import { FRAMES_KEPT, QUARTER } from './frames.ts';
 import type { History } from './history.ts';
 import { nodeSubject, serviceSubject } from './measure.ts';
 import type { CurrentLoad } from './recorder.ts';

@@ -1,8 +1,5 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
 import type { Issued } from '#proto/types/ingress/certificate.ts';
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Between two requests for advice (RFC 9773, section 4.3). */
 const ADVICE_EVERY_MS = { min: MINUTE_MS, usual: 6 * HOUR_MS, max: DAY_MS };

@@ -1,8 +1,6 @@
+import { HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
 import type { FailureKind, IssueFailure } from '#proto/types/ingress/certificate.ts';
 import type { AcmeSettings } from './acme-settings.ts';
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
 
 /** Each delay is `factor` times the one before. */
 const DELAYS: Readonly<Record<FailureKind, { firstMs: number; factor: number; maxMs: number }>> = {

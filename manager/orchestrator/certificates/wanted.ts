@@ -49,10 +49,6 @@ export function isWildcard(host: string): boolean {
   return host.startsWith('*.');
 }
 
-export function wildcardOf(host: string): string {
-  return host.replace(/^[^.]+/, '*');
-}
-
 /** If the routes of one host disagree, a secret wins, and then the source that a label has chosen. */
 function wantedByAll(view: StoreView): Map<string, Wanted> {
   const services = [...view.services.withRoutes.all()];

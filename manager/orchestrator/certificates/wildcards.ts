@@ -1,7 +1,8 @@
 import type { HostCertificate } from '#proto/types/ingress/certificate.ts';
+import { wildcardOf } from '#proto/types/ingress/certificate.ts';
 import type { StoreView } from '../../store/view.ts';
 import { acmeSettingsOf, obstacleFor } from './acme-settings.ts';
-import { isWildcard, wantedCertificates, wildcardOf } from './wanted.ts';
+import { isWildcard, wantedCertificates } from './wanted.ts';
 
 /**
  * Returns the wildcard whose certificate serves a host, so that the host needs none of its own. A host also waits for the first

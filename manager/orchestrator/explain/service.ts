@@ -55,8 +55,8 @@ function canariesOf(state: ServiceState): string[] {
 }
 
 /** Returns the error text if the constraints of the service are invalid. */
-function examineService(
-  { view, service, isGlobal }: ServiceState,
+export function examineService(
+  { view, service, isGlobal }: Pick<ServiceState, 'view' | 'service' | 'isGlobal'>,
   usage: CountedNodes,
 ): NodeFilterResult | string {
   const revision = view.revision(service.id, service.specVersion);

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { mayUseManagers } from '#proto/types/access/confinement.ts';
 import { READ_ONLY, valuesOf } from '#proto/types/access/exceptions.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
@@ -28,8 +28,7 @@ function checkSharing(view: StoreView, project: string, name: string): void {
     .filter(({ isConfined, spec }) => isConfined && networkIdsOf(spec.task).includes(network.id))
     .find(({ id }) => view.tasks.lazyByService(id).some((task) => !isAskedToStop(task) && hasAliases(task)));
   if (user === undefined || (network.spec.driver ?? 'overlay') !== 'overlay') return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `network ${name} cannot be shared, because service ${user.spec.name} would lose its short name and aliases there: create another network for the services that are to meet`,
   );
 }
@@ -57,8 +56,7 @@ function checkNestedBinds(view: StoreView, project: string): void {
 
 function refuseNested(outer: Bind, inner: Bind): void {
   if (!outer.isWritable || !inner.path.startsWith(`${outer.path}/`)) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `bind=${inner.path} of project ${inner.project} is below the writable bind=${outer.path} of project ${outer.project}, whose tasks could replace it by a link to any path of the node: allow folders side by side, or the outer one with ${READ_ONLY}`,
   );
 }

@@ -1,5 +1,10 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
 
+/*
+ * No library reads schedules: they are stored, so what is accepted, and when it is due at a change of the clocks
+ * (next-time.ts), must be the same on all managers and in all releases.
+ */
+
 /** The values that each field of a cron expression allows, in ascending order. */
 export interface CronExpression {
   readonly minutes: readonly number[];

@@ -4,8 +4,7 @@ import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts'
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { type CronExpression, parseCron } from './cron.ts';
-import { nextTime } from './next-time.ts';
-import { isTimeZone } from './time-zone.ts';
+import { isTimeZone, nextTime } from './next-time.ts';
 
 /** What the labels of a scheduled job ask for. */
 export interface ScheduleSettings extends Pick<ServiceSettings, 'timeZone' | 'concurrency' | 'suspended'> {

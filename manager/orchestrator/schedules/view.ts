@@ -1,5 +1,5 @@
 import type { RunView, ScheduleView } from '#proto/api/services.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { JobRun, Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { nextTime } from './next-time.ts';
@@ -9,8 +9,7 @@ import { scheduleOf } from './settings.ts';
 export function scheduleView({ id, spec, schedule }: Service, nowMs: number): ScheduleView {
   const settings = scheduleOf(spec);
   if (settings === undefined)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `service ${spec.name} has no schedule: jobs get one from the label ${SERVICE_SETTINGS.schedule.label}, such as 0 3 * * *`,
     );
   const { expression, cron, timeZone, concurrency, suspended } = settings;

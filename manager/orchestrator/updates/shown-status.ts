@@ -1,3 +1,4 @@
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { JobRun, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -14,8 +15,6 @@ import { currentUpdateOf, ServiceState } from '../service-state.ts';
 
 export const SCHEDULED = 'the job runs at its scheduled times';
 export const ASLEEP = 'the service is asleep: the next request starts it';
-
-const MINUTE_MS = 60_000;
 
 /** Returns the update status that the API shows: the stored one, or one that ends a wait that would not end otherwise. */
 export function shownUpdateOf(view: StoreView, service: Service): UpdateStatus | undefined {

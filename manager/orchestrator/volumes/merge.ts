@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
@@ -36,7 +36,7 @@ export function mergeOf(
     ordered.map((id) => whyUnable(view, id)).find(Boolean) ??
     whyInUse(view, volume);
   if (reason === undefined && target !== undefined) return { target, sources };
-  throw new ShoalError('FAILED_PRECONDITION', `cannot merge volume ${name}: ${reason}`);
+  throw refused(`cannot merge volume ${name}: ${reason}`);
 }
 
 function whyUnable(view: StoreView, id: NodeId): string | undefined {

@@ -1,4 +1,5 @@
 import type { Duplex, Readable } from 'node:stream';
+import { drained } from '../../base/wake.ts';
 import { type FrameHeader, FrameReader } from '../frames.ts';
 import { type BuildInput, type BuildMessage, type BuildMessages, buildkitCodec } from './buildkit-codec.ts';
 import { CANCELED, GrpcError } from './status.ts';
@@ -64,16 +65,4 @@ export async function writeMessage<Name extends BuildMessage>(
   frame.writeUInt32BE(content.length, 1);
   frame.set(content, HEADER_BYTES);
   if (!stream.write(frame)) await drained(stream);
-}
-
-function drained(stream: Duplex): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      stream.off('drain', done);
-      stream.off('close', done);
-      resolve();
-    };
-    stream.on('drain', done);
-    stream.on('close', done);
-  });
 }

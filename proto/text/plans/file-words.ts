@@ -1,3 +1,4 @@
+import type { Json } from '../../api/docker.ts';
 import type { FieldChange } from '../../api/stacks.ts';
 import { shellLine } from '../../base/text.ts';
 import { FOLDER_SETTINGS } from '../../types/settings/folder-table.ts';
@@ -59,7 +60,6 @@ const FINGERPRINT_CHARS = 12;
 
 /** A key of the file with one of its values. */
 type Entry = readonly [key: string, value: string];
-type Json = Readonly<Record<string, unknown>>;
 
 /** Returns a change under the file's keys. Several keys result if a mount changes together with its volume's settings. */
 export function inFileWords(

@@ -96,3 +96,7 @@ export interface AcmeAccount {
   /** The list of the account's orders, which not every authority has. */
   readonly ordersUrl?: string;
 }
+
+export function wildcardOf(host: string): string {
+  return host.replace(/^[^.]+/, '*');
+}

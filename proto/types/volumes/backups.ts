@@ -1,4 +1,4 @@
-import { ShoalError } from '../../base/errors.ts';
+import { refused, ShoalError } from '../../base/errors.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import type { BackupChoice, VolumeBackup, VolumeStamp } from './volume.ts';
 
@@ -90,8 +90,7 @@ export function chooseManagersBackup(
   const choices = newest.map(
     ({ id, clusterId, atMs }) => `--backup ${id} for cluster ${clusterId} at ${new Date(atMs).toISOString()}`,
   );
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `repository ${repository} has backups of ${newest.length} clusters: add ${choices.join(', or ')}`,
   );
 }

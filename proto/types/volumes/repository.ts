@@ -1,4 +1,4 @@
-import { ShoalError } from '../../base/errors.ts';
+import { refused, type ShoalError } from '../../base/errors.ts';
 import type { Cluster, SecretOrConfig } from '../objects.ts';
 import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '../settings/read.ts';
@@ -114,12 +114,12 @@ function repositoryIn(settings: LabelMap): Repository {
   const text = settings[label];
   if (!text) throw missingLabel(label, 'REPOSITORY', 'repository');
   const repository = REPOSITORY.parse(text);
-  if (repository === undefined) throw unusable(`invalid label ${label}: expected ${REPOSITORY.expected}`);
+  if (repository === undefined) throw refused(`invalid label ${label}: expected ${REPOSITORY.expected}`);
   return repository;
 }
 
 function missingLabel(label: string, value: string, what: string): ShoalError {
-  return unusable(
+  return refused(
     `no ${what} for backups is set: run "shoal swarm update --label-add ${label}=${value}", or give the volume that label`,
   );
 }
@@ -134,7 +134,7 @@ function readSecret({ secrets }: RepositoryView, label: string, names: readonly 
   const secret = findByNames(secrets, names);
   if (secret !== undefined) return { name: `secret ${secret.spec.name}`, data: secret.spec.data };
   const name = names.at(-1);
-  throw unusable(
+  throw refused(
     `secret ${name}, which the label ${label} names, does not exist: run "shoal secret create ${name} FILE"`,
   );
 }
@@ -142,7 +142,7 @@ function readSecret({ secrets }: RepositoryView, label: string, names: readonly 
 /** Returns the password without surrounding white space, as restic reads a password file. */
 export function parsePassword(secret: SecretText): string {
   const password = textOf(secret).trim();
-  if (password === '') throw unusable(`${secret.name} is empty: expected the password of the repository`);
+  if (password === '') throw refused(`${secret.name} is empty: expected the password of the repository`);
   return password;
 }
 
@@ -156,7 +156,7 @@ export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMa
       if (line === '' || line.startsWith('#')) return [];
       const [, name = '', value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.*)$/.exec(line) ?? [];
       if (known.includes(name)) return [[name, value.replace(/^(["'])(.*)\1$/, '$2')]];
-      throw unusable(
+      throw refused(
         `${secret.name}, line ${index + 1}: expected NAME=VALUE with one of the names ${known.join(', ')}`,
       );
     });
@@ -167,11 +167,7 @@ export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMa
 function textOf({ name, data }: SecretText): string {
   const text = data.length > SECRET_BYTES_MAX ? undefined : new TextDecoder().decode(data);
   if (text !== undefined && !text.includes('\0') && !text.includes('\ufffd')) return text;
-  throw unusable(
+  throw refused(
     `${name} is binary or too long: expected text of at most ${SECRET_BYTES_MAX} bytes, such as the output of "openssl rand -base64 32"`,
   );
-}
-
-function unusable(message: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', message);
 }

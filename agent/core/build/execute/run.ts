@@ -1,6 +1,6 @@
 import { chmodSync, rmdirSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, messageOf, refused, ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
@@ -76,8 +76,7 @@ function checkArchitecture({ base, modules }: StepTools): void {
   const { hasEmulatorFor: isEmulated = hasEmulatorFor } = modules;
   if (canRunOn(platform, HOST_PLATFORM) || isEmulated(platform.architecture)) return;
   const [wanted, own] = [formatPlatform(platform), formatPlatform(HOST_PLATFORM)];
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `cannot run programs for ${wanted} on this node (${own}) without an emulator: install one (apt install qemu-user-static binfmt-support), or compile in a stage FROM --platform=$BUILDPLATFORM`,
   );
 }
@@ -120,7 +119,7 @@ async function run(
 
 /** In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. */
 async function startFailure(error: unknown, line: string, report: StepTools['report']): Promise<StepResult> {
-  if (/^unable to find (user|group) /.test(messageOf(error)))
+  if (subcodeOf(error) === 'no-user')
     throw new ShoalError(codeOf(error), `${notCompleted(line)}: ${messageOf(error)}`, { cause: error });
   const reason = /unable to start container process: .*/s.exec(messageOf(error))?.[0];
   if (reason === undefined) throw error;

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
@@ -221,8 +221,7 @@ export function readRecord(volume: string): FillRecord {
   const { written, images } = isJsonObject(found) ? found : {};
   if (Array.isArray(written) && Array.isArray(images))
     return { written: new Map(written), images: new Map(images) };
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `${join(volume, RECORD)} is damaged: delete it. Files that differ from the project's then count as written by tasks`,
   );
 }

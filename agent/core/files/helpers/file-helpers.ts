@@ -5,6 +5,7 @@ import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '../../image/transfer/limiter.ts';
 import { isLocalPath } from '../../linux/files/local-paths.ts';
 import { HelperProcess } from '../../linux/processes/helper-process.ts';
+import { stopping } from '../../linux/processes/spawner.ts';
 import { DATA, type FolderState, inspectVolume } from '../volume-state.ts';
 import type { JobAnswer, JobArgs, JobKind, JobMessage, JobRequest, JobResult } from './jobs.ts';
 import { mountPart, type PathKind, probePath } from './path-jobs.ts';
@@ -204,8 +205,4 @@ function resultOf(subject: string, { result, failure }: JobAnswer): unknown {
 
 function lost(subject: string, reason: string): ShoalError {
   return new ShoalError('INTERNAL', `${subject}: the process for the file operation has ended: ${reason}`);
-}
-
-function stopping(): ShoalError {
-  return new ShoalError('UNAVAILABLE', 'the engine is stopping');
 }

@@ -1,6 +1,6 @@
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { readMounts } from '../files/mounts.ts';
 import { mount, tryLock, unmountDetach } from '../sys.ts';
 
@@ -25,10 +25,7 @@ export function readCgroupLayout(): CgroupLayout {
     return { version: 2, roots: [ROOT], rootOf: new Map() };
   const hierarchies = mounts.filter(({ type }) => type === 'cgroup' || type === 'cgroup2');
   if (hierarchies.length === 0)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
-      `no control groups at ${ROOT}: containers need them, mount cgroup2 there`,
-    );
+    throw refused(`no control groups at ${ROOT}: containers need them, mount cgroup2 there`);
   const controllers = hierarchies.flatMap(({ target, superOptions }) =>
     superOptions.map((option) => [option, target] as const),
   );

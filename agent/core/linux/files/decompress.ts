@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 
 /** Compression formats that Node cannot read; each is named like its Debian program. */
 export type DecompressProgram = 'xz' | 'bzip2';
@@ -22,12 +22,7 @@ export async function* decompressWith(
   });
   const ended = new Promise<number | null>((resolve, reject) => {
     child.once('error', (error) => {
-      reject(
-        new ShoalError(
-          'FAILED_PRECONDITION',
-          `${program} cannot be run, which this archive needs: ${error.message}`,
-        ),
-      );
+      reject(refused(`${program} cannot be run, which this archive needs: ${error.message}`));
     });
     child.once('close', resolve);
   });

@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync, type Stats } from 'node:fs';
 import { constants as os } from 'node:os';
 import koffi from 'koffi';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, type ShoalError } from '#proto/base/errors.ts';
 import { SyscallError, type SysPath } from '../sys.ts';
 
 const libc = koffi.load('libc.so.6');
@@ -105,8 +105,7 @@ export function requireOpenat2(): void {
     Handle.open('/')[Symbol.dispose]();
   } catch (error) {
     if (!(error instanceof SyscallError && ['ENOSYS', 'EPERM'].includes(error.code))) throw error;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `the system call openat2 fails with ${error.code}, and Shoal needs it to keep file operations within containers: use Linux 5.10 or later, and allow openat2 in any seccomp filter that the daemon runs under`,
       { cause: error },
     );
@@ -162,5 +161,5 @@ function kindOf(stats: Stats): string {
 }
 
 function unreadable(path: string, reason: string): ShoalError {
-  return new ShoalError('FAILED_PRECONDITION', `cannot read ${path}: ${reason}`);
+  return refused(`cannot read ${path}: ${reason}`);
 }

@@ -204,7 +204,7 @@ function handleLine(worker: Worker, line: string): void {
   worker.background.delete(tag);
 }
 
-function stopping(): ShoalError {
+export function stopping(): ShoalError {
   return new ShoalError('UNAVAILABLE', 'the engine is stopping');
 }
 

@@ -1,4 +1,4 @@
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 
 const ENABLED = '/sys/module/apparmor/parameters/enabled';
@@ -23,8 +23,7 @@ export function applicableProfile(profile: string, list = maybeReadText(LOADED))
   const isLoaded = list?.split('\n').some((line) => line.replace(/ \(\w+\)$/, '') === profile) ?? true;
   if (isLoaded) return profile;
   if (profile === DOCKER_DEFAULT) return undefined;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `AppArmor profile ${profile} is not loaded on this machine: load it with apparmor_parser -r FILE`,
   );
 }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused } from '#proto/base/errors.ts';
 import { type IdMaps, type IdRange, subordinateIds } from './id-map.ts';
 
 /** `--userns-remap default` uses the account `dockremap` and creates it if necessary. */
@@ -48,7 +48,7 @@ export function remapFor(flag: string, modules: AccountModules): IdMaps | undefi
     if (groups.length === 0) throw new Error(noRanges('subgid', 'group', group.name));
     return { users, groups };
   } catch (error) {
-    throw new ShoalError('FAILED_PRECONDITION', (error as Error).message, { cause: error });
+    throw refused((error as Error).message, { cause: error });
   }
 }
 

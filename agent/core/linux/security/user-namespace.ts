@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { isLocalPath } from '../files/local-paths.ts';
 import { unmountIfMounted } from '../files/mounts.ts';
 import { OWN_TABLES, setSettings } from '../net/netns.ts';
@@ -106,8 +106,7 @@ export class UserNamespace implements Disposable {
       bindMapped(this.#dataRoot, this.#view, handle);
     } catch (error) {
       if (!(error instanceof SyscallError)) throw error;
-      throw new ShoalError(
-        'FAILED_PRECONDITION',
+      throw refused(
         `userns-remap: the file system of ${this.#dataRoot} can't be shown to other users (${error.message}): it takes Linux 5.19, and a file system such as ext4, xfs or btrfs`,
         { cause: error },
       );
@@ -167,7 +166,7 @@ function preferOwnTables(network: string): void {
 
 function rootOf(map: readonly IdRange[]): number {
   const id = toHostId(map, 0);
-  if (id === undefined) throw new ShoalError('FAILED_PRECONDITION', 'no id of the machine is mapped to 0');
+  if (id === undefined) throw refused('no id of the machine is mapped to 0');
   return id;
 }
 
@@ -184,8 +183,7 @@ function removeEmptyFolder(path: string): void {
 function mustBeReachable(folder: string): void {
   for (let path = folder; path !== '/'; path = dirname(path)) {
     if ((statSync(path).mode & 0o001) !== 0) continue;
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `a subdirectory in your exec-root path (${path}) restricts access to the remapped root uid/gid; please fix by allowing 'o+x' permissions on existing directories`,
     );
   }
@@ -206,8 +204,7 @@ async function startHolder(kinds: readonly string[], maps: IdMaps): Promise<Chil
   const answered = holder.stdout ? [once(holder.stdout, 'data')] : [];
   await Promise.race([...answered, once(holder, 'close')]);
   if (holder.pid === undefined || holder.exitCode !== null)
-    throw new ShoalError(
-      'FAILED_PRECONDITION',
+    throw refused(
       `userns-remap: no user namespace could be made: ${Buffer.concat(stderr).toString().trim()}`,
     );
   writeFileSync(`/proc/${holder.pid}/uid_map`, formatIdMap(maps.users));

@@ -103,10 +103,6 @@ function checkLimits(entries: number, bytes: number): void {
   );
 }
 
-export function isAtOrBelow(name: string, folder: string): boolean {
-  return name === folder || name.startsWith(`${folder}/`);
-}
-
 export function sizeOf({ stats, isHollow }: Entry): number {
   return stats.isFile() && !isHollow ? stats.size : 0;
 }

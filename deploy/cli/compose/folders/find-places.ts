@@ -5,6 +5,7 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import { FILES, filesTag, parseFilesTag } from '#proto/types/volumes/folders.ts';
+import { isWithin } from '#proto/types/volumes/host-folders.ts';
 import { counted } from '../../stack/terminal.ts';
 import type { ComposeMount } from '../model.ts';
 import type { Project } from '../project.ts';
@@ -12,7 +13,6 @@ import { derivedName, INIT_SCRIPTS } from '../relative-binds.ts';
 import { shownPath } from '../secrets-and-configs.ts';
 import {
   type BindFacts,
-  isWithin,
   pathKindOf,
   rootOf,
   rootsBelow,
@@ -24,7 +24,6 @@ import {
   type Entry,
   fileCountOf,
   fingerprintOf,
-  isAtOrBelow,
   isOfDatabase,
   type Listing,
   list,
@@ -122,7 +121,7 @@ class PlaceFinder {
     const { volume, files, notes } = await (this.#volumes.get(root) as Promise<Root>);
     const name = nameIn(root, path);
     const own = files
-      .filter((entry) => isAtOrBelow(entry.name, name))
+      .filter((entry) => isWithin(entry.name, name))
       .map((entry) => ({ ...entry, name: entry.name.slice(name.length) }));
     const subpath = FILES + decodeFileName(name);
     const last = this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);

@@ -4,7 +4,8 @@ import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { ShoalError } from '#proto/base/errors.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
-import { type Entry, isAtOrBelow, isOfDatabase, type Listing, list } from './entries.ts';
+import { isWithin } from '#proto/types/volumes/host-folders.ts';
+import { type Entry, isOfDatabase, type Listing, list } from './entries.ts';
 import type { PathKind } from './places.ts';
 
 export interface SplitOpts {
@@ -20,7 +21,7 @@ export interface SplitOpts {
 export async function splitData(top: Entry, opts: SplitOpts): Promise<Listing> {
   const innermostFirst = [...opts.kinds].sort(([a], [b]) => b.length - a.length);
   const kindAt = (name: string): PathKind | undefined =>
-    innermostFirst.find(([folder]) => isAtOrBelow(name, folder))?.[1];
+    innermostFirst.find(([folder]) => isWithin(name, folder))?.[1];
   const ignored = await ignoredNames(top, opts);
   const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
     const kind = kindAt(entry.name);

@@ -1,3 +1,5 @@
+import type { Json } from '#proto/api/docker.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { parseBytes, parseVariable, parseWhole } from '../../option-values.ts';
 import {
   CONTAINER,
@@ -5,7 +7,6 @@ import {
   type Edit,
   field,
   itemsOf,
-  type Json,
   keyOfPair,
   list,
   map,
@@ -95,7 +96,7 @@ export const HEALTH: Edit = {
       given.all(each).map((value) => [key, value] as const),
     );
     if (given.last(disable) && changes.length > 0)
-      throw new Error('--no-healthcheck conflicts with --health-* options');
+      throw invalid('--no-healthcheck conflicts with --health-* options');
     if (given.last(disable)) return withValue(spec, PATH, { Test: [NONE] });
     const enabled = valueAt(spec, `${PATH}.Test.0`) === NONE ? { Test: [] } : {};
     return withValue(spec, PATH, {
@@ -148,7 +149,7 @@ const MOUNTS = collection(
   (before, { added, removed }, { command }) => {
     const targetOf = (mount: Json): string => mount['Target'] as string;
     const targets = new Set(added.map(targetOf));
-    if (targets.size < added.length) throw new Error('duplicate mount target: give each mount its own');
+    if (targets.size < added.length) throw invalid('duplicate mount target: give each mount its own');
     const kept = itemsOf<Json>(before).filter(
       (mount) => !targets.has(targetOf(mount)) && !removed.includes(targetOf(mount)),
     );

@@ -1,11 +1,10 @@
 import type { Transport } from '#proto/api/client.ts';
+import type { Json } from '#proto/api/docker.ts';
 import { RESTART_DEFAULTS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import { parseKeyValues } from '../../context.ts';
 import type { CommandName, Flag, GivenFlags } from './flags.ts';
 
 /* Options edit the JSON of a spec, so that fields which this client does not know stay as they are. */
-
-export type Json = Readonly<Record<string, unknown>>;
 
 export interface EditContext {
   readonly command: CommandName;

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { parseKeyValues } from '../../context.ts';
 import { parseFields } from '../../option-values.ts';
 import {
@@ -35,7 +36,7 @@ const attachments = collection(
     for (const attachment of added) {
       const Target = await idOf(client, attachment.Target);
       if (networks.some((other) => other.Target === Target))
-        throw new Error(`service is already attached to network ${attachment.Target}`);
+        throw new ShoalError('CONFLICT', `service is already attached to network ${attachment.Target}`);
       networks.push({ ...attachment, Target });
     }
     return command === 'update' ? sorted(networks, ({ Target }) => Target) : networks;

@@ -1,7 +1,9 @@
 import { InvalidArgumentError } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import type { Json } from '#proto/api/docker.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import { parseFields, parseFileMode } from '../../option-values.ts';
-import { CONTAINER, collection, type Edit, type EditContext, itemsOf, type Json } from './edits.ts';
+import { CONTAINER, collection, type Edit, type EditContext, itemsOf } from './edits.ts';
 import type { CommandName } from './flags.ts';
 
 /* The options for secrets and configs. */
@@ -69,6 +71,6 @@ async function referenceOf(
   const query = { filters: { name: [source] } };
   const objects = await callApi(client, kind === 'Secret' ? 'GET /secrets' : 'GET /configs', { query });
   const found = objects.find(({ Spec }) => Spec.Name === source);
-  if (found === undefined) throw new Error(`${kind.toLowerCase()} not found: ${source}`);
+  if (found === undefined) throw new ShoalError('NOT_FOUND', `${kind.toLowerCase()} not found: ${source}`);
   return { [`${kind}ID`]: found.ID, [`${kind}Name`]: source, ...target };
 }

@@ -1,3 +1,5 @@
+import type { Json } from '#proto/api/docker.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { SETTINGS } from '#proto/types/settings/table.ts';
 import { parseKeyValues } from '../../context.ts';
 import { parseBytes, parseCpus, parseVariable, parseWhole } from '../../option-values.ts';
@@ -8,7 +10,6 @@ import {
   type EditContext,
   field,
   itemsOf,
-  type Json,
   list,
   map,
   TASK,
@@ -43,9 +44,9 @@ const SCALE: Edit = {
         TotalCompletions: count ?? job['TotalCompletions'],
         MaxConcurrent: atOnce ?? (command === 'create' ? count : job['MaxConcurrent']),
       });
-    if (atOnce !== undefined) throw new Error('max-concurrent can only be used with replicated-job mode');
+    if (atOnce !== undefined) throw invalid('max-concurrent can only be used with replicated-job mode');
     if (valueAt(spec, 'Mode.Replicated') === undefined)
-      throw new Error(
+      throw invalid(
         'replicas can only be used with replicated mode: a global service has a task on each node',
       );
     return withValue(spec, 'Mode.Replicated.Replicas', count);
@@ -80,7 +81,7 @@ const LOGGING: Edit = {
     if (Name) return withValue(spec, path, { Name, Options });
     if (given.all(logOption).length === 0) return spec;
     if (!valueAt(spec, `${path}.Name`))
-      throw new Error('--log-opt needs --log-driver: the service has no driver of its own');
+      throw invalid('--log-opt needs --log-driver: the service has no driver of its own');
     return withValue(spec, `${path}.Options`, {
       ...(valueAt(spec, `${path}.Options`) as Json | undefined),
       ...Options,
@@ -100,7 +101,8 @@ const GENERIC_RESOURCES = collection(
     const resources = [...itemsOf<values.ApiResource>(before), ...added];
     const byKind = new Map(resources.map((each, index) => [each.DiscreteResourceSpec?.Kind ?? index, each]));
     for (const kind of removed)
-      if (!byKind.delete(kind)) throw new Error(`could not find generic-resource \`${kind}\` to remove it`);
+      if (!byKind.delete(kind))
+        throw new ShoalError('NOT_FOUND', `could not find generic-resource \`${kind}\` to remove it`);
     return [...byKind.values()];
   },
 );

@@ -5,7 +5,7 @@ import { createGzip } from 'node:zlib';
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import { humanSize } from '#proto/base/bytes.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { EntryType } from '#proto/image/tar-entry.ts';
 import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
@@ -77,7 +77,7 @@ async function send(
     const reason = isUnknownRoute(error)
       ? 'the managers need Shoal 0.5.0 or later'
       : messageOf(unread ?? error);
-    throw new Error(`${shown} could not be sent: ${reason}`, { cause: error });
+    throw new ShoalError('UNAVAILABLE', `${shown} could not be sent: ${reason}`, { cause: error });
   }
 }
 
@@ -127,7 +127,7 @@ function* contentOf(entry: Entry, onRead: (bytes: number) => void): Generator<Bu
 
 function requireUnchanged({ path, stats }: Entry, now: Stats | undefined): void {
   if (now?.size === stats.size && now.mtimeMs === stats.mtimeMs) return;
-  throw new Error(
+  throw refused(
     `${decodeFileName(path)} has changed since the plan was made: stop the program that writes it, as by "docker compose stop", and deploy again`,
   );
 }

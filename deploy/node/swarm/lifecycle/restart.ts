@@ -3,7 +3,7 @@ import {
   type ForcedClusterSettings,
   forceNewClusterWithSettings,
 } from '#manager/leader/force-new-cluster.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { interfaceAddresses } from '../addresses.ts';
 import type { ManagerStart } from '../manager.ts';
 import type { SwarmServicesModules } from '../swarm-services.ts';
@@ -45,8 +45,7 @@ function refuseMissingFile(
   if (!identity.joined && (folder.holdsRaft() || (settings !== undefined && folder.holdsManagers())))
     missing = 'identity.json';
   if (missing === undefined) return;
-  throw new ShoalError(
-    'FAILED_PRECONDITION',
+  throw refused(
     `${folder.path}/${missing} is missing, but the other files of this node's swarm membership exist. Nothing was changed. ` +
       'Restore the file and restart the daemon, or delete the other files with "docker swarm leave --force"',
   );

@@ -1,3 +1,4 @@
+import { assert } from '#proto/base/assert.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { OperationStep, Volume } from '#proto/types/volumes/volume.ts';
@@ -126,7 +127,12 @@ function afterWork({ view, nowMs }: Pass, peers: Peers): Change[] {
 /** Returns the row with the operation's node and stamp as its data. */
 function committed({ wasRemoved: _, ...volume }: Operating, nowMs: number): VolumeRow {
   const { kind, nodeId, stamp, status, restoreFrom } = volume.operation;
-  const { isAdopted, nodeId: source } = volume.data ?? {};
+  const { isAdopted, nodeId: source, stamp: before = stamp } = volume.data ?? {};
+  assert(
+    before.uid !== stamp.uid || before.generation <= stamp.generation,
+    'a commit never returns to an earlier generation',
+  );
+  assert(kind !== 'move' || volume.operation.step === 'finish', 'a move commits only after its last copy');
   const data = {
     stamp,
     nodeId,

@@ -1,4 +1,4 @@
-import { NS_PER_MS } from '#proto/base/duration.ts';
+import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
@@ -23,8 +23,6 @@ import { writersOf } from './stop.ts';
 import { whyUnsuitable } from './target.ts';
 
 /* Decides when an operation ends without success. */
-
-const MINUTE_MS = 60_000;
 
 /**
  * Returns how long a node may report no progress. Nodes notice most failures themselves, and sooner. Tasks are stopped during

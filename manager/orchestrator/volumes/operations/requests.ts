@@ -1,5 +1,5 @@
 import { assert } from '#proto/base/assert.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
@@ -71,8 +71,7 @@ export type Check = (reason: string | undefined) => void;
 
 export function checkFor(verb: string, name: string): Check {
   return (reason) => {
-    if (reason !== undefined)
-      throw new ShoalError('FAILED_PRECONDITION', `cannot ${verb} volume ${name}: ${reason}`);
+    if (reason !== undefined) throw refused(`cannot ${verb} volume ${name}: ${reason}`);
   };
 }
 
@@ -261,8 +260,7 @@ export function cancelOperation(
   { nowMs }: Pick<OperationContext, 'nowMs'>,
 ): Started {
   const volume = findVolume(view, name);
-  if (!isOperating(volume))
-    throw new ShoalError('FAILED_PRECONDITION', `volume ${name} has no operation in progress`);
+  if (!isOperating(volume)) throw refused(`volume ${name} has no operation in progress`);
   const { id, kind, step, nodeId } = volume.operation;
   if (kind === 'remove' && step === 'finish')
     checkFor('cancel the removal of', name)(`node ${nodeNameOf(view.nodes, nodeId)} is already deleting it`);

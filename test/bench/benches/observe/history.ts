@@ -11,10 +11,11 @@ import {
   startDaemon,
 } from '#deploy/local/daemon.ts';
 import { SwarmFolder } from '#deploy/node/swarm/swarm-settings.ts';
-import { FRAMES_KEPT, Frames, MINUTE_MS, QUARTER } from '#manager/observe/history/frames.ts';
+import { FRAMES_KEPT, Frames, QUARTER } from '#manager/observe/history/frames.ts';
 import type { Entry } from '#manager/observe/history/sample.ts';
 import type { ChartView } from '#proto/api/observing.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { SwarmLab } from '#test/support/e2e/swarm-lab.ts';
 import { waitFor } from '#test/support/wait-for.ts';

@@ -1,9 +1,9 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import test from 'ava';
-import { DAY_MS } from '#manager/access/login/checks.ts';
 import { BROWSER } from '#manager/access/login/clients.ts';
 import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
 import type { CodeView, CredentialView, LoginView } from '#proto/api/access.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { unauthenticated } from '#proto/http/access.ts';
 import { callerOf } from '#test/support/routes.ts';

@@ -1,9 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Frames, MINUTE_MS } from '#manager/observe/history/frames.ts';
+import { Frames } from '#manager/observe/history/frames.ts';
 import { chartOf, chartRangeOf } from '#manager/observe/history/routes.ts';
 import type { Sample, Subject } from '#manager/observe/history/sample.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { nullLog } from '#proto/base/log.ts';
 
 /** A midnight, in minutes since 1970. */
