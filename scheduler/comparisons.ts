@@ -167,7 +167,7 @@ export function archName(architecture: string): string {
 }
 
 /** Whether an address matches `expected`, an IP address in any notation or a subnet; undefined if `expected` is invalid. */
-export function matchesAddress(address: string, expected: string): boolean | undefined {
+function matchesAddress(address: string, expected: string): boolean | undefined {
   const actual = parse(address);
   const subnet = parseSubnet(expected) ?? parseSubnet6(expected);
   if (subnet !== undefined) return actual !== undefined && containsAddress(subnet, actual);

@@ -262,7 +262,7 @@ function joinedRemedies(remedies: readonly (readonly [verb: string, loads: reado
  * Returns advice on which reservations to lower so that a task finds a node. If the node `closest` is given, the advice
  * names the amounts that are free there: `lower --reserve-memory to 3GiB or add a node`.
  */
-export function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, closest?: NodeLoad): string {
+function resourceRemedy(loads: readonly NodeLoad[], amounts: Amounts, closest?: NodeLoad): string {
   const isShort = (load: NodeLoad, name: string, amount: number): boolean => load.freeOf(name) < amount;
   const short = [...amounts].filter(([name, amount]) =>
     (closest === undefined ? loads : [closest]).some((load) => isShort(load, name, amount)),

@@ -208,7 +208,7 @@ class PlacementPass {
 const FAILURE_MEMORY_MS = 5 * 60_000;
 
 /** Where the tasks of a service are when a placement begins. */
-export interface ServiceNodes {
+interface ServiceNodes {
   /** The node of the newest active task of each slot, if that task is assigned. */
   readonly current: readonly NodeId[];
   /** The nodes of the older active tasks of each slot, if assigned. These tasks are being replaced and stop soon. */
@@ -217,7 +217,7 @@ export interface ServiceNodes {
   readonly failed: readonly LazyTask[];
 }
 
-export function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): ServiceNodes {
+function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): ServiceNodes {
   const newest = new Map<SlotKey, LazyTask>();
   const older: LazyTask[] = [];
   for (const task of tasks) {
@@ -232,7 +232,7 @@ export function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): Servi
 }
 
 /** Counts the failed tasks of each node; undefined if there are none. */
-export function countFailuresByNode(failed: readonly LazyTask[]): Failures | undefined {
+function countFailuresByNode(failed: readonly LazyTask[]): Failures | undefined {
   const counts = new Map<NodeId, number>();
   for (const nodeId of assignedNodes(failed)) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
   return counts.size === 0 ? undefined : counts;

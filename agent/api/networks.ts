@@ -252,13 +252,13 @@ async function prune({ engine, cluster }: Networks, { query, caller }: ApiReques
 }
 
 /** Getter for the cluster's networks; it returns undefined if this node has no access to them. */
-export type KnownCluster = (() => ClusterNetworks | undefined) | undefined;
+type KnownCluster = (() => ClusterNetworks | undefined) | undefined;
 
 /**
  * Finds a local network by id, name or id prefix; returns undefined if there is none. A name such as `db` is also a valid
  * id prefix, so the prefix match is skipped if a cluster network has exactly that name.
  */
-export async function findLocal(
+async function findLocal(
   networks: Pick<LocalNetworks, 'find' | 'list'>,
   cluster: KnownCluster,
   ref: string,
@@ -271,12 +271,12 @@ export async function findLocal(
 }
 
 /** Finds a network of the cluster by id, name or start of the id; returns undefined if there is none. */
-export async function findShared(cluster: KnownCluster, ref: string): Promise<NetworkView | undefined> {
+async function findShared(cluster: KnownCluster, ref: string): Promise<NetworkView | undefined> {
   return await askCluster(() => cluster?.()?.find(ref), undefined);
 }
 
 /** Returns the cluster's network with this name; undefined if there is none, or no leader to ask. */
-export async function findClusterNetworkByName(
+async function findClusterNetworkByName(
   cluster: KnownCluster,
   name: string,
 ): Promise<NetworkView | undefined> {

@@ -134,7 +134,7 @@ export function matcherOf(query: AuditQuery): (record: AuditRecord) => boolean {
 const QUEUED_MAX = 5_000;
 const LINES_PER_WRITE_MAX = 100;
 
-export interface WriterModules {
+interface WriterModules {
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly log: Log;
 }
@@ -143,7 +143,7 @@ export interface WriterModules {
  * Writes records in the background. No request waits for the disk or fails with it: a full disk is repaired through the API.
  * Lost records are counted, and the next write states their number.
  */
-export class RecordWriter {
+class RecordWriter {
   readonly #series: Pick<Series, 'append'>;
   readonly #modules: WriterModules;
   readonly #queued: string[] = [];

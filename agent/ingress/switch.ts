@@ -1,6 +1,7 @@
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { ConditionKind } from '#proto/base/conditions.ts';
 import { messageOf } from '#proto/base/errors.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { Ingress, IngressModules } from './open.ts';
 import { drainHaproxy, type IngressPlace, removeIngress } from './remove.ts';
@@ -98,8 +99,6 @@ export class IngressSwitch implements AsyncDisposable {
   }
 
   async #limited(applied: Promise<void>): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#modules.clock.timer(APPLY_MS_MAX, late.resolve);
-    await Promise.race([applied, late.promise]).finally(cancel);
+    await unlessLate(applied, APPLY_MS_MAX, this.#modules.clock);
   }
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
@@ -124,10 +125,11 @@ export class NodeVolumes implements AsyncDisposable {
 
   /** Resolves when the managers know that a user has removed the volume, or after a few seconds. */
   async announceRemoval(name: string): Promise<void> {
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#modules.clock.timer(REMOVAL_REPORT_MS_MAX, resolve);
-    await Promise.race([this.#reconcile(name).then(() => this.#reporter.now()), late]);
-    cancel();
+    await unlessLate(
+      this.#reconcile(name).then(() => this.#reporter.now()),
+      REMOVAL_REPORT_MS_MAX,
+      this.#modules.clock,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

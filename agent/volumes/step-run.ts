@@ -150,7 +150,7 @@ interface Modules {
 }
 
 /** Performs the operation `remove`: deletes the asides, and the folder unless it has data that the operation spares. */
-export async function removeFolders(
+async function removeFolders(
   { id: name, data }: AssignedVolume,
   { sparesData, nodeId }: AssignedOperation,
   modules: Modules,

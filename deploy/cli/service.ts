@@ -180,7 +180,7 @@ async function change(
 const POLL_MS = 500;
 
 /** `shoal service rebalance`. */
-export function addRebalance(service: Command): void {
+function addRebalance(service: Command): void {
   service
     .command('rebalance <service>')
     .description('Move running tasks to nodes with fewer tasks of the service, a few at a time')

@@ -209,7 +209,7 @@ interface RecoverOpts {
 }
 
 /** `shoal swarm recover`: continues the cluster with this manager alone. */
-export function addRecover(swarm: Command): void {
+function addRecover(swarm: Command): void {
   swarm
     .command('recover')
     .description('Continue the cluster with this manager alone, after the others are lost for good')

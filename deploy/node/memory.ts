@@ -71,14 +71,14 @@ export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemor
 const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Collects all garbage now, if Node was started with --expose-gc. */
-export function collectGarbage(): void {
+function collectGarbage(): void {
   const collect = (globalThis as { gc?: (opts: object) => void }).gc;
   if (process.memoryUsage().heapUsed > COLLECTED_BYTES_MAX) return;
   collect?.({ type: 'major', execution: 'sync', flavor: 'last-resort' });
 }
 
 /** Returns the processor time of this process so far. */
-export function cpuMsOfProcess(): number {
+function cpuMsOfProcess(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }

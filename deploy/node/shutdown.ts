@@ -68,7 +68,7 @@ export function writePidFile(path: string): Disposable {
 }
 
 /** Returns the process id of the daemon that wrote this file; undefined if it has ended. */
-export function runningDaemonPid(path: string): number | undefined {
+function runningDaemonPid(path: string): number | undefined {
   const pid = pidIn(path);
   return pid !== undefined && isDaemon(pid) ? pid : undefined;
 }

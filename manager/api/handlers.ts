@@ -150,7 +150,7 @@ export function numberQuery({ query }: ApiRequest, name: string): number | undef
  * Returns the manager as the handler of one request gets it: with scoped views, and a `control` whose writes are guarded. Only
  * `store.copy()` has the rows of all projects, because a forecast needs them: scope what a reply takes from it.
  */
-export function managerFor<Manager extends ManagerApiModules>(
+function managerFor<Manager extends ManagerApiModules>(
   manager: Manager,
   { caller, action }: Requester,
 ): Manager {

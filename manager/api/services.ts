@@ -154,7 +154,7 @@ const KEYS = ['id', 'label', 'mode', 'name', 'runtime'];
 /** API version that introduced ServiceStatus. */
 const STATUS_SINCE_MINOR = 41;
 
-export async function listServices(view: StoreView, { query, version }: ApiRequest): Promise<Reply> {
+async function listServices(view: StoreView, { query, version }: ApiRequest): Promise<Reply> {
   const filters = parseFilters(query, KEYS);
   const withCounts = boolQuery(query, 'status') && version.minor >= STATUS_SINCE_MINOR;
   const chosen = [...view.services.all()].filter((service) => isChosen(service, filters));
@@ -184,7 +184,7 @@ function isChosen({ id, spec, pendingDelete }: Service, filters: Filters): boole
   );
 }
 
-export function inspectService(view: StoreView, request: ApiRequest): Reply {
+function inspectService(view: StoreView, request: ApiRequest): Reply {
   const insertDefaults = boolQuery(request.query, 'insertDefaults');
   return json(viewOf(view, findService(view, request.ref), { insertDefaults }));
 }

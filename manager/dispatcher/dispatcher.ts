@@ -4,6 +4,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
+import { LATE, unlessLate } from '#proto/base/wake.ts';
 import { nodeDescription } from '#proto/convert/node.ts';
 import { taskStatus } from '#proto/convert/task.ts';
 import type {
@@ -172,19 +173,12 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
   async #hello(
     messages: AsyncIterator<AgentMessage>,
   ): Promise<Omit<AgentMessageHello, 'description'> & { description: NodeDescription }> {
-    const late = Promise.withResolvers<never>();
-    const cancel = this.#modules.clock.timer(HELLO_MS_MAX, () => {
-      late.reject(new ShoalError('DEADLINE_EXCEEDED', 'the agent sent no hello in time'));
-    });
-    try {
-      const first = await Promise.race([messages.next(), late.promise]);
-      const hello = first.done ? undefined : first.value.hello;
-      if (!hello?.description)
-        throw invalid('the first message of a session must be a hello with a description');
-      return { ...hello, description: nodeDescription.fromWire(hello.description) };
-    } finally {
-      cancel();
-    }
+    const first = await unlessLate(messages.next(), HELLO_MS_MAX, this.#modules.clock);
+    if (first === LATE) throw new ShoalError('DEADLINE_EXCEEDED', 'the agent sent no hello in time');
+    const hello = first.done ? undefined : first.value.hello;
+    if (!hello?.description)
+      throw invalid('the first message of a session must be a hello with a description');
+    return { ...hello, description: nodeDescription.fromWire(hello.description) };
   }
 
   #checkMember(nodeId: NodeId): void {

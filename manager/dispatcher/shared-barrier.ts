@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import type { Store } from '../store/view.ts';
 
 /** Lets concurrent callers share one read barrier, because hundreds of agents connect at the same time after a failover. */
@@ -14,12 +15,10 @@ export class SharedBarrier {
 
   /** Resolves with true once the store shows every write acknowledged before the call; with false after a failure or timeout. */
   async pass(timeoutMs: number): Promise<boolean> {
-    const late = Promise.withResolvers<boolean>();
-    const cancel = this.#clock.timer(timeoutMs, () => late.resolve(false));
     const fresh = this.#barriers.run().then(
       () => true,
       () => false,
     );
-    return await Promise.race([fresh, late.promise]).finally(cancel);
+    return (await unlessLate(fresh, timeoutMs, this.#clock)) === true;
   }
 }

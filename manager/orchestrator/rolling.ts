@@ -166,7 +166,7 @@ const MOVES_MAX = 10;
  * Returns when rebalancing may begin: once every slot has had exactly one running, up-to-date task for the monitor period.
  * Returns Infinity while a slot has no such task.
  */
-export function mayRebalanceAtMs({ state, config }: Progress): number {
+function mayRebalanceAtMs({ state, config }: Progress): number {
   const { mode } = state.service.spec;
   if (mode.kind !== 'replicated' || state.slots.length !== mode.replicas) return Number.POSITIVE_INFINITY;
   const sinceMs = (slot: Slot): number => {
@@ -179,7 +179,7 @@ export function mayRebalanceAtMs({ state, config }: Progress): number {
 }
 
 /** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
-export function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
+function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
   const { slots, view } = progress.state;
   const moving = new Set<Slot>();
   for (const nodeId of nodesToMoveFrom(progress, usage)) {

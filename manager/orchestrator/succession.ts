@@ -169,7 +169,7 @@ const JITTER = 0.1;
  * Returns how long the successor of an ended task waits. The policy's delay doubles with each consecutive failure. With
  * `maxAttempts` the restarts are limited anyway, so the delay stays constant, as in Swarm.
  */
-export function restartDelayMs(ended: Task, { delayNs, maxAttempts }: Required<RestartPolicy>): number {
+function restartDelayMs(ended: Task, { delayNs, maxAttempts }: Required<RestartPolicy>): number {
   const policyMs = delayNs / NS_PER_MS;
   if (maxAttempts > 0 || !hasFailedAgain(ended)) return policyMs;
   const lastMs = Math.max(0, (ended.startAfterMs ?? 0) - ended.createdAtMs);

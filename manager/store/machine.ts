@@ -245,7 +245,7 @@ function sorted(_key: string, value: unknown): unknown {
 }
 
 /** Removes the registry credentials from all specs in a private copy of the tables. */
-export function dropRegistryCredentials(tables: Tables): void {
+function dropRegistryCredentials(tables: Tables): void {
   for (const service of [...tables.all('service')]) {
     const { spec, previousSpec } = service;
     const previous = previousSpec && { previousSpec: withoutRegistryAuth(previousSpec) };

@@ -125,7 +125,7 @@ function startedView(view: StoreView, { operationId, nodeId, changes }: Started,
  * Adds the files of a volume's other folders to one, and sets those aside. No file is replaced or deleted, so the request can
  * be repeated after any failure, and needs no record in the store.
  */
-export async function mergeFolders(
+async function mergeFolders(
   view: StoreView,
   request: ApiRequest,
   modules: NodeCallModules,

@@ -13,3 +13,17 @@ export function backoffMs(opts: BackoffOpts, attempt: number, random: Random): n
   const fullMs = Math.min(opts.maxMs, opts.firstMs * 2 ** Math.min(attempt, 30));
   return fullMs * (0.5 + random.next() / 2);
 }
+
+/** Repeats `work` after a failure for as long as `again`, which may wait first, returns true. Attempts count from 0. */
+export async function retry<T>(
+  work: (attempt: number) => Promise<T>,
+  again: (error: unknown, attempt: number) => boolean | Promise<boolean>,
+): Promise<T> {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return await work(attempt);
+    } catch (error) {
+      if (!(await again(error, attempt))) throw error;
+    }
+  }
+}

@@ -54,3 +54,16 @@ export function drained(stream: NodeJS.EventEmitter): Promise<void> {
     stream.on('close', done);
   });
 }
+
+export const LATE = Symbol('late');
+
+/** Returns the result of `work`, or `LATE` if the time passes first. The work itself goes on. */
+export function unlessLate<T>(
+  work: Promise<T>,
+  msMax: number,
+  clock: Pick<Clock, 'timer'>,
+): Promise<T | typeof LATE> {
+  const late = Promise.withResolvers<typeof LATE>();
+  const cancel = clock.timer(msMax, () => late.resolve(LATE));
+  return Promise.race([work, late.promise]).finally(cancel);
+}

@@ -180,7 +180,7 @@ interface Meeting {
  * Joins the two requests with which docker 18.09 to 22 build an archive from their standard input with BuildKit: one starts
  * the build, the other has the archive as its body. They carry the same build id and arrive in any order.
  */
-export class BuildUploads {
+class BuildUploads {
   readonly #meetings = new Map<string, Meeting>();
   readonly #clock: Clock;
 

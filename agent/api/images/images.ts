@@ -231,7 +231,7 @@ const SEVERAL_MINOR_MIN = 52;
 const spelled = fieldNames(['os', 'architecture', 'variant']);
 
 /** Returns the platforms in a repeatable parameter. Each is an OCI platform in JSON, or `os/arch[/variant]`. */
-export function platformsQuery(query: URLSearchParams, name = 'platform'): Platform[] {
+function platformsQuery(query: URLSearchParams, name = 'platform'): Platform[] {
   return query
     .getAll(name)
     .filter((text) => text !== '' && text !== 'null')
@@ -239,14 +239,14 @@ export function platformsQuery(query: URLSearchParams, name = 'platform'): Platf
 }
 
 /** Returns the parameter `platform` of a request that takes one at most. */
-export function platformQuery(query: URLSearchParams): Platform | undefined {
+function platformQuery(query: URLSearchParams): Platform | undefined {
   const [platform, ...more] = platformsQuery(query);
   if (more.length > 0) throw invalid('multiple platform parameters not supported');
   return platform;
 }
 
 /** Returns the platforms of a request to save or load images. */
-export function archivePlatforms({ query, version }: Pick<ApiRequest, 'query' | 'version'>): Platform[] {
+function archivePlatforms({ query, version }: Pick<ApiRequest, 'query' | 'version'>): Platform[] {
   if (version.minor >= SEVERAL_MINOR_MIN) return platformsQuery(query);
   const platform = platformQuery(query);
   return platform ? [platform] : [];

@@ -74,10 +74,7 @@ export class BuildkitEndpoint {
 const SERVICE = '/moby.buildkit.v1.Control/';
 
 /** The methods of `docker buildx du` and `docker buildx prune`. */
-export function usageMethods({
-  cache,
-  deployer,
-}: Pick<BuildkitModules, 'cache' | 'deployer'>): [string, Method][] {
+function usageMethods({ cache, deployer }: Pick<BuildkitModules, 'cache' | 'deployer'>): [string, Method][] {
   const checkCaller = (): void => {
     if (deployer) throw onlyAdministrators(deployer, 'listing or pruning the build cache');
   };

@@ -145,10 +145,10 @@ export async function withInlineCache(
 type Results = Pick<StepResults, 'images'>;
 
 /** `max`: all steps of a build. `min`: those whose layers are in one of its images. */
-export type CacheMode = 'min' | 'max';
+type CacheMode = 'min' | 'max';
 
 /** Returns the steps of a build that a cache of this mode contains. */
-export function stepsFor(
+function stepsFor(
   { images }: Results,
   mode: CacheMode,
   results: readonly StoredImage[],
@@ -169,7 +169,7 @@ export function ownLayers(steps: readonly (readonly [string, StoredImage])[]): D
 }
 
 /** Converts steps to the form that other machines can use. `written` maps layer digests to the exported layers. */
-export async function portable(
+async function portable(
   steps: readonly (readonly [string, StoredImage])[],
   { blobs }: Pick<ImageStore, 'blobs'>,
   written: ReadonlyMap<Digest, Descriptor> = new Map(),

@@ -146,7 +146,7 @@ function describe(
 const DEFAULT_ENTITLEMENTS: readonly string[] = ['network.host'];
 
 /** Returns the privileges of a build's steps. FORBIDDEN if the daemon does not grant one that the client wants. */
-export function privilegesOf(
+function privilegesOf(
   wanted: readonly string[],
   granted: readonly string[] = DEFAULT_ENTITLEMENTS,
 ): Pick<BuildOptions, 'allowInsecure' | 'allowHostNetwork'> {
@@ -163,7 +163,7 @@ export function privilegesOf(
 }
 
 /** Returns the indexes of the stages that a client's target needs. INVALID_ARGUMENT if the Dockerfile is invalid. Pure. */
-export function targetStages(text: string, options: BuildOptions, given: FrontendOptions): number[] {
+function targetStages(text: string, options: BuildOptions, given: FrontendOptions): number[] {
   const { dockerfile, args } = selectTarget(readDockerfile(text), {
     ...options,
     style: 'buildkit',
@@ -180,7 +180,7 @@ const CHECK_ARG = 'build-arg:BUILDKIT_DOCKERFILE_CHECK';
  * Applies the build checks. They know the ENV variables and triggers of a base image only if `store` has the image.
  * `needed` are the stages of the build; undefined to check all.
  */
-export function checkDockerfile(
+function checkDockerfile(
   { text }: SourceFile,
   options: FrontendOptions,
   needed: readonly number[] | undefined,
@@ -200,7 +200,7 @@ export function checkDockerfile(
 }
 
 /** Shows the warnings to the client of a build. INVALID_ARGUMENT if the Dockerfile has `# check=error=true`. */
-export function showWarnings(
+function showWarnings(
   build: BuildRecord,
   { name, text }: SourceFile,
   vertex: string,

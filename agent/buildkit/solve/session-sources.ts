@@ -187,7 +187,7 @@ export interface OciLayout {
 }
 
 /** Parses `STORE@DIGEST`, possibly with a tag. Undefined if it has no valid digest. Pure. */
-export function parseOciLayoutAddress(address: string): OciLayout | undefined {
+function parseOciLayoutAddress(address: string): OciLayout | undefined {
   const [, store, digest = ''] = /^([^@:]+)(?::[^@]*)?@(.+)$/.exec(address) ?? [];
   return store !== undefined && isDigest(digest) ? { store, digest } : undefined;
 }
@@ -200,7 +200,7 @@ interface LayoutOpts {
 }
 
 /** Fetches the image for each platform from the client. The images are hidden: only builds can use them. */
-export async function fetchLayout(
+async function fetchLayout(
   { store, digest }: OciLayout,
   { session, platforms, vertex, signal }: LayoutOpts,
   images: Pick<Images, 'fetchForBuild'>,

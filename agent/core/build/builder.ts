@@ -135,7 +135,7 @@ function knownImages({ images }: BuilderModules, names: readonly string[]): Stor
 }
 
 /** Reports a build as the text of Docker's classic builder: `Step 2/5 : RUN make`. */
-export class ClassicReport implements BuildReport {
+class ClassicReport implements BuildReport {
   readonly #output: BuildOutput;
   #total = 0;
   #current = 0;

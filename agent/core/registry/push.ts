@@ -1,3 +1,4 @@
+import { retry } from '#proto/base/backoff.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { type Digest, shortId } from '#proto/image/digest.ts';
 import type { Platform } from '#proto/image/platform.ts';
@@ -185,15 +186,15 @@ async function uploadLayer(
   const id = shortId(layer.digest);
   const body = (): AsyncIterable<Uint8Array> =>
     withProgress(store.blobs.stream(layer.digest), layer, id, progress);
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await client.upload(layer, body, { signal, opened: attempt === 0 ? opened : undefined });
-    } catch (error) {
+  return await retry(
+    (attempt) => client.upload(layer, body, { signal, opened: attempt === 0 ? opened : undefined }),
+    async (error, attempt) => {
       signal?.throwIfAborted();
-      if (!(await pauseToRetry(error, attempt, store.modules.clock, signal))) throw error;
-      progress({ id, status: 'Retrying' });
-    }
-  }
+      const again = await pauseToRetry(error, attempt, store.modules.clock, signal);
+      if (again) progress({ id, status: 'Retrying' });
+      return again;
+    },
+  );
 }
 
 /** Maximum number of other repositories from which mounting a layer is tried before it is uploaded. */

@@ -131,7 +131,7 @@ const MEDIA_TYPE = 'application/vnd.docker.plugins.v1.2+json';
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Posts JSON to a plugin on a new connection, and returns the whole reply. */
-export async function postToPlugin(
+async function postToPlugin(
   address: PluginAddress,
   path: string,
   body: object,
@@ -150,7 +150,7 @@ export async function postToPlugin(
 }
 
 /** Whether `postToPlugin` failed before it sent anything, so that the call can be repeated safely. */
-export function isConnectError(error: unknown): boolean {
+function isConnectError(error: unknown): boolean {
   const { syscall, code } = error as NodeJS.ErrnoException;
   // If a host has several addresses, the error has a code but no system call.
   return syscall === 'connect' || code === 'ECONNREFUSED';

@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import { randomId } from '../names.ts';
 import { type Deadline, deadlineOf, PATIENCE, PluginRefusal } from './plugin-client.ts';
 import type { PluginMount, PluginRecords } from './plugin-records.ts';
@@ -68,10 +69,7 @@ export class PluginMounts {
     const own = this.#mountsOf(name).filter((mount) => mount.holder === holder);
     for (const { id } of own) this.#inUse.delete(id);
     if (own.length === 0 || this.#isRecovering) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#modules.clock.timer(UNMOUNT_WAIT_MS, resolve);
-    await Promise.race([this.#unmountOrRetry(name), promise]);
-    cancel();
+    await unlessLate(this.#unmountOrRetry(name), UNMOUNT_WAIT_MS, this.#modules.clock);
   }
 
   /** Records the use of a volume by a container that kept running during a restart of the engine. */

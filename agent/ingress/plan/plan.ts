@@ -115,7 +115,7 @@ interface Weights {
 
 const EQUAL: Weights = { canary: 1, other: 1 };
 
-export const serversOf = memoize(
+const serversOf = memoize(
   new WeakMap<ServedRoute, readonly PlannedServer[]>(),
   ({ route, tasks, canary }): readonly PlannedServer[] => {
     if (route.redirectTo !== undefined) return [];

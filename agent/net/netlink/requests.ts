@@ -37,7 +37,7 @@ const RTM = { NEWADDR: 20, DELADDR: 21 } as const;
 const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8 } as const;
 const IFA_F = { NODAD: 0x02, NOPREFIXROUTE: 0x200 } as const;
 
-export function addressRequest(verb: NetworkCommand['verb'], object: Address): NetlinkRequest {
+function addressRequest(verb: NetworkCommand['verb'], object: Address): NetlinkRequest {
   const [address = '', prefix = ''] = object.cidr.split('/');
   const flags = (object.noDad ? IFA_F.NODAD : 0) | (object.noPrefixRoute ? IFA_F.NOPREFIXROUTE : 0);
   const attributes = [

@@ -5,7 +5,7 @@ import { mapFile } from './native.ts';
 /** Size of the window in packets. Packets of different flows can be reordered by a few hundred positions. */
 const WINDOW = 2_048;
 /** Size of a window in 32-bit words: the newest counter, then one bit for each counter. */
-export const REPLAY_WORDS = 1 + WINDOW / 32;
+const REPLAY_WORDS = 1 + WINDOW / 32;
 
 /** Recognizes packets that arrive a second time, by their counters. */
 export class ReplayWindow {

@@ -99,7 +99,7 @@ function notThere({ repository }: RepositoryAccess, hostname: string, why: strin
 const MOUNT_UNITS = '/etc/systemd/system';
 
 /** Returns a folder above `path` that this machine is configured to mount, and that is not mounted. */
-export function unmountedFolderAbove(path: string): string | undefined {
+function unmountedFolderAbove(path: string): string | undefined {
   const units = entryNames(MOUNT_UNITS)
     .filter((name) => name.endsWith('.mount'))
     .map((name) => maybeReadText(join(MOUNT_UNITS, name)) ?? '');

@@ -1,3 +1,4 @@
+import { retry } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -196,12 +197,9 @@ export function repeatAfterPrune<T>(read: () => Promise<T>): Promise<T> {
   return repeatWhile(hasVanished, read);
 }
 
-async function repeatWhile<T>(mayPass: (error: unknown) => boolean, work: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await work();
-    } catch (error) {
-      if (attempt === ATTEMPTS_MAX || !mayPass(error)) throw error;
-    }
-  }
+function repeatWhile<T>(mayPass: (error: unknown) => boolean, work: () => Promise<T>): Promise<T> {
+  return retry(
+    () => work(),
+    (error, attempt) => attempt + 1 < ATTEMPTS_MAX && mayPass(error),
+  );
 }

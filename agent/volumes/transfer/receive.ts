@@ -2,6 +2,7 @@ import { addAbortListener } from 'node:events';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import type { PassReply, PassRequest } from '#proto/gen/shoal.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import type { ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
@@ -118,10 +119,7 @@ async function* requestsOf(
 
 async function kill(helper: ConfinedProcess, { clock }: TransferModules): Promise<void> {
   helper.kill();
-  const late = Promise.withResolvers<void>();
-  const cancel = clock.timer(KILL_WAIT_MS_MAX, late.resolve);
-  await Promise.race([helper.ended, late.promise]);
-  cancel();
+  await unlessLate(helper.ended, KILL_WAIT_MS_MAX, clock);
 }
 
 /** The longest burst, and the longest wait for one slice. */

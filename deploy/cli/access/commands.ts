@@ -24,7 +24,7 @@ export function accessCommands(): Command[] {
 }
 
 /** `shoal console`. It starts no browser, because other users of the machine can read the arguments of programs. */
-export function consoleCommand(): Command {
+function consoleCommand(): Command {
   return new Command('console')
     .description('Print an address that opens the console logged in as you')
     .action(async (_opts: object, command: Command) => {

@@ -168,12 +168,12 @@ async function silence(name: string | undefined, opts: SilenceOpts, command: Com
   console.log(ID);
 }
 
-export interface List<Item> extends ListForm<Item> {
+interface List<Item> extends ListForm<Item> {
   /** A hint below an empty table. */
   readonly whenEmpty?: string;
 }
 
-export const ALERT_LIST: List<ListedAlertView> = {
+const ALERT_LIST: List<ListedAlertView> = {
   headings: ['STATE', 'LEVEL', 'BEGAN', 'LASTED', 'SUMMARY'],
   key: ({ ID }) => ID,
   row: ({ Level, Summary, BeganAt, EndedAt, SilencedUntil }) => [
@@ -186,14 +186,14 @@ export const ALERT_LIST: List<ListedAlertView> = {
   whenEmpty: 'Alerts begin only while the cluster has a receiver. "shoal status" shows what is wrong now.',
 };
 
-export const RECEIVER_LIST: List<ReceiverView> = {
+const RECEIVER_LIST: List<ReceiverView> = {
   headings: ['NAME', 'FORMAT', 'GETS', 'ERROR'],
   key: ({ Name }) => Name,
   row: (receiver) => [receiver.Name, receiver.Format, receiverScopeText(receiver), receiver.Error ?? ''],
   whenEmpty: 'Add a receiver with "shoal alert add NAME URL".',
 };
 
-export const SILENCE_LIST: List<SilenceView> = {
+const SILENCE_LIST: List<SilenceView> = {
   headings: ['ID', 'NAME', 'PROJECT', 'KIND', 'UNTIL', 'AUTHOR', 'COMMENT'],
   key: ({ ID }) => ID,
   row: ({ ID, Name = '*', Project = '*', Kind = '*', Until, Author, Comment }) => [

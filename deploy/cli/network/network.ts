@@ -87,7 +87,7 @@ interface CreateOpts {
 }
 
 /** Prints how requests reach a service. Throws the daemon's error if the service does not exist. */
-export async function printPaths(client: EngineClient, name: string, asJson: boolean): Promise<void> {
+async function printPaths(client: EngineClient, name: string, asJson: boolean): Promise<void> {
   const paths = servicePaths(await factsOf(client, name));
   const Routes = await callApi(client, 'GET /shoal/routes', { query: { service: name } }).catch(
     undefinedIfUnknown,

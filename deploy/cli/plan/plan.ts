@@ -55,7 +55,7 @@ export function whatIfCommand(): Command {
   return whatIf;
 }
 
-export function printPlan(plan: PlanView, json: boolean): void {
+function printPlan(plan: PlanView, json: boolean): void {
   if (json) return printJson(plan);
   for (const line of planLines(plan)) console.log(line);
 }

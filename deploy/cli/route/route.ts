@@ -75,7 +75,7 @@ async function fetchRoutes(client: EngineClient, query: Record<string, string>):
 }
 
 /** `shoal route logs`. */
-export function addLogs(route: Command): void {
+function addLogs(route: Command): void {
   const logs = route
     .command('logs [service-or-host]')
     .description('Show the requests that all ingress nodes have served, as lines of JSON');

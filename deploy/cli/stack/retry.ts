@@ -1,6 +1,6 @@
 import type { Transport } from '#proto/api/client.ts';
 import { ApiError } from '#proto/api/client.ts';
-import { backoffMs } from '#proto/base/backoff.ts';
+import { backoffMs, retry } from '#proto/base/backoff.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
@@ -32,18 +32,19 @@ export async function withRetries<T>(
 ): Promise<T> {
   let untilMs: number | undefined;
   let serverErrors = 0;
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await request();
-    } catch (error) {
+  return await retry(
+    () => request(),
+    async (error, attempt) => {
       opts.signal?.throwIfAborted();
       untilMs ??= clock.monotonicMs() + opts.patienceMs;
       if (error instanceof ApiError && error.status === 500) serverErrors++;
-      if (isRefusal(error) || serverErrors > SERVER_ERRORS_MAX || clock.monotonicMs() >= untilMs) throw error;
+      if (isRefusal(error) || serverErrors > SERVER_ERRORS_MAX || clock.monotonicMs() >= untilMs)
+        return false;
       opts.onRetry?.(error);
       await clock.sleep(backoffMs(BACKOFF, attempt, systemRandom), opts.signal);
-    }
-  }
+      return true;
+    },
+  );
 }
 
 /** Longer than an election or the restart of a daemon takes. */

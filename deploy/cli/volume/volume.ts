@@ -171,7 +171,7 @@ async function listBackups(client: Client, name: string, opts: ListOpts): Promis
 
 const REPORT_POLLS_MAX = 30_000 / POLL_MS;
 
-export async function merge(client: Client, name: string): Promise<void> {
+async function merge(client: Client, name: string): Promise<void> {
   const { Node, Merged } = await withProgress(
     `volume ${name}: merging its folders`,
     callApi(client, 'POST /shoal/volumes/{name}/merge', { name }),

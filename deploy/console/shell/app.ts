@@ -100,7 +100,7 @@ function LoadedView({ view, ...props }: ViewProps & { readonly view: View }): Co
 }
 
 /** The side bar; on a narrow screen, a bar at the top with a menu. */
-export function Navigation(): Content {
+function Navigation(): Content {
   const current = useCell(address);
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [current]);

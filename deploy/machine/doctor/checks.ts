@@ -198,7 +198,7 @@ function checkNodes(cluster: ClusterFacts | undefined): Finding[] {
 }
 
 /** Returns the findings from a trial load of Shoal's nftables tables in an empty network namespace; none without a trial. */
-export function checkTables(support: TableSupport | undefined): Finding[] {
+function checkTables(support: TableSupport | undefined): Finding[] {
   if (support === undefined) return [];
   const findings = support.missing.map((feature): Finding => {
     const { option, lost } = feature;

@@ -51,7 +51,7 @@ function lineOf({ level, what, advice }: Finding): string {
 }
 
 /** Returns the conditions of this node; on a manager, of all nodes. Failed requests are left to other checks to report. */
-export async function findConditions(client: Transport): Promise<Finding[]> {
+async function findConditions(client: Transport): Promise<Finding[]> {
   const info = await callApi(client, 'GET /info').catch(() => undefined);
   if (info === undefined) return [];
   const { Conditions = [], Swarm } = info;
@@ -77,7 +77,7 @@ function findingOf(subject: string, condition: NodeCondition): Finding {
  * Returns the problems of `shoal status`; nothing on a worker. Other checks report nodes that are down or have conditions,
  * a missing leader, and failed requests.
  */
-export async function findClusterProblems(client: Transport): Promise<Finding[]> {
+async function findClusterProblems(client: Transport): Promise<Finding[]> {
   const status = await callApi(client, 'GET /shoal/status').catch(() => undefined);
   if (status === undefined) return [];
   const findings = status.Problems.flatMap((problem) => [problem, ...problem.Effects])

@@ -105,7 +105,7 @@ const PROGRESS = '.import';
  * Calls `copy` to fill the volume folder `to`, unless an earlier import has finished that, or the folder has files that no
  * import wrote. Returns whether files were copied.
  */
-export async function copyOnce(to: string, copy: () => Promise<unknown>): Promise<boolean> {
+async function copyOnce(to: string, copy: () => Promise<unknown>): Promise<boolean> {
   const file = join(dirname(to), PROGRESS);
   const progress = await readFile(file, 'utf8').catch(() => undefined);
   const hasOtherFiles = progress === undefined && (await readdir(to)).length > 0;
@@ -118,7 +118,7 @@ export async function copyOnce(to: string, copy: () => Promise<unknown>): Promis
 }
 
 /** Copies files with owners, modes, times, links and extended attributes. */
-export async function copyFiles(from: string, to: string): Promise<void> {
+async function copyFiles(from: string, to: string): Promise<void> {
   await promisify(execFile)('cp', ['--archive', '--reflink=auto', '--sparse=auto', '--', `${from}/.`, to]);
 }
 

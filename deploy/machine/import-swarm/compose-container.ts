@@ -97,7 +97,7 @@ function referenceEntry({ name, target }: SecretOrConfigReference, keys: Keys): 
 }
 
 /** Converts a mount to an item of `volumes`. Returns nothing for a type that stack files do not have. */
-export function composeMount(mount: Mount, volumes: Keys, report: Report): Compose[] {
+function composeMount(mount: Mount, volumes: Keys, report: Report): Compose[] {
   const { type, source, target, readOnly, consistency } = mount;
   if (type !== 'bind' && type !== 'volume' && type !== 'tmpfs') {
     report(

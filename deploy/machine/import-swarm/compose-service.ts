@@ -71,7 +71,7 @@ function loggingOf({ logDriver }: TaskSpec, report: Report): Compose | undefined
 }
 
 /** Returns the `deploy` section of a service in a stack file: how the swarm runs and updates the tasks. */
-export function composeDeploy(spec: ServiceSpec, report: Report): Compose | undefined {
+function composeDeploy(spec: ServiceSpec, report: Report): Compose | undefined {
   const { resources, restart, placement } = spec.task;
   return given({
     ...modeOf(spec.mode, report),

@@ -203,7 +203,7 @@ interface Head {
 }
 
 /** Returns the comment at the top of a stack file: how to deploy it, and what is missing. */
-export function headOf({ stack, path, before, lost }: Head): string {
+function headOf({ stack, path, before, lost }: Head): string {
   const commands = [...before, shellLine(['docker', 'stack', 'deploy', '-c', path, stack])];
   return [
     'Made by "shoal import-swarm". To deploy it, run on a manager:',
@@ -216,7 +216,7 @@ export function headOf({ stack, path, before, lost }: Head): string {
 }
 
 /** Returns the text of a stack file. Docker's client reads YAML 1.1, where more texts need quotes than in 1.2. */
-export function stackText(content: Compose, head: string): string {
+function stackText(content: Compose, head: string): string {
   const parts = Object.entries(content).filter(([, part]) => filled(part as object) !== undefined);
   const escaped = parts.map(([name, part]) => [name, withoutVariables(part)]);
   const document = new Document(

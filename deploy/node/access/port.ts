@@ -139,7 +139,7 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
 /* What the HTTPS port does because browsers use it. */
 
 /** Replies contain users' bytes, such as logs and archives: no browser may run, embed or store them. */
-export const BROWSER_HEADERS = {
+const BROWSER_HEADERS = {
   'Cache-Control': 'no-store',
   'Content-Security-Policy': "sandbox; default-src 'none'; frame-ancestors 'none'",
   'Cross-Origin-Resource-Policy': 'same-origin',
@@ -189,7 +189,7 @@ const RENEW_AFTER_MS = SERVER_LIFETIME_MS / 3;
 const minVersion = 'TLSv1.2';
 
 /** The certificates that this manager shows. It issues its own, whose key is in memory only, so that needs no leader. */
-export class PortCertificates {
+class PortCertificates {
   readonly #modules: CertificateModules;
   readonly #contexts = new WeakMap<Issued, SecureContext>();
   #issued: { readonly version: number; readonly atMs: number } | undefined;

@@ -57,8 +57,9 @@ function dashboardRoutes(modules: DashboardModules): Route[] {
 async function openPage(): Promise<Site> {
   // Loaded on demand: most daemons only send metrics.
   const { openSite } = await import('./site.ts');
-  const page = join(import.meta.dirname, '../../console/live-page');
-  return openSite({ script: join(page, 'app.ts'), styles: [join(page, 'style.css')] });
+  const app = join(import.meta.dirname, '../../console');
+  const styles = ['tokens', 'base', 'parts'].map((name) => join(app, `styles/${name}.css`));
+  return openSite({ script: join(app, 'live-page.ts'), styles });
 }
 
 async function showMetrics({ metrics }: DashboardModules): Promise<Reply> {

@@ -117,15 +117,15 @@ export function plain(text: string): string {
     .replace(/^([.'])/gm, '\\&$1');
 }
 
-export function titleLine(name: string, section: number, version: string): string {
+function titleLine(name: string, section: number, version: string): string {
   return `.TH ${quoted(name.toUpperCase())} ${section} "" ${quoted(`Shoal ${version}`)} "Shoal manual"`;
 }
 
-export function heading(title: string): string {
+function heading(title: string): string {
   return `.SH ${quoted(title)}`;
 }
 
-export function subheading(title: string): string {
+function subheading(title: string): string {
   return `.SS ${quoted(title)}`;
 }
 
@@ -136,7 +136,7 @@ export function item(term: string, description: string): string {
 }
 
 /** Returns lines for a shell, unfilled. roff would print a plain apostrophe as a typographic one. */
-export function example(lines: readonly string[]): string {
+function example(lines: readonly string[]): string {
   return ['.PP', '.EX', ...lines.map((line) => plain(line).replaceAll("'", '\\(aq')), '.EE'].join('\n');
 }
 

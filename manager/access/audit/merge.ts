@@ -1,6 +1,7 @@
 import { inBatches } from '#proto/base/batches.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { LATE, unlessLate } from '#proto/base/wake.ts';
 import { auditQuery, parseAuditLines } from '#proto/convert/access/audit.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
@@ -81,15 +82,12 @@ async function inTime<T>(
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const late = Promise.withResolvers<never>();
   const ended = new AbortController();
-  const cancel = clock.timer(ANSWER_MS_MAX, () =>
-    late.reject(new ShoalError('DEADLINE_EXCEEDED', `no answer within ${ANSWER_MS_MAX / 1_000} seconds`)),
-  );
-  try {
-    return await Promise.race([work(AbortSignal.any([signal, ended.signal])), late.promise]);
-  } finally {
-    cancel();
-    ended.abort();
-  }
+  const answer = await unlessLate(
+    work(AbortSignal.any([signal, ended.signal])),
+    ANSWER_MS_MAX,
+    clock,
+  ).finally(() => ended.abort());
+  if (answer !== LATE) return answer;
+  throw new ShoalError('DEADLINE_EXCEEDED', `no answer within ${ANSWER_MS_MAX / 1_000} seconds`);
 }

@@ -104,7 +104,7 @@ function spendingOf(view: StoreView, spentToken: Omit<SpentToken, keyof Stored>,
 
 /* Which rule accepts the token of a CI job. */
 
-export interface Verdict {
+interface Verdict {
   /** The rule whose issuer must have signed the token, and which gives the rights unless there is a refusal. */
   readonly rule: TrustRule;
   /** Concerns only the rules of the job's own repository. */
@@ -112,7 +112,7 @@ export interface Verdict {
 }
 
 /** Returns undefined if no rule names the token's issuer, audience and repository. */
-export function judgeJob(rules: readonly TrustRule[], claims: Claims): Verdict | undefined {
+function judgeJob(rules: readonly TrustRule[], claims: Claims): Verdict | undefined {
   const own = rules.filter((rule) => concerns(rule, claims));
   const accepting = own.filter((each) => unmet(each, claims).length === 0);
   const [rule] = [...accepting, ...own];
@@ -149,7 +149,7 @@ function differences(rule: TrustRule, claims: Claims): string {
 }
 
 /** Returns a job's name in histories and the audit log: `ci:RULE:REPOSITORY:ACTOR`. */
-export function jobName({ id, nameClaim, actorClaim, repository }: TrustRule, claims: Claims): string {
+function jobName({ id, nameClaim, actorClaim, repository }: TrustRule, claims: Claims): string {
   const parts = [
     textClaim(claims, nameClaim) ?? repository.value,
     textClaim(claims, actorClaim) ?? [],

@@ -131,7 +131,7 @@ function loggedIn({ note }: ApiRequest, login: LoginView): Answer<'POST /shoal/a
 
 /* The replies of the routes of single sign-on and of trusted jobs. None has the client's secret. */
 
-export function providerView(provider: SsoProvider): ProviderView {
+function providerView(provider: SsoProvider): ProviderView {
   return {
     Issuer: provider.issuer,
     HasAuthority: provider.ca !== undefined,
@@ -146,7 +146,7 @@ export function providerView(provider: SsoProvider): ProviderView {
   };
 }
 
-export function ruleView(rule: TrustRule): RuleView {
+function ruleView(rule: TrustRule): RuleView {
   return {
     Name: rule.id,
     Issuer: rule.issuer,

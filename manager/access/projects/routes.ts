@@ -95,7 +95,7 @@ async function update(
   return json({ Warnings: projectWarnings(store.view(), request.ref) });
 }
 
-export function projectViews(view: StoreView, names: readonly string[]): ProjectView[] {
+function projectViews(view: StoreView, names: readonly string[]): ProjectView[] {
   const rowsOf = (kind: RowKind) =>
     byProject(view[`${kind}s`].byPrefix('').map((row) => [row.spec.name, projectOf(view, kind, row)]));
   const [services, networks, secrets, configs] = [
@@ -148,7 +148,7 @@ function amountsView({ nanoCpus, memoryBytes, replicas }: Quota): AmountsView {
 const WARNINGS_MAX = 20;
 
 /** Returns what an administrator should know after a change: risks, and the services that the project's deployers cannot change. */
-export function projectWarnings(view: StoreView, project: string): string[] {
+function projectWarnings(view: StoreView, project: string): string[] {
   const specs = view.services
     .byPrefix('')
     .filter((service) => projectOf(view, 'service', service) === project)

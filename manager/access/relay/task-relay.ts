@@ -159,12 +159,12 @@ const TASK_NAME = /^\/?([^.]+)\.([0-9a-z]+)(?:\.([0-9a-z]{12,25}))?$/;
 const PAGE_TASKS = 2_000;
 
 /** Returns the task with this id or prefix of it. */
-export function taskById(view: StoreView, ref: string): Task | undefined {
+function taskById(view: StoreView, ref: string): Task | undefined {
   return TASK_ID.test(ref) ? onlyOne(ref, view.tasks.byIdPrefix(ref)) : undefined;
 }
 
 /** Returns the task with this container name. For a slot, returns the task that runs, or else the last one that had a container. */
-export function taskByName(view: StoreView, ref: string): Task | undefined {
+function taskByName(view: StoreView, ref: string): Task | undefined {
   const [, name = '', slot, id = ''] = TASK_NAME.exec(ref) ?? [];
   const service = view.services.byName(name);
   if (service === undefined) return undefined;
@@ -184,7 +184,7 @@ function rankOf(task: Task): number {
 }
 
 /** Returns the task whose container has this id or prefix of it. Reads all tasks: the store has no index of containers. */
-export async function taskByContainer(view: StoreView, ref: string): Promise<Task | undefined> {
+async function taskByContainer(view: StoreView, ref: string): Promise<Task | undefined> {
   if (!CONTAINER_ID.test(ref)) return undefined;
   const found: Task[] = [];
   for (let page = view.tasks.pageAfter(undefined, PAGE_TASKS); page.length > 0; ) {

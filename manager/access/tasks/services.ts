@@ -121,7 +121,7 @@ export function taskCallerOf(view: StoreView, { taskId, nodeId }: TaskClaim): Ca
 }
 
 /** Like `taskCallerOf`; throws FORBIDDEN if the task has no rights. */
-export function requireTaskCaller(view: StoreView, claim: TaskClaim): Caller {
+function requireTaskCaller(view: StoreView, claim: TaskClaim): Caller {
   const caller = taskCallerOf(view, claim);
   if (caller !== undefined) return caller;
   throw new ShoalError(

@@ -91,7 +91,7 @@ function countsView({ running, desired, completed }: TaskCounts): NonNullable<Se
 }
 
 /** Fills in the default values of a spec (`insertDefaults=true`). */
-export function withDefaults(spec: ServiceSpec): ServiceSpec {
+function withDefaults(spec: ServiceSpec): ServiceSpec {
   return {
     ...spec,
     task: taskWithDefaults(spec.task),

@@ -81,7 +81,7 @@ async function rollBackService(
   return json({ Services: [service.id] });
 }
 
-export function verdictView({ result, slots, cause }: Verdict): VerdictView {
+function verdictView({ result, slots, cause }: Verdict): VerdictView {
   return { Result: result, Slots: slots, ...(cause && { Cause: causeView(cause) }) };
 }
 

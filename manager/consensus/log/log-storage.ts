@@ -168,7 +168,7 @@ interface Run {
 }
 
 /** The term of every entry in a log. Memory grows with the number of terms, not of entries. */
-export class LogTerms {
+class LogTerms {
   /** Ascending; never empty. */
   #runs: Run[];
 

@@ -119,7 +119,7 @@ function infoOf(message: Message): SnapshotInfo {
 const UNSENT_BYTES_MAX = 1024 * 1024;
 
 /** The sender's end of a line that carries one snapshot. */
-export class SnapshotLine implements Disposable {
+class SnapshotLine implements Disposable {
   readonly #ended = Promise.withResolvers<never>();
   #line: Line | undefined;
   #drained: PromiseWithResolvers<void> | undefined;

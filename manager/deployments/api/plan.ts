@@ -185,7 +185,7 @@ function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowM
  * Follows a forecast in `copy`. Returns a function that names the services which were without a running task in between, and
  * have one before and afterwards.
  */
-export function watchInterruptions(copy: StoreCopy, writes: readonly ServiceWrite[]): () => string[] {
+function watchInterruptions(copy: StoreCopy, writes: readonly ServiceWrite[]): () => string[] {
   const runs = (id: ServiceId): boolean =>
     copy
       .view()
@@ -201,7 +201,7 @@ export function watchInterruptions(copy: StoreCopy, writes: readonly ServiceWrit
 }
 
 /** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */
-export function rotationDangers(
+function rotationDangers(
   view: StoreView,
   { stack, spec }: PreparedStack,
   objects: readonly ObjectPlan[],

@@ -165,7 +165,7 @@ const bodyField = objectField<{ readonly Bases?: readonly Partial<BaseJson>[] }>
 });
 
 /** The manager that gets the request answers it, because that manager would build. */
-export function buildsRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Route {
+function buildsRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Route {
   return implement(
     'POST /shoal/stacks/{name}/builds',
     reads(async (view, request, { control: { builtImages } }) => {

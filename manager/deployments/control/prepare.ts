@@ -127,7 +127,7 @@ const PORTS_NAMED_MAX = 5;
  * Finds ports that another service publishes: one that stays, one of this stack, or one that an unfinished deployment of
  * another stack is about to write.
  */
-export function checkPorts(
+function checkPorts(
   { view, stack, findings }: StackDraft,
   specs: readonly ServiceSpec[],
   staying: readonly Service[],

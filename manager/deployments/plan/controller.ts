@@ -119,7 +119,7 @@ const bytesOf = memoize(
 );
 
 /** Removes the oldest deployments of a stack that has no unfinished one. */
-export function trimHistory(view: StoreView, stack: string, nowMs: number): Plan {
+function trimHistory(view: StoreView, stack: string, nowMs: number): Plan {
   const rows = view.deployments.byStack(stack);
   const changes = excess(rows, keptDeployments(view, stack)).map(drop);
   if (rows.length === 0 || changes.length > 0 || servicesOfStack(view, stack).length > 0) return { changes };

@@ -90,7 +90,7 @@ interface LocalModules extends AuthorityModules {
 const SETTLED: CertificatePatch = { order: undefined, failure: undefined, isRenewalRequested: undefined };
 
 /** Takes steps that need only the store, in one transaction. Throws OUT_OF_SEQUENCE if one of their rows has changed. */
-export async function takeLocalSteps(steps: readonly LocalStep[], modules: LocalModules): Promise<void> {
+async function takeLocalSteps(steps: readonly LocalStep[], modules: LocalModules): Promise<void> {
   let opened: Promise<ClusterAuthority> | undefined;
   const authority = (): Promise<ClusterAuthority> => (opened ??= openClusterAuthority(modules));
   const updates: CheckedUpdate[] = [];

@@ -71,7 +71,7 @@ async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void>
   await Promise.all([...senders.values()].map((sender) => sender[Symbol.asyncDispose]()));
 }
 
-export interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<ProblemContext, 'requests'> {
+interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<ProblemContext, 'requests'> {
   readonly store: Pick<Store, 'view'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
 }
@@ -80,7 +80,7 @@ export interface JudgeModules extends Pick<SenderModules, 'write'>, Pick<Problem
 const ELAPSED_MS_MAX = 15_000;
 
 /** Turns the problems that one leader finds into alerts. */
-export class Judge {
+class Judge {
   readonly #modules: JudgeModules;
   #sightings: Sightings;
   #leadingMs = 0;

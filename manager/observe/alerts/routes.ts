@@ -142,7 +142,7 @@ async function addSilence(
 }
 
 /** Whether an alert has this name as its subject or stack, or something has it that can get an alert. */
-export function isSubjectName(view: StoreView, name: string): boolean {
+function isSubjectName(view: StoreView, name: string): boolean {
   return [
     'cluster',
     ...[...view.nodes.all()].map(({ id, description }) => description?.hostname || id),

@@ -125,7 +125,7 @@ function canTake(viewer: WebSocket): boolean {
 const TASKS_MAX = 200;
 
 /** Returns how requests reach a service; undefined if it does not exist. `answeredBy` counted the connections. */
-export function pathsOf(
+function pathsOf(
   view: StoreView,
   id: ServiceId,
   connections: readonly ConnectionsView[],

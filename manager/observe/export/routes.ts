@@ -61,7 +61,7 @@ function requireExport(settings: ExportSettings | undefined): ExportSettings {
   return settings;
 }
 
-export function exportView(settings: ExportSettings, nodes: Iterable<Node>): ExportView {
+function exportView(settings: ExportSettings, nodes: Iterable<Node>): ExportView {
   const { url, headers, authority, logsSinceMs, sendsMetrics } = settings;
   const failures = [...nodes].flatMap((node) => {
     const reason = failureOf(node);
@@ -86,7 +86,7 @@ function failureOf(node: Node): string | undefined {
   return conditionsOf(node).find(({ kind }) => kind === ConditionKind.ExportFailing)?.message;
 }
 
-export interface ExportRequest {
+interface ExportRequest {
   readonly url?: string;
   readonly headers?: LabelMap;
   readonly authority?: string;
@@ -105,7 +105,7 @@ const OWN_HEADERS = /^(connection|content-(encoding|length|type)|expect|transfer
  * Returns the settings to store. Logs continue where they were if they stay on, so a corrected address loses no line. Throws
  * INVALID_ARGUMENT with a message that contains no secret.
  */
-export function checkedSettings(
+function checkedSettings(
   request: ExportRequest,
   stored: ExportSettings | undefined,
   nowMs: number,

@@ -150,7 +150,7 @@ export class Recorder {
 }
 
 /** Adds up requests, with their latencies. */
-export class RequestTally {
+class RequestTally {
   #requests = 0;
   #errors = 0;
   readonly #latencies: number[] = [];

@@ -69,7 +69,7 @@ const READ_MS_MAX = 3_000;
 /** Colours and other control sequences of terminals, and single control characters except the tab. */
 const CONTROLS = /\p{Cc}\[[\d;?]*[A-Za-z]|(?!\t)\p{Cc}/gu;
 
-export interface LastLinesModules {
+interface LastLinesModules {
   readonly store: Pick<Store, 'view'>;
   readonly logs: Pick<LogBroker, 'read'>;
   readonly clock: Pick<Clock, 'timer'>;
@@ -79,7 +79,7 @@ export interface LastLinesModules {
  * Returns the last lines of a task's output as plain text, with its secrets masked. If its node fails or is slow, returns the
  * lines that have arrived.
  */
-export async function lastLinesOf(
+async function lastLinesOf(
   taskId: TaskId,
   { store, logs, clock }: LastLinesModules,
   signal: AbortSignal,

@@ -165,12 +165,7 @@ const COMMIT_MS_MAX = 1_000;
 /**
  * Returns until when a service that was written at `sinceMs` waits for a write of one of its dependencies; 0 if it need not.
  */
-export function awaitsWriteUntilMs(
-  view: StoreView,
-  service: Service,
-  dependency: Service,
-  sinceMs: number,
-): number {
+function awaitsWriteUntilMs(view: StoreView, service: Service, dependency: Service, sinceMs: number): number {
   const stack = service.spec.labels?.[STACK_LABEL];
   if (stack === undefined || dependency.spec.labels?.[STACK_LABEL] !== stack) return 0;
   if (writtenAtMs(view, dependency) > sinceMs) return 0;

@@ -15,7 +15,7 @@ const hooks = rule<string>('no privileged hook; else `privileged`', (text) =>
 );
 
 /** The scheduler checks the rights of the joined service (manager/orchestrator/dependencies/join-pins.ts). */
-export const TASK_RULES: Readonly<Record<keyof typeof TASK_SETTINGS, Rule<string>>> = {
+const TASK_RULES: Readonly<Record<keyof typeof TASK_SETTINGS, Rule<string>>> = {
   postStart: hooks,
   preStop: hooks,
   joins: owned('a service'),

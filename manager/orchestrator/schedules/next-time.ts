@@ -97,7 +97,7 @@ export function isTimeZone(name: string): boolean {
 }
 
 /** Returns the UTC offset of a zone at a time, in milliseconds: local time minus UTC. */
-export function offsetAt(zone: string, atMs: number): number {
+function offsetAt(zone: string, atMs: number): number {
   if (zone === 'UTC') return 0;
   const parts = formatterOf(zone).formatToParts(atMs);
   const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
@@ -109,7 +109,7 @@ export function offsetAt(zone: string, atMs: number): number {
  * Returns the first minute after `fromMs` at which the zone's UTC offset has changed. `fromMs` and `toMs` must be whole
  * minutes with different offsets. If the offset changes several times between them, returns any of the changes.
  */
-export function offsetChange(zone: string, fromMs: number, toMs: number): number {
+function offsetChange(zone: string, fromMs: number, toMs: number): number {
   const offset = offsetAt(zone, fromMs);
   let before = fromMs;
   let after = toMs;

@@ -116,19 +116,19 @@ function deleteRow(writer: Writer, { table, id }: ChangeOf<'delete'>): void {
  * Stores a deployment. The unfinished deployments of its stack get a new version: a pass that was planned without the new
  * deployment then fails its expectation, instead of removing a secret or network that the new one needs.
  */
-export function putDeployment(writer: Writer, { deployment }: ChangeOf<'putDeployment'>): void {
+function putDeployment(writer: Writer, { deployment }: ChangeOf<'putDeployment'>): void {
   for (const other of writer.tables.deployments.unfinishedOf(deployment.stack))
     writer.put('deployment', other);
   const { author } = writer;
   writer.put('deployment', { ...deployment, ...(author !== undefined && { author }) });
 }
 
-export function setDeploymentStatus(writer: Writer, change: ChangeOf<'setDeploymentStatus'>): void {
+function setDeploymentStatus(writer: Writer, change: ChangeOf<'setDeploymentStatus'>): void {
   writer.change('deployment', change.deploymentId, (row) => ({ ...row, status: change.status }));
 }
 
 /** Changes the runs of a scheduled job. Revisions of earlier runs are removed, unless they still have tasks. */
-export function setJobSchedule(writer: Writer, { serviceId, schedule }: ChangeOf<'setJobSchedule'>): void {
+function setJobSchedule(writer: Writer, { serviceId, schedule }: ChangeOf<'setJobSchedule'>): void {
   const service = writer.tables.get('service', serviceId);
   if (service === undefined || sameValue(service.schedule, schedule)) return;
   const { schedule: before, ...rest } = service;
@@ -147,30 +147,27 @@ function withVersion(schedule: JobSchedule, specVersion: number): JobSchedule {
 /* Changes to nodes. Each one sets only the fields that its sender is responsible for. */
 
 /** Updates specVersion if the spec changes. Nodes stored by older releases have no specVersion and get none here. */
-export function putNode(writer: Writer, { node }: ChangeOf<'putNode'>): void {
+function putNode(writer: Writer, { node }: ChangeOf<'putNode'>): void {
   const current = writer.tables.get('node', node.id);
   const isNewSpec = current?.specVersion !== undefined && !sameValue(current.spec, node.spec);
   writer.put('node', isNewSpec ? { ...node, specVersion: writer.version } : node);
 }
 
-export function allocateNode(writer: Writer, { nodeId, meshIndex }: ChangeOf<'allocateNode'>): void {
+function allocateNode(writer: Writer, { nodeId, meshIndex }: ChangeOf<'allocateNode'>): void {
   writer.change('node', nodeId, (node) => ({ ...node, meshIndex }));
 }
 
-export function setNodeStatus(
-  writer: Writer,
-  { nodeId, status, description }: ChangeOf<'setNodeStatus'>,
-): void {
+function setNodeStatus(writer: Writer, { nodeId, status, description }: ChangeOf<'setNodeStatus'>): void {
   writer.change('node', nodeId, (node) => ({ ...node, status, ...(description && { description }) }));
 }
 
-export function setManagerStatus(writer: Writer, { nodeId, manager }: ChangeOf<'setManagerStatus'>): void {
+function setManagerStatus(writer: Writer, { nodeId, manager }: ChangeOf<'setManagerStatus'>): void {
   writer.change('node', nodeId, ({ manager: _, ...node }) =>
     manager === undefined ? node : { ...node, manager },
   );
 }
 
-export function setNodeRole(
+function setNodeRole(
   writer: Writer,
   { nodeId, role, certificateExpiresAtMs, certificateKey }: ChangeOf<'setNodeRole'>,
 ): void {
@@ -182,7 +179,7 @@ export function setNodeRole(
   }));
 }
 
-export function setNodeSpec(writer: Writer, { nodeId, spec }: ChangeOf<'setNodeSpec'>): void {
+function setNodeSpec(writer: Writer, { nodeId, spec }: ChangeOf<'setNodeSpec'>): void {
   const node = writer.tables.get('node', nodeId);
   if (node !== undefined) writer.put('node', { ...node, spec, specVersion: writer.version });
 }

@@ -67,7 +67,7 @@ const volume = objectField<Options<'volume'>>({
 });
 
 /** Converts an item of `Mounts`. */
-export const mount = objectField<Mount>({
+const mount = objectField<Mount>({
   type: ['Type', mountType],
   source: ['Source', textField],
   target: ['Target', withDefault(textField, '')],

@@ -124,7 +124,7 @@ function casingOf(word: string): Casing {
 }
 
 /** Checks that all instructions are written in the same case. */
-export function* checkInstructionCasing({ stages }: LintFile): Iterable<LintWarning> {
+function* checkInstructionCasing({ stages }: LintFile): Iterable<LintWarning> {
   const nodes = stages.flatMap(({ from, nodes }) => [from, ...nodes]);
   const casings = nodes.map(({ name }) => casingOf(name));
   const count = (wanted: Casing): number => casings.filter((casing) => casing === wanted).length;
@@ -137,7 +137,7 @@ export function* checkInstructionCasing({ stages }: LintFile): Iterable<LintWarn
 }
 
 /** Checks the keyword AS of FROM instructions, and the names of stages. */
-export function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
+function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
   for (const { from, name } of stages) {
     const keyword = from.args[1];
     const expected = casingOf(from.name);
@@ -149,13 +149,13 @@ export function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
 }
 
 /** Returns the environment variables of a base image; undefined if the image is not known. */
-export type EnvOfImage = (name: string) => readonly string[] | undefined;
+type EnvOfImage = (name: string) => readonly string[] | undefined;
 
 /** Variables that every step has. */
 const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'ALL_PROXY'];
 
 /** Warns of undefined variables. Skips stages whose base image is unknown. */
-export function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
+function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
   const envOfStages: (readonly string[] | undefined)[] = [];
   for (const { base, parent, triggers, nodes } of file.stages) {
     const inherited = parent === undefined ? (base === 'scratch' ? [] : envOf(base)) : envOfStages[parent];

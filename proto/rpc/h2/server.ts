@@ -138,7 +138,7 @@ function endWith(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void
  * Returns a connection whose bytes travel as the messages of a gRPC call. It closes when either side ends the call, and then
  * calls `onClose`.
  */
-export function tunnelThrough(stream: ServerHttp2Stream, onClose: () => void): Duplex {
+function tunnelThrough(stream: ServerHttp2Stream, onClose: () => void): Duplex {
   let resume = (): void => undefined;
   const tunnel = new Duplex({
     read: () => resume(),

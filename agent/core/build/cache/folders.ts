@@ -246,7 +246,7 @@ export interface FolderUse {
  * Returns the name of the folder that a step gets for a cache mount; undefined if it must wait. `folders` are those of the
  * cache, with their use. If all are taken, only `locked` waits, and the others get a new folder. Pure.
  */
-export function chooseFolder(
+function chooseFolder(
   cache: string,
   sharing: Sharing,
   folders: ReadonlyMap<string, FolderUse | undefined>,

@@ -138,7 +138,7 @@ const CRUN_FOLDER_MODE = 0o1755;
  * Returns the paths that the container runtime will create as mount points, because the image lacks them. They are
  * relative to the root; folders come after their content.
  */
-export function missingMountPoints(
+function missingMountPoints(
   folders: BuildFolders,
   { lowers }: Pick<WritableOverlay, 'lowers'>,
   mounts: readonly { readonly destination: string }[],
@@ -157,7 +157,7 @@ export function missingMountPoints(
 }
 
 /** Gives each tmpfs the mode of the image's folder that it hides, as Docker's runtime does. */
-export function withTmpfsModes(
+function withTmpfsModes(
   folders: BuildFolders,
   { lowers }: Pick<WritableOverlay, 'lowers'>,
   mounts: readonly MountPoint[],

@@ -143,7 +143,7 @@ function commandOf(command: CommandLine, stage: StageBuild): Command {
 }
 
 /** Resolves the targets and sources of mounts. The files of stages and images stay mounted until `stack` is disposed. */
-export async function resolveMounts(
+async function resolveMounts(
   stage: StageBuild,
   mounts: readonly RunMount[],
   stack: DisposableStack,

@@ -83,10 +83,7 @@ export async function runTriggers(stage: StageBuild): Promise<void> {
 type RecordedChange = Omit<MetadataChange, 'comment'> & { readonly comment?: string };
 
 /** Returns the change with the fields and the history text that BuildKit writes for the instruction. */
-export function withBuildkitHistory(
-  instruction: MetadataInstruction,
-  change: MetadataChange,
-): RecordedChange {
+function withBuildkitHistory(instruction: MetadataInstruction, change: MetadataChange): RecordedChange {
   const { config, comment } = change;
   switch (instruction.kind) {
     case 'cmd':

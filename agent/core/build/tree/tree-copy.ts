@@ -222,7 +222,7 @@ function nameInImage(path: string, { root }: CopyArgs): string {
 const HEADER_BYTES = 512;
 
 /** True if a file's content is a tar archive, compressed or not. */
-export async function isArchive(path: string): Promise<boolean> {
+async function isArchive(path: string): Promise<boolean> {
   let head = Buffer.alloc(0);
   try {
     for await (const chunk of uncompressed(path)) {
@@ -237,7 +237,7 @@ export async function isArchive(path: string): Promise<boolean> {
 }
 
 /** Unpacks an archive into an existing folder. Without `owner`, files have the owners that the archive records. */
-export async function unpackArchive(
+async function unpackArchive(
   archive: string,
   dest: string,
   owner: Owner | undefined,

@@ -163,7 +163,7 @@ type Modules = Pick<CoreModules, 'clock' | 'containers' | 'log' | 'random' | 'ro
  * Docker's classic builder does so after a failure unless the build has `--force-rm`, and after a success with
  * `--rm=false`. If keeping it fails, the step still has its own result.
  */
-export async function keepStep(
+async function keepStep(
   { spec, run }: Container,
   { image, args, upper, copyChanges }: RunStep,
   exitCode: number,
@@ -206,12 +206,12 @@ export async function keepStep(
  * /etc/hostname is a file of the image like any other, and there is no /.dockerenv.
  */
 
-export const SANDBOX_HOSTNAME = 'buildkitsandbox';
+const SANDBOX_HOSTNAME = 'buildkitsandbox';
 
 const MOUNTED_FILES = ['hosts', 'resolv.conf'];
 
 /** Creates the lowest layer of sandboxes, with the mount points that each one needs, and returns its path. */
-export function sandboxMountPoints(dataRoot: string): string {
+function sandboxMountPoints(dataRoot: string): string {
   const root = join(dataRoot, 'sandbox-mount-points');
   for (const folder of ['dev', 'etc', 'proc', 'sys'])
     mkdirSync(join(root, folder), { recursive: true, mode: 0o755 });
@@ -233,7 +233,7 @@ function makeWorkdir(root: string, { WorkingDir = '/', User = '' }: ContainerCon
   }
 }
 
-export class SandboxBundleWriter extends BundleWriter {
+class SandboxBundleWriter extends BundleWriter {
   readonly #core: CoreModules;
 
   constructor(core: CoreModules) {

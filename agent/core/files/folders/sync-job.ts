@@ -206,13 +206,13 @@ const RECORD = 'deployed.json';
 const RECORD_BYTES_MAX = 256 * 1024 * 1024;
 
 /** What deployments have written to a volume. Paths start at its top, and are in latin1 form (../../image/tar/entry.ts). */
-export interface FillRecord {
+interface FillRecord {
   readonly written: Map<string, readonly Version[]>;
   /** By mounted path: the id of the image that was applied there without a conflict. */
   readonly images: Map<string, string>;
 }
 
-export function readRecord(volume: string): FillRecord {
+function readRecord(volume: string): FillRecord {
   using file = unlessMissing(() => Handle.openUnfollowed(join(volume, RECORD)));
   if (file === undefined) return { written: new Map(), images: new Map() };
   const stats = file.stat();
@@ -226,7 +226,7 @@ export function readRecord(volume: string): FillRecord {
   );
 }
 
-export function writeRecord(volume: string, { written, images }: FillRecord): void {
+function writeRecord(volume: string, { written, images }: FillRecord): void {
   const next = join(volume, `${RECORD}.new`);
   rmSync(next, { force: true });
   const fd = openSync(next, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);

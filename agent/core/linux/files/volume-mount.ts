@@ -108,9 +108,9 @@ const PROPAGATIONS: ReadonlyMap<string, number> = new Map(
 );
 
 /** Flags that restrict what processes may do with the files of a mount. */
-export const RESTRICTIONS = MS.RDONLY | MS.NOSUID | MS.NODEV | MS.NOEXEC;
+const RESTRICTIONS = MS.RDONLY | MS.NOSUID | MS.NODEV | MS.NOEXEC;
 /** Flags that apply to a mount, not to its file system. mount(2) ignores them when it creates a bind mount. */
-export const PER_MOUNT_FLAGS = RESTRICTIONS | NOATIME | NODIRATIME | RELATIME | STRICTATIME;
+const PER_MOUNT_FLAGS = RESTRICTIONS | NOATIME | NODIRATIME | RELATIME | STRICTATIME;
 
 export interface MountOptions {
   readonly flags: number;

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { LATE, unlessLate } from '#proto/base/wake.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
 import { entryNames, maybeReadText } from '../files/maybe-read.ts';
 import { mkfifo } from '../sys.ts';
@@ -111,10 +112,8 @@ async function inTime(
   spec: ExecSpec,
   { clock, group }: Modules,
 ): Promise<number | undefined> {
-  const late = Promise.withResolvers<'late'>();
-  const cancel = clock.timer(spec.startMsMax, () => late.resolve('late'));
-  const pid = await Promise.race([started, late.promise]).finally(cancel);
-  if (pid !== 'late') return pid;
+  const pid = await unlessLate(started, spec.startMsMax, clock);
+  if (pid !== LATE) return pid;
   killStarting(spec.folder, group);
   throw new ShoalError(
     'DEADLINE_EXCEEDED',

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 
 export interface SpawnerOpts {
   /** Number of shells. Each runs one foreground job at a time. */
@@ -80,10 +81,7 @@ export class Spawner implements AsyncDisposable {
       ({ shell }) => new Promise((resolve) => shell.once('exit', resolve)),
     );
     for (const { shell } of this.#workers) shell.stdin?.end();
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#clock.timer(END_WAIT_MS_MAX, late.resolve);
-    await Promise.race([Promise.all(ended), late.promise]);
-    cancel();
+    await unlessLate(Promise.all(ended), END_WAIT_MS_MAX, this.#clock);
   }
 
   #takeWorker(): Promise<Worker> {

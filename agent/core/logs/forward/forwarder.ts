@@ -1,4 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import type { LoggedContainer } from '../attributes.ts';
 import { connectFailureText } from './connection.ts';
 import { connectInTime, Forwarding, type ForwardingModules, isUnfinished } from './forwarding.ts';
@@ -58,9 +59,7 @@ export class LogForwarder implements AsyncDisposable {
     const forwarding = this.#running.get(container.id);
     forwarding?.finish();
     if (forwarding === undefined || forwarding.isFailing) return;
-    const late = Promise.withResolvers<void>();
-    const cancel = this.#modules.clock.timer(LAST_LINES_MS_MAX, late.resolve);
-    await Promise.race([forwarding.done, late.promise]).finally(cancel);
+    await unlessLate(forwarding.done, LAST_LINES_MS_MAX, this.#modules.clock);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

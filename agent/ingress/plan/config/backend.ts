@@ -124,7 +124,7 @@ const SLOW_ANSWER_RULES: Lines = [
   '.endif',
 ];
 
-export const COMPRESSION_RULES: Lines = [
+const COMPRESSION_RULES: Lines = [
   ...SLOW_ANSWER_RULES,
   'filter compression',
   'compression algo gzip',

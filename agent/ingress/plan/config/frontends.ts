@@ -247,7 +247,7 @@ function tlsSections(opts: FrontendOpts): string[] {
 /* For load balancers in front of the nodes: the PROXY protocol, and the health address. */
 
 /** This runs before the header of a private socket is read, when its connections have no IP address. */
-export function proxyProtocolRules({ proxyProtocolFrom = [] }: IngressSettings): Lines {
+function proxyProtocolRules({ proxyProtocolFrom = [] }: IngressSettings): Lines {
   return [
     ...subnetAcl('balancer', 'src', proxyProtocolFrom),
     proxyProtocolFrom.length > 0 && 'tcp-request connection expect-proxy layer4 if balancer',
@@ -264,7 +264,7 @@ function answer(status: number, text: string): string {
 }
 
 /** `gpc0` counts the failures that an address has been told in a row. */
-export const HEALTH_RULES: Lines = [
+const HEALTH_RULES: Lines = [
   `http-request set-log-level silent if ${IS_CHECK}`,
   `http-request track-sc0 src table ${BALANCERS_TABLE} if ${IS_CHECK}`,
   `http-request set-var(txn.failures) sc0_clr_gpc0 if ${IS_CHECK} ${IS_READY}`,

@@ -74,7 +74,7 @@ function checkRoom(need: Room, room: Room): void {
 const HOLE_BYTES_MIN = 4096;
 
 /** Collects the differences between the source's listing and the staging folder. */
-export class Comparison {
+class Comparison {
   /** The positions in the listing of the entries to send. */
   readonly changed: number[] = [];
   /** Staged entries that the source lacks, or has with another type; each folder before its contents. */

@@ -87,7 +87,7 @@ export function checkExtensions({ refuse }: ServiceContext, mount: ComposeMount,
 
 /* Decides which paths of a project are volumes. Paths are absolute. */
 
-export function isWithin(path: string, folder: string): boolean {
+function isWithin(path: string, folder: string): boolean {
   const inside = relative(folder, path);
   return inside !== '..' && !inside.startsWith('../') && !isAbsolute(inside);
 }

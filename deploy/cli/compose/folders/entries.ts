@@ -157,12 +157,12 @@ const MARKERS = new Set([
 const ALWAYS = /(\.rdb|\.aof|\.bolt|\.duckdb|\.mv\.db|\.(db|sqlite3?)-(wal|shm|journal)|\.sqlite3?)$/;
 const SQLITE_HEADER = 'SQLite format 3\0';
 
-export function isDatabaseFolder(names: readonly string[]): boolean {
+function isDatabaseFolder(names: readonly string[]): boolean {
   return names.some((name) => MARKERS.has(name));
 }
 
 /** `.db` is also the ending of text files, such as those of DNS zones. */
-export function isDatabaseFile(path: Buffer): boolean {
+function isDatabaseFile(path: Buffer): boolean {
   const name = path.toString('latin1');
   if (!name.endsWith('.db') || ALWAYS.test(name)) return ALWAYS.test(name);
   const [fd, header] = [openSync(path, 'r'), Buffer.alloc(SQLITE_HEADER.length)];

@@ -256,7 +256,7 @@ function relativeName(directory: string, path: string): string {
 
 const NAMES_MAX = 3;
 
-export function newVolumeNote(
+function newVolumeNote(
   shown: string,
   volume: string,
   data: readonly Entry[],
@@ -267,14 +267,14 @@ export function newVolumeNote(
   return `${kept}. Copied now, and never again: ${namesOf(shown, data)} (${humanSize(totalSizeOf(upload.entries))})`;
 }
 
-export function unsentDataNotes(shown: string, volume: string, data: readonly Entry[]): string[] {
+function unsentDataNotes(shown: string, volume: string, data: readonly Entry[]): string[] {
   if (data.length === 0) return [];
   return [
     `${namesOf(shown, data)}: this data is not sent, because volume ${volume} has its own. For files that each deployment should update, see x-shoal-path in docs/compose.md`,
   ];
 }
 
-export function fewerFilesNotes(shown: string, lastImage: string | undefined, count: number): string[] {
+function fewerFilesNotes(shown: string, lastImage: string | undefined, count: number): string[] {
   const before = parseFilesTag(lastImage ?? '')?.count ?? 0;
   if (count >= before) return [];
   if (count === 0) return [`${shown} has no files here, so those of the last deployment stay in its volume`];

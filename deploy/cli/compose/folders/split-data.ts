@@ -51,13 +51,13 @@ const GIT_MS_MAX = 60_000;
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Whether Git ignores the folder itself, and tracks nothing in it. False without Git or a repository. */
-export async function isIgnored(folder: string): Promise<boolean> {
+async function isIgnored(folder: string): Promise<boolean> {
   // For `.`, Git would also apply the pattern `folder/*`.
   return (await git(folder, ['check-ignore', `../${basename(realpathSync(folder))}`])) !== undefined;
 }
 
 /** Returns the paths below a folder that Git ignores, in latin1 form. A folder stands for all in it. */
-export async function ignoredIn(folder: string): Promise<Set<string>> {
+async function ignoredIn(folder: string): Promise<Set<string>> {
   const [prefix = '', status = ''] = await Promise.all([
     git(folder, ['rev-parse', '--show-prefix']),
     git(folder, [

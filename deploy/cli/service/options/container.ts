@@ -39,7 +39,7 @@ const drop = flag(
 );
 
 /** As in docker's client, an option first undoes the opposite one of an earlier command, and adding wins over dropping. */
-export const CAPABILITIES: Edit = {
+const CAPABILITIES: Edit = {
   flags: [add, drop],
   apply(spec, { given }) {
     const [adding, dropping] = [new Set(given.all(add)), new Set(given.all(drop))];
@@ -89,7 +89,7 @@ const FIELDS: Readonly<Record<string, Flag<unknown>>> = {
 const disable = switchFlag('--no-healthcheck', "run no health check, not even the image's");
 
 /** The options for the health check. Each of them but `--no-healthcheck` enables a check that was disabled. */
-export const HEALTH: Edit = {
+const HEALTH: Edit = {
   flags: [...Object.values(FIELDS), disable],
   apply(spec, { given }) {
     const changes = Object.entries(FIELDS).flatMap(([key, each]) =>

@@ -116,7 +116,7 @@ function excludedIn(folder: string, dockerfile?: string): string[] {
 }
 
 /** What the stages of a target read. */
-export interface DockerfileInputs {
+interface DockerfileInputs {
   /** The names in FROM and `--from` that are no stages: images and named contexts. */
   readonly names: readonly string[];
   /** The paths and patterns of the context; undefined for all files. */
@@ -127,7 +127,7 @@ export interface DockerfileInputs {
 const PREDEFINED = /\$\{?(TARGET|BUILD)(PLATFORM|OS|OSVERSION|ARCH|VARIANT|STAGE)\b/;
 
 /** Returns undefined if only the build can tell what it reads. Throws if the Dockerfile is invalid. */
-export function dockerfileInputs(text: string, build: ComposeBuild): DockerfileInputs | undefined {
+function dockerfileInputs(text: string, build: ComposeBuild): DockerfileInputs | undefined {
   const dockerfile = untilTarget(readDockerfile(text), build.target);
   const { stages, metaArgs } = dockerfile;
   const defaults = metaArgs.flatMap(({ args }) => args.map(({ value = '' }) => value));

@@ -67,7 +67,7 @@ const COLUMNS: readonly Column<DiskItem>[] = [
 ];
 
 /** The node walks through its files for this, so it is asked only once. */
-export function NodeDisk({ node }: { readonly node: NodeJson }): Content {
+function NodeDisk({ node }: { readonly node: NodeJson }): Content {
   const disks = useApi('GET /shoal/disks', { query: { node: node.ID } });
   return loaded(disks, ({ Nodes: [disk], Missing: [missing] }) =>
     disk

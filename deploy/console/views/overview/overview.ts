@@ -50,11 +50,7 @@ export function Overview(): Content {
 /** Each asks for its progress. */
 const SHOWN_MAX = 4;
 
-export function Deployments({
-  deployments,
-}: {
-  readonly deployments: readonly DeploymentSummaryView[];
-}): Content {
+function Deployments({ deployments }: { readonly deployments: readonly DeploymentSummaryView[] }): Content {
   const items = deployments
     .slice(0, SHOWN_MAX)
     .map((each) => h(Deployment, { key: `${each.Stack} ${each.Number}`, ...each }));
@@ -97,7 +93,7 @@ interface FiguresProps {
 }
 
 /** The size of the cluster, and how much of its capacity is used. */
-export function Figures({ status: { Nodes, Services }, load }: FiguresProps): Content {
+function Figures({ status: { Nodes, Services }, load }: FiguresProps): Content {
   const capacity = load && capacityOf(load);
   const ready = Nodes.filter(({ State }) => State === 'ready').length;
   const managers = Nodes.filter(({ Role }) => Role !== 'worker').length;
@@ -146,7 +142,7 @@ function shareText({ used, total }: Use): string {
 const STACKS_MAX = 6;
 const SERVICES_MAX = 8;
 
-export function Stacks({ services }: { readonly services: readonly ServiceStatusView[] }): Content {
+function Stacks({ services }: { readonly services: readonly ServiceStatusView[] }): Content {
   const stacks = stacksOf(services);
   const note = stacks.length > STACKS_MAX && html`<a href="#/stacks">Show all</a>`;
   const list = html`<ul class="divided">${stacks.slice(0, STACKS_MAX).map(stackItem)}</ul>`;

@@ -199,7 +199,7 @@ interface ProgressProps {
 }
 
 /** The manager answers when it has stored a change. This shows what then comes of it. */
-export function Progress({ id, warnings = [] }: ProgressProps): Content {
+function Progress({ id, warnings = [] }: ProgressProps): Content {
   const result = useApi('GET /services/{id}', { id, on: ['service'] });
   return html`
     <p>The change is stored. The cluster carries it out, also if you close this.</p>

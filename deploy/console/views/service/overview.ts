@@ -147,7 +147,7 @@ function usedObjects({ Spec }: ServiceJson): Record<string, Content> {
 const LAST_LINES = 10;
 
 /** A problem of a service with its cause, and with the last output of the task `failed`. */
-export function Problem({
+function Problem({
   problem,
   origin,
   failed,

@@ -113,7 +113,7 @@ interface TaskEvents {
 const EVENTS_MAX = 200;
 
 /** The load of a service, also of a removed one, with its deployments and crashes. */
-export function ChartsTab({ name }: { readonly name: string }): Content {
+function ChartsTab({ name }: { readonly name: string }): Content {
   const [since] = useParameter('since', DEFAULT_RANGE);
   const revisions = useApi('GET /shoal/services/{id}/revisions', { id: name, on: ['service'] });
   const { events, error } = useFailures(name, since);
@@ -148,7 +148,7 @@ function useFailures(name: string, since: string): TaskEvents {
 }
 
 /** The specs that the service has had, each with what it has changed. */
-export function RevisionsTab(props: ServiceProps): Content {
+function RevisionsTab(props: ServiceProps): Content {
   const result = useApi('GET /shoal/services/{id}/revisions', { id: props.service.ID, on: ['service'] });
   return loaded(result, (revisions) => revisionRows(revisions).map((row) => revisionCard(row, props)));
 }
@@ -193,7 +193,7 @@ const COLUMNS: readonly Column<Run>[] = [
   },
 ];
 
-export function RunsTab(props: ServiceProps): Content {
+function RunsTab(props: ServiceProps): Content {
   return h(props.service.Spec.Labels?.['shoal.schedule'] === undefined ? RunsOfTasks : ScheduledRuns, props);
 }
 

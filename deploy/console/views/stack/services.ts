@@ -97,7 +97,7 @@ const BOX_WIDTH = 0.8;
 const EDGES_MAX = 120;
 
 /** Boxes that are links, joined by lines. Those without a line stand below. Screen readers get the lines as words. */
-export function StackGraph({ graph: { boxes, needs } }: { readonly graph: Graph }): Content {
+function StackGraph({ graph: { boxes, needs } }: { readonly graph: Graph }): Content {
   const [pointed, setPointed] = useState<string>();
   const isDrawn = needs.length <= EDGES_MAX;
   const entries = new Set(boxes.filter(({ kind }) => kind === 'route').map(({ id }) => id));

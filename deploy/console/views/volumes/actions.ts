@@ -152,7 +152,7 @@ export function Progress({ operation }: { readonly operation: OperationView }): 
 }
 
 /** Follows an operation that a dialog has begun, until its outcome. */
-export function Followed({ started }: { readonly started: StartedView }): Content {
+function Followed({ started }: { readonly started: StartedView }): Content {
   return loaded(useVolume(started.Volume), ({ Name, Operation, Outcomes }) => {
     const outcome = Outcomes.find(({ ID }) => ID === started.OperationID);
     if (outcome?.Error !== undefined)

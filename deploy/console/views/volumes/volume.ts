@@ -160,13 +160,7 @@ const COLUMNS: readonly Column<BackupView>[] = [
 ];
 
 /** Reads the repository once, because that starts restic. Give it a new key after a backup. */
-export function Backups({
-  volume,
-  project,
-}: {
-  readonly volume: VolumeView;
-  readonly project: string;
-}): Content {
+function Backups({ volume, project }: { readonly volume: VolumeView; readonly project: string }): Content {
   const repository = repositoryOf(volume);
   const result = useApi('GET /shoal/volumes/{name}/backups', {
     name: volume.Name,

@@ -2,6 +2,7 @@ import { joinCluster } from '#agent/session/join.ts';
 import type { JoinRequest } from '#manager/api/convert/swarm-requests.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { LATE, unlessLate } from '#proto/base/wake.ts';
 import { managerAddress } from '../addresses.ts';
 import type { SwarmServices } from '../swarm-services.ts';
 import type { SwarmSettings } from '../swarm-settings.ts';
@@ -39,13 +40,6 @@ async function joinWith(
 }
 
 async function withTimeout(joined: Promise<void>, clock: Pick<Clock, 'timer'>): Promise<void> {
-  const late = Promise.withResolvers<never>();
-  const cancel = clock.timer(ANSWER_MS_MAX, () => {
-    late.reject(new ShoalError('UNAVAILABLE', JOIN_TIMEOUT));
-  });
-  try {
-    await Promise.race([joined, late.promise]);
-  } finally {
-    cancel();
-  }
+  if ((await unlessLate(joined, ANSWER_MS_MAX, clock)) === LATE)
+    throw new ShoalError('UNAVAILABLE', JOIN_TIMEOUT);
 }

@@ -99,7 +99,7 @@ interface Modules extends Pick<BackupModules, 'localCopy' | 'clock'> {
 }
 
 /** Returns the runners of backups and restores. */
-export function repositoryRunners(modules: Modules): Pick<StepRunners, 'backup' | 'restore'> {
+function repositoryRunners(modules: Modules): Pick<StepRunners, 'backup' | 'restore'> {
   const accessOf: BackupModules['accessOf'] = (volume, signal) => askForRepository(volume, modules, signal);
   return {
     backup: backupRunners({ ...modules, accessOf, taskOf: (volume) => taskOf(volume, modules) }),

@@ -95,7 +95,7 @@ const SUFFIX_CHARS = 6;
  * Runs the DNS hook as a one-off task, and throws unless it succeeds. The id of its job follows from the arguments, so a new
  * leader waits for the task that the last one has started.
  */
-export async function runHook(
+async function runHook(
   job: AcmeJob,
   action: 'present' | 'cleanup',
   { name, value }: DnsRecord,

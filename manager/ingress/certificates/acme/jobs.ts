@@ -95,7 +95,7 @@ export class AcmeJobs implements AsyncDisposable {
 
 /* Asks the authority, and stores the outcome: after a failure, the reason and the time of the next attempt. */
 
-export async function attemptOrder(job: AcmeJob, accounts: Accounts, host: string): Promise<void> {
+async function attemptOrder(job: AcmeJob, accounts: Accounts, host: string): Promise<void> {
   const error = await attempt(job, () =>
     accounts.use(job, (session) => obtainCertificate(job, session, host)),
   );
@@ -105,14 +105,14 @@ export async function attemptOrder(job: AcmeJob, accounts: Accounts, host: strin
 }
 
 /** Tells the authority the swarm's email address. */
-export async function attemptAccountUpdate(job: AcmeJob, accounts: Accounts): Promise<void> {
+async function attemptAccountUpdate(job: AcmeJob, accounts: Accounts): Promise<void> {
   const error = await attempt(job, () => accounts.use(job, () => Promise.resolve()));
   if (error?.isGeneral === false) throw error;
   if (error !== undefined) job.log.warn('cannot update the account', { reason: error.message });
 }
 
 /** Asks when a certificate should be renewed. Without an answer the planned time stays. */
-export async function askForAdvice(job: AcmeJob, host: string): Promise<void> {
+async function askForAdvice(job: AcmeJob, host: string): Promise<void> {
   const { store, clock, random, log, signal } = job;
   const chain = store.view().certificates.get(host)?.issued?.chain ?? '';
   const ask = async (): ReturnType<AcmeClient['advice']> => (await openAnonymousClient(job)).advice(chain);

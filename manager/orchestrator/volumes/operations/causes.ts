@@ -59,7 +59,7 @@ function isHeldBack(state: ServiceState, key: number, { data }: Placed): boolean
  * Returns why a volume has to be on one node with another; undefined if there is none elsewhere. Jobs do not count: two of
  * them could pull a volume back and forth with every run.
  */
-export function reasonToJoin(view: StoreView, volume: Placed): string | undefined {
+function reasonToJoin(view: StoreView, volume: Placed): string | undefined {
   for (const task of nextTasksOf(view, [volume])) {
     const spec = view.services.get(task.serviceId)?.spec;
     const other = boundVolumesOf(view, task).find(
