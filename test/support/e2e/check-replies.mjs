@@ -6,7 +6,7 @@ if (process.argv[1]?.endsWith('/shoald.ts')) {
   prototype.end = function (body, ...rest) {
     const { method, url } = this.req;
     const isChecked = this.statusCode < 300 && Buffer.isBuffer(body) && /\/shoal\/|\/rotate/.test(url);
-    const fault = isChecked && require('../open-api.ts').replyFault(method, url, body.toString());
+    const fault = isChecked && require('../open-api.mjs').replyFault(method, url, body.toString());
     if (!fault) return end.call(this, body, ...rest);
     console.error(fault);
     process.exit(1);

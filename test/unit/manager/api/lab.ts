@@ -21,7 +21,7 @@ import type { Cluster, Node, Stored } from '#proto/types/objects.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clusterRow, testCa } from '#test/support/certificates.ts';
 import { openTestStore, type TestStore } from '#test/support/local-log.ts';
-import { replyFault } from '#test/support/open-api.ts';
+import { replyFault } from '#test/support/open-api.mjs';
 import { descriptionOf } from '#test/support/store-changes.ts';
 
 /** Node id of the manager in the test store's log. */

@@ -2,7 +2,7 @@ import test from 'ava';
 import { routesOfNode } from '#deploy/package/manual/api-page.ts';
 import { prepared } from '#proto/api/client.ts';
 import { OWN_ROUTES } from '#proto/api/routes.ts';
-import { replyFault } from '#test/support/open-api.ts';
+import { replyFault } from '#test/support/open-api.mjs';
 
 test('declared API: a manager has exactly the declared routes below /shoal/, with their actions', (t) => {
   const isOwn = (line: string): boolean => line.includes(' /shoal/') || line in OWN_ROUTES;

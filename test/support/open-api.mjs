@@ -1,15 +1,16 @@
+/* JavaScript, because daemons load it, too, and they strip the types only of their own modules. */
 import { createRequire } from 'node:module';
-import type { OpenApi } from '#deploy/package/manual/open-api.ts';
 
 const require = createRequire(import.meta.url);
-const document = require('../../proto/gen/openapi.json') as OpenApi;
-const patterns = Object.keys(document.paths).map(
-  (path) => [path, new RegExp(`^(/v[\\d.]+)?${path.replaceAll(/\{\w+\}/g, '[^/?]+')}(\\?|$)`)] as const,
-);
-let ajv: import('ajv/dist/2020.js').Ajv2020 | undefined;
+const document = require('../../proto/gen/openapi.json');
+const patterns = Object.keys(document.paths).map((path) => [
+  path,
+  new RegExp(`^(/v[\\d.]+)?${path.replaceAll(/\{\w+\}/g, '[^/?]+')}(\\?|$)`),
+]);
+let ajv;
 
 /** Returns how a successful reply differs from the OpenAPI document; undefined if it does not, or is of one of Docker's routes. */
-export function replyFault(method: string, target: string, text: string): string | undefined {
+export function replyFault(method, target, text) {
   const path = patterns.find(
     ([each, pattern]) => pattern.test(target) && document.paths[each]?.[method.toLowerCase()],
   )?.[0];
@@ -29,8 +30,8 @@ export function replyFault(method: string, target: string, text: string): string
     : `the reply of ${key} is not as declared: ${JSON.stringify(validate?.errors)}`;
 }
 
-function newAjv(): NonNullable<typeof ajv> {
-  const { Ajv2020 } = require('ajv/dist/2020.js') as typeof import('ajv/dist/2020.js');
+function newAjv() {
+  const { Ajv2020 } = require('ajv/dist/2020.js');
   const own = new Ajv2020({ strict: false, validateSchema: false, code: { optimize: false } });
   for (const [name, schema] of Object.entries(document.components.schemas))
     own.addSchema(closed(schema), name);
@@ -38,7 +39,7 @@ function newAjv(): NonNullable<typeof ajv> {
 }
 
 /** The document allows fields that later releases may add. This release must have none. */
-function closed(schema: object): object {
+function closed(schema) {
   return JSON.parse(JSON.stringify(schema).replaceAll('#/components/schemas/', ''), (_key, value) =>
     value?.type === 'object' && value.properties ? { additionalProperties: false, ...value } : value,
   );

@@ -1,0 +1,1 @@
+export function replyFault(method: string, target: string, text: string): string | undefined;
