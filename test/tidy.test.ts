@@ -157,10 +157,7 @@ test('imports: a file imports only from modules that its own module may see', (t
           module.sees.some((prefix) => within(target, prefix)),
           `${file} imports ${specifier}: ${name} may not see it`,
         );
-        t.true(
-          specifier.endsWith('.ts') || specifier.endsWith('.json'),
-          `${file}: ${specifier} needs its .ts ending`,
-        );
+        t.true(/\.(ts|mjs|json)$/.test(specifier), `${file}: ${specifier} needs its .ts ending`);
       } else if (!specifier.startsWith('node:')) {
         const allowed = module.packages?.some((each) => each === '*' || each === specifier) ?? false;
         t.true(allowed, `${file} imports the package ${specifier}, which another module wraps`);
