@@ -144,7 +144,7 @@ function Paths({ serviceId }: { serviceId: string }): Content {
 function endpointRow({ Name, Node, State, Active, Connections }: EndpointPath): Content {
   return html`
     <p class="row">
-      ${h(Badge, { tone: Active === false ? 'neutral' : 'good', text: Name })}
+      ${h(Badge, { tone: Active !== false && State === 'running' ? 'good' : 'neutral', text: Name })}
       <span class="muted">${Node} · ${State}${Active === false && ' · gets no new connections'}</span> ${Connections ?? '–'} open
     </p>`;
 }
@@ -160,7 +160,7 @@ function nodeCard(node: NodeSummary): Content {
 }
 
 function taskBadge({ name, state, current, leaving }: TaskSummary): Content {
-  const running = current ? 'good' : 'warning';
+  const running = current ? 'good' : 'done';
   const tone = leaving ? 'neutral' : state === 'running' ? running : 'busy';
   const title = `${state}${current ? '' : ', of an older spec'}${leaving ? ', leaving' : ''}`;
   return html`<span title=${title}>${h(Badge, { tone, text: name })}</span>`;

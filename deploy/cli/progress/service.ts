@@ -42,10 +42,20 @@ export async function followProgress(client: Client, id: string, opts: ProgressO
     throw failure(`update ${UpdateStatus.State}: ${UpdateStatus.Message}`);
   if (RolledBack && !isOld(last) && (earlierVersion !== undefined || first.Result === undefined))
     throw failure(
-      `the update failed, and service ${Service} went back to ${before}: ${UpdateStatus?.Message}`,
+      `the update failed, and service ${Service} went back to ${before}: ${UpdateStatus?.Message}. The cause: ${RolledBack.Message}`,
     );
-  if (Result !== 'succeeded') throw failure(`service ${Service} does not run: ${Cause?.Message}`);
+  if (Result !== 'succeeded')
+    throw failure(
+      (await finalEndOf(client, id, last)) ?? `service ${Service} does not run: ${Cause?.Message}`,
+    );
   if (!isQuiet) console.log('Service converged');
+}
+
+/** Returns the words of `service explain` if the failed task gets no successor. */
+async function finalEndOf(client: Client, id: string, { Cause }: RolloutView): Promise<string | undefined> {
+  const explained = await callApi(client, 'GET /shoal/services/{id}/explain', { id }).catch(() => undefined);
+  const task = explained?.Tasks.find(({ ID, Final }) => Final && ID === Cause?.TaskID);
+  return task && `task ${task.Name} has failed: ${task.Reason}`;
 }
 
 /** Waits until the tasks of a service that use a volume run. Returns false if it has none, and throws the cause if one fails. */
