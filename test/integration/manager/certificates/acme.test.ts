@@ -195,7 +195,7 @@ test.serial('renewal: at two thirds; while the authority fails, the old certific
     [{ status: 200, body: '<html>' }, /is not an ACME directory/],
     [
       { status: 200, body: 'x'.repeat(300_000) },
-      /cannot reach the authority at 127.0.0.1:\d+: maxContentLength/,
+      /cannot reach the authority at 127.0.0.1:\d+: the reply is larger than/,
     ],
   ];
   let nextMs: number | undefined = renewAtMs;

@@ -10,6 +10,7 @@ type Client = Parameters<typeof followProgress>[0];
 /** Answers from a simulated cluster, in which four seconds pass after each request. */
 function clientOf(sim: SimulatedStack): Client {
   const call = async (_method: string, path: string) => {
+    if (path.endsWith('/explain')) return { Tasks: [] };
     const seen = rolloutView(
       sim.view,
       sim.get(sim.idOf('web')),
