@@ -136,7 +136,7 @@ async function onlyLooks(scene: Scene): Promise<void> {
   // The console's own client sends them, so that the requests have the viewer's session.
   const statusOf = (method: string, path: string): Promise<unknown> =>
     page.evaluate(`import('/assets/deploy/console/client/api.js')
-      .then(({ request }) => request('${method}', '${path}')).then(() => 200, (error) => error.status)`);
+      .then(({ send }) => send({ method: '${method}', path: '${path}' })).then(() => 200, (error) => error.status)`);
   t.is(await statusOf('GET', '/services/shop'), 200);
   t.is(await statusOf('POST', '/shoal/services/shop/rollback?revision=1'), 403);
   t.is(await statusOf('POST', '/containers/shop.1/exec'), 403);
