@@ -14,7 +14,7 @@ import { dirname, join } from 'node:path';
 const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
 const LEFT_OUT =
   /^(manager\/raft\/(test|testing|examples)|deploy\/(package|demo)|deploy\/(check\.ts|setup)$|proto\/generate\.ts)/;
-const KINDS = /\.(ts|mjs|js|sh|css|html|svg|txt)$|^deploy\/bin\/shoald?$/;
+const KINDS = /\.(ts|mjs|js|sh|css|html|svg|txt)$|^proto\/gen\/|^deploy\/bin\/shoald?$/;
 
 /**
  * Writes the program as plain JavaScript to `target`, in the same folders, so that an installed program needs no cache of
