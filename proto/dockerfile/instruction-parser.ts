@@ -4,13 +4,10 @@ import type { HealthConfig } from '../image/health-config.ts';
 import { type FlagKind, readFlags } from './flags.ts';
 import { heredocOf, withHeredocs } from './heredoc.ts';
 import type { CommandLine, CopySource, Dockerfile, Instruction, KeyValue, Stage } from './instructions.ts';
-import { DockerfileError, type DockerfileNode, parseDockerfile } from './parser.ts';
+import { DockerfileError, type DockerfileNode, errorOfFile, parseDockerfile } from './parser.ts';
 import { readMount } from './run-mounts.ts';
 import type { BuildStyle } from './style.ts';
 import { suggestion } from './suggestion.ts';
-
-const NO_INSTRUCTIONS = 'file with no instructions';
-const NO_STAGE = 'no build stage in current context';
 
 /** Parses a Dockerfile. INVALID_ARGUMENT with the message of the classic builder or of BuildKit if it is invalid. */
 export function readDockerfile(text: string, style: BuildStyle = 'buildkit'): Dockerfile {
@@ -21,15 +18,15 @@ export function readDockerfile(text: string, style: BuildStyle = 'buildkit'): Do
     warnings,
   } = withDockerfileErrors(
     () => parseDockerfile(text),
-    ({ message, line }) =>
+    ({ message, line, isOfFile }) =>
       style === 'buildkit'
         ? message
-        : `failed to parse Dockerfile: ${message}${message === NO_INSTRUCTIONS ? '' : ` (line ${line})`}`,
+        : `failed to parse Dockerfile: ${message}${isOfFile ? '' : ` (line ${line})`}`,
   );
   const stages = withDockerfileErrors(
     () => stagesOf(nodes),
-    ({ message, line }) =>
-      message === NO_STAGE ? message : `dockerfile parse error on line ${line}: ${message}`,
+    ({ message, line, isOfFile }) =>
+      isOfFile ? message : `dockerfile parse error on line ${line}: ${message}`,
   );
   return { escape: escapeChar, warnings: allWarnings(warnings), ...stages };
 }
@@ -60,7 +57,7 @@ function stagesOf(nodes: readonly DockerfileNode[]): Pick<Dockerfile, 'metaArgs'
     const stage = stages.at(-1);
     if (stage) stage.instructions.push(instruction);
     else if (instruction.kind === 'arg') metaArgs.push(instruction);
-    else throw new DockerfileError(NO_STAGE, node.startLine);
+    else throw errorOfFile('no build stage in current context', node.startLine);
   }
   return { metaArgs, stages };
 }

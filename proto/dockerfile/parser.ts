@@ -33,6 +33,8 @@ export interface ParsedDockerfile {
 export class DockerfileError extends Error {
   readonly line: number;
   readonly endLine: number;
+  /** Docker's message for it names no line. */
+  isOfFile = false;
 
   constructor(message: string, line: number, endLine = line) {
     super(message);
@@ -40,6 +42,10 @@ export class DockerfileError extends Error {
     this.line = line;
     this.endLine = endLine;
   }
+}
+
+export function errorOfFile(message: string, line: number): DockerfileError {
+  return Object.assign(new DockerfileError(message, line), { isOfFile: true });
 }
 
 const DIRECTIVE = /^#[ \t]*([a-zA-Z][a-zA-Z0-9]*)[ \t]*=[ \t]*(.+?)[ \t]*$/;
@@ -50,7 +56,7 @@ export function parseDockerfile(text: string): ParsedDockerfile {
   const parser = new Parser(text);
   const nodes: DockerfileNode[] = [];
   for (let node = parser.next(); node !== undefined; node = parser.next()) nodes.push(node);
-  if (nodes.length === 0) throw new DockerfileError('file with no instructions', parser.line);
+  if (nodes.length === 0) throw errorOfFile('file with no instructions', parser.line);
   return { escape: parser.escape, nodes, warnings: parser.warnings };
 }
 
