@@ -123,6 +123,8 @@ class History {
       const images = request.services.map(({ task }) => task.container.image).join(' ');
       const name = `deploy ${images}${request.settings.replaces ? ', replacing' : ''}`;
       await this.#try(name, ({ control }) => control.deployments.submit(request));
+      // A leader that hung may answer long after the storm, whose end is awaited only for a while.
+      if (isOver()) return;
       await group.time.sleep(random.next() * PAUSE_MS_MAX);
       if (random.next() < 0.15) await this.#try('abort', ({ control }) => control.deployments.abort(STACK));
     }
