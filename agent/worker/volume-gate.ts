@@ -10,6 +10,8 @@ import type { Objection } from '../volumes/plan/admission.ts';
 
 export interface VolumeGateModules {
   readonly volumes: Pick<NodeVolumes, 'assigned' | 'changes' | 'objection' | 'containers'>;
+  /** Runs when a task that is bound to the volume is healthy, and before it counts as running. A failure fails the task. */
+  readonly afterStart?: (volume: AssignedVolume, taskId: TaskId, signal: AbortSignal) => Promise<void>;
 }
 
 /** A task of this node that mounts named volumes. */
@@ -30,9 +32,11 @@ const CHECK_EVERY_MS = 2_000;
 /** Lets a task that is bound to a volume be prepared and started only with the volume's data, and as its only writer. */
 export class VolumeGate {
   readonly #volumes: VolumeGateModules['volumes'];
+  readonly #afterStart: VolumeGateModules['afterStart'];
   readonly #tasks = new Map<TaskId, Guarded>();
 
-  constructor({ volumes }: VolumeGateModules) {
+  constructor({ volumes, afterStart }: VolumeGateModules) {
+    this.#afterStart = afterStart;
     this.#volumes = volumes;
   }
 
@@ -82,9 +86,23 @@ export class VolumeGate {
     try {
       // After a restart of the daemon, the process of a starting task may run already.
       if (guarded.controller.phase() === 'unstarted') await this.#pass(admit, signal, explain);
-      return await guarded.controller.start(signal, explain);
+      const reason = await guarded.controller.start(signal, explain);
+      await this.#completeStart(guarded, signal);
+      return reason;
     } finally {
       guarded.isStarting = false;
+    }
+  }
+
+  async #completeStart(guarded: Guarded, signal: AbortSignal): Promise<void> {
+    if (this.#afterStart === undefined) return;
+    // After a restart of the daemon, only the assignments tell what is due.
+    await this.#volumes.changes.until(() => this.#volumes.assigned !== undefined, CHECK_EVERY_MS, signal);
+    try {
+      for (const volume of this.#bound(guarded)) await this.#afterStart(volume, guarded.task.id, signal);
+    } catch (error) {
+      if (!signal.aborted) await guarded.controller.shutdown(signal);
+      throw error;
     }
   }
 

@@ -1,8 +1,9 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { humanAge } from '#proto/text/age.ts';
 import { clientFor } from './context.ts';
 import { type ListOpts, listCommand, printList } from './list.ts';
-import { humanAge, humanSize, printJson } from './output.ts';
+import { humanSize, printJson } from './output.ts';
 
 /** Commands for a single node: `shoal ps`, `images`, `info`, `version`. */
 export function machineCommands(): Command[] {

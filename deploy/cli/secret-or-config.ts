@@ -2,10 +2,11 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
+import { humanAge } from '#proto/text/age.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addList, type ListOpts, printList } from './list.ts';
-import { humanAge, printJson } from './output.ts';
+import { printJson } from './output.ts';
 import { followProgress } from './progress/service.ts';
 
 type Kind = 'secret' | 'config';

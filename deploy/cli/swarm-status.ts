@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { LatencyView, ManagersBackupView, MemberView, RaftView } from '#proto/api/managers.ts';
+import { humanAge } from '#proto/text/age.ts';
 import { clientFor } from './context.ts';
-import { humanAge, humanSize, printJson, printTable } from './output.ts';
+import { humanSize, printJson, printTable } from './output.ts';
 import { withProgress } from './progress/waiting.ts';
 
 /** `shoal swarm status`: shows the managers' Raft group. Works without a quorum. */

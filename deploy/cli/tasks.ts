@@ -1,8 +1,8 @@
 import { callApi } from '#proto/api/client.ts';
 import type { TaskJson } from '#proto/api/docker.ts';
+import { humanAge } from '#proto/text/age.ts';
 import type { EngineClient } from './engine-client.ts';
 import { type ListOpts, printList } from './list.ts';
-import { humanAge } from './output.ts';
 
 /** Prints the tasks that match the filters, newest of each slot first, as `docker service ps` does. */
 export async function printTasks(

@@ -3,6 +3,7 @@ import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { accessCommands } from '../cli/access/commands.ts';
 import { alertCommand } from '../cli/alert/alert.ts';
 import { auditCommand } from '../cli/audit/audit.ts';
+import { backupCommand } from '../cli/backup/backup.ts';
 import { certificateCommand } from '../cli/certificate/certificate.ts';
 import { exportCommand } from '../cli/export/export.ts';
 import { examplesHelp } from '../cli/help/examples.ts';
@@ -72,6 +73,7 @@ function commandGroups(): Readonly<Record<string, readonly Command[]>> {
       certificateCommand(),
       networkCommand(),
       volumeCommand(),
+      backupCommand(),
       secretOrConfigCommand('secret'),
       secretOrConfigCommand('config'),
     ],

@@ -24,7 +24,8 @@ function addBackup(swarm: Command): void {
       `
 The file holds services, networks, nodes, join tokens and the key of the cluster's root certificate, as of one
 moment. It does not hold images and volumes. "shoal swarm restore" restores the cluster from it.
-Without a file, the leader writes the same, with secrets, to the repository in the swarm's label shoal.backup.repository.`,
+Without a file, the leader writes the same, with secrets and the images that no registry has, to the
+repository in the swarm's label shoal.backup.repository.`,
     )
     .action(async (file: string | undefined, opts: BackupOpts, command: Command) =>
       (await import('./state/swarm-state.ts')).backupSwarm(file, opts, command),

@@ -1,6 +1,5 @@
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
 import { nextTime } from '../orchestrator/schedules/next-time.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Change, Expectation } from '../store/changes.ts';
@@ -13,27 +12,37 @@ const RETRY_MS = 5 * 60_000;
 /** A stored time that is further ahead comes from a wrong clock. */
 const AHEAD_MS_MAX = 3_600_000;
 
-/** Returns when the next backup should start; undefined without a repository and a schedule. The first is due at once. */
-export function backupDueAtMs({ spec, backup = {} }: Cluster, nowMs: number): number | undefined {
+/**
+ * Returns when the next backup should start; undefined without a repository and a schedule. The first is due at once, and so is
+ * one after the end of a deployment.
+ */
+export function backupDueAtMs(
+  { spec, backup = {} }: Cluster,
+  nowMs: number,
+  deployedAtMs = 0,
+): number | undefined {
   const { backupRepository } = swarmSettingsOf(spec);
   const cron = backupRepository && parseBackupSchedule(spec.labels);
   if (backupRepository === undefined || cron === undefined) return undefined;
   const { last, failure } = backup;
   const triedAtMs = failure?.atMs ?? (last?.repository === backupRepository.location ? last.atMs : undefined);
   if (triedAtMs === undefined || triedAtMs > nowMs + AHEAD_MS_MAX) return nowMs;
+  if (deployedAtMs > triedAtMs && deployedAtMs <= nowMs) return nowMs;
   const scheduledAtMs = nextTime(cron, 'UTC', triedAtMs);
   return failure ? Math.min(scheduledAtMs ?? Infinity, triedAtMs + RETRY_MS) : scheduledAtMs;
 }
 
-/** Returns the write that stores `backup`. It does not make a user's update of the swarm fail as out of sequence. */
+/** Returns the write that stores these fields. It does not make a user's update of the swarm fail as out of sequence. */
 export function withBackupState(
   cluster: Cluster,
-  backup: ManagersBackup,
+  fields: Pick<Cluster, 'backup' | 'repositoryChecks'>,
 ): { readonly expects: Expectation[]; readonly changes: Change[] } {
   const { id, version, settingsVersion = version } = cluster;
   return {
     expects: [{ table: 'cluster', id, version }],
-    changes: [{ kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), settingsVersion, backup } }],
+    changes: [
+      { kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), settingsVersion, ...fields } },
+    ],
   };
 }
 

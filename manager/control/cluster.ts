@@ -21,6 +21,7 @@ import type { Store, StoreView } from '../store/view.ts';
 import { withBackupState } from './backup-state.ts';
 import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { numberWarnings } from './cluster-numbers.ts';
+import { currentChecks } from './repository-checks.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { checkIngressPorts } from './routes/ports.ts';
 
@@ -72,8 +73,21 @@ export class ClusterSettings {
         throw new ShoalError('CONFLICT', 'a backup of the managers is running: wait for its end');
       repositoryAccessOf(view);
       await store.update(
-        withBackupState(cluster, { ...cluster.backup, startedAtMs: Math.floor(clock.wallMs()) }),
+        withBackupState(cluster, { backup: { ...cluster.backup, startedAtMs: Math.floor(clock.wallMs()) } }),
       );
+    });
+  }
+
+  /** Has the leader read all data of all repositories back. Throws FAILED_PRECONDITION if there is no backup. */
+  async requestChecks(): Promise<void> {
+    const { store, clock } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const view = store.view();
+      const checks = currentChecks(view, Math.floor(clock.wallMs()));
+      if (checks.length === 0)
+        throw refused('there is no backup to verify: run "shoal backup enable REPOSITORY"');
+      const repositoryChecks = checks.map((check) => ({ ...check, isRequested: true }));
+      await store.update(withBackupState(requireCluster(view), { repositoryChecks }));
     });
   }
 

@@ -122,7 +122,7 @@ function refuseWithData({ volumes }: StoreView, node: Node): void {
   const names = held.slice(0, NAMES_MAX).map(({ id }) => id);
   const more = held.length > NAMES_MAX ? ` and ${held.length - NAMES_MAX} more` : '';
   throw refused(
-    `node ${titleOf(node)} has the data of volume ${names.join(', ')}${more}: bring it back and drain it, run "shoal volume restore" or "shoal volume reset" for each volume, or remove the node with --force and give up its data`,
+    `node ${titleOf(node)} has the data of volume ${names.join(', ')}${more}: bring it back and drain it, replace the data as "shoal volume ls" advises, or remove the node with --force and give up its data`,
   );
 }
 

@@ -2,7 +2,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';

@@ -39,7 +39,7 @@ export interface LeaderModules extends Pick<SilentMachinesModules, 'answers'> {
   /** Reaches the nodes, to put images on them and to read logs. A simulation has neither. */
   readonly dialer?: RpcDialer;
   readonly sendHttp: SendHttp;
-  /** Writes the managers' backups until the signal aborts. A simulation has none. */
+  /** Writes the managers' backups and reads repositories back until the signal aborts. A simulation has none. */
   readonly keepBackedUp?: (signal: AbortSignal) => Promise<void>;
 }
 

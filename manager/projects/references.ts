@@ -2,7 +2,7 @@ import { projectOf, projectOfName, stacksAbove } from '#proto/types/access/owner
 import { ownerKey } from '#proto/types/access/project.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { settingsOf, swarmSettingsOf } from '#proto/types/settings/read.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { findByNames, fullNamesOf, STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Subject, Violation } from '../orchestrator/policy/rules.ts';

@@ -75,6 +75,15 @@ export function mayWriteTable(table: TableName, { nodes }: StoreView, nowMs: num
   return ![...nodes.managers.all()].some((node) => isTooOld(node) && mayRead(node, nowMs));
 }
 
+/** Whether a node runs this release or a later one. */
+export function runsRelease(node: Node | undefined, release: string): boolean {
+  return !isOlderEngine(node?.description?.engine.version ?? '', release);
+}
+
+export function managersRun({ nodes }: Pick<StoreView, 'nodes'>, release: string): boolean {
+  return [...nodes.managers.all()].every((node) => runsRelease(node, release));
+}
+
 /** Throws FAILED_PRECONDITION if the changes promote a node whose release cannot read the state. */
 export function refuseOldPromotions(changes: readonly Change[], view: StoreView): void {
   for (const change of changes) {

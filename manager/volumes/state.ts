@@ -4,6 +4,7 @@ import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { lossOf, upgradeNeededBy } from '../orchestrator/volumes/operations/nodes.ts';
+import { waysOutOf } from '../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../orchestrator/volumes/sharing.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -28,7 +29,7 @@ export function stateOf(view: StoreView, volume: Volume, nowMs: number): State {
 
 function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeData, nowMs: number): State {
   if (state === 'new' || nodeId === undefined) return { State: 'new' };
-  const waysOut = `run "shoal volume restore ${volume.id}" for the last backup, or "shoal volume reset ${volume.id}" to start empty`;
+  const waysOut = waysOutOf(view, volume);
   const loss = lossOf(view, nodeId);
   if (loss !== undefined) return { State: 'node down', Message: `${loss}: bring it back, or ${waysOut}` };
   const upgrade = upgradeNeededBy(view, nodeId);

@@ -1,5 +1,6 @@
 import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from '#proto/api/volumes.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
+import { checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type {
   AsideFolder,
@@ -10,14 +11,17 @@ import type {
   VolumeOperation,
   VolumeOutcome,
 } from '#proto/types/volumes/volume.ts';
+import { repositoryView } from '../api/convert/backup-replies.ts';
 import { timestamp } from '../api/convert/time.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
+import { settingsOfVolume } from '../orchestrator/volumes/operations/operation.ts';
 import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
 import type { StoreView } from '../store/view.ts';
+import { wholeOf } from '../store/view.ts';
 import { stateOf } from './state.ts';
 
 /** Returns volumes as the API shows them. */
@@ -37,6 +41,7 @@ export async function volumeViews(
 
 function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
+  const check = checkOf(wholeOf(view).cluster, settingsOfVolume(view, volume).backupRepository?.location);
   const { id, labels = {}, data, operation, outcomes, lastBackup, copies } = volume;
   return {
     Name: id,
@@ -50,6 +55,7 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     ...(operation && { Operation: operationView(view, operation) }),
     Outcomes: outcomes.map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),
+    ...(check && { RepositoryCheck: repositoryView(check) }),
     ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
     CreatedAt: timestamp(volume.createdAtMs),

@@ -130,6 +130,15 @@ export const MANAGER_ROUTES = {
   'GET /shoal/managers-backup': operation<{ reply: ManagersBackupView | null }>('view'),
   /** Starts a backup of the managers to the swarm's repository; 409 while one runs. */
   'POST /shoal/managers-backup': operation('administer'),
+  /** Returns the repositories with backups, and what reading their data back has found. */
+  'GET /shoal/repositories': operation<{ reply: readonly CheckedRepositoryView[] }>('administer'),
+  /** Creates a repository unless it exists, and has each node write to it. Changes no setting. */
+  'POST /shoal/repositories/try': operation<{
+    body: Partial<Pick<RepositoryJson, 'Repository' | 'Password' | 'Keys'>>;
+    reply: TriedRepositoryView;
+  }>('administer'),
+  /** Begins to read all data of all repositories back. */
+  'POST /shoal/repositories/verify': operation('administer'),
   /** Restores the managers from a repository. */
   'POST /shoal/managers-backup/restore': operation<{
     query: AddressQuery;
@@ -148,7 +157,7 @@ export interface ManagersBackupView {
   /** The last backup that succeeded in this repository. */
   readonly LastAt?: string;
   readonly LastID?: string;
-  /** Why the last backup could not delete older ones. */
+  /** A remark on the last backup, such as why it could not delete older ones. */
   readonly Warning?: string;
   /** Why the last attempt failed; absent after a success. */
   readonly Error?: string;
@@ -158,6 +167,31 @@ export interface ManagersBackupView {
 export interface RestoredManagersView {
   readonly BackupID: string;
   readonly Header: BackupHeader;
+  /** The images from the backup; absent in a dry run. */
+  readonly Images?: readonly string[];
   /** The new manager; absent in a dry run. */
   readonly NodeID?: string;
+}
+
+export interface CheckedRepositoryView {
+  readonly Repository: string;
+  /** When a part of the data was last read back, or that was tried. */
+  readonly CheckedAt?: string;
+  /** All data that the repository had at this time has been read back since. */
+  readonly AllReadAt?: string;
+  /** A user has asked for all data to be read, and that has not ended. */
+  readonly Requested: boolean;
+  /** Some backups cannot be restored whole: the cause and the remedy. */
+  readonly Damage?: string;
+  /** Why the last check could not read the repository. */
+  readonly Error?: string;
+}
+
+export interface TriedRepositoryView {
+  readonly Repository: string;
+  /** A node with neither `Error` nor `Skipped` can write to the repository. */
+  readonly Nodes: readonly { readonly Name: string; readonly Error?: string; readonly Skipped?: string }[];
+  /** The secrets that the swarm's labels name have this password, and these keys. */
+  readonly HasPassword: boolean;
+  readonly HasKeys: boolean;
 }

@@ -57,6 +57,8 @@ export interface StatusView {
   readonly Deployments: readonly DeploymentSummaryView[];
   readonly Nodes: readonly NodeStatusView[];
   readonly Services: readonly ServiceStatusView[];
+  /** The volumes and host folders of services that have no backup. That is no problem. Absent if there is none. */
+  readonly WithoutBackup?: readonly string[];
 }
 
 /** `Problem` describes the fields. */

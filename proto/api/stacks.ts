@@ -82,6 +82,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Routes?: readonly RoutePlan[];
   /** A line for each volume or host folder that keeps services on one node, or that they do not share. */
   readonly Places?: readonly string[];
+  /** The volumes and host folders of the changed services that have no backup, and get none. Absent if there is none. */
+  readonly WithoutBackup?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly StackProblem[];
   /** Whether the stack already runs as requested. */

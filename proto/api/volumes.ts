@@ -1,4 +1,5 @@
 import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
+import type { CheckedRepositoryView } from './managers.ts';
 import type { MergeReply } from './node.ts';
 import { operation } from './operation.ts';
 
@@ -11,6 +12,8 @@ export interface BackupView {
   readonly Generation: number;
   /** Absent if restic before 0.17 has written the backup. */
   readonly SizeBytes?: number;
+  /** The files were read while tasks wrote to them. Backups of Shoal 0.4.0 do not tell. */
+  readonly Live?: boolean;
   /** An earlier volume had the same name and was removed. */
   readonly Origin: 'this volume' | 'earlier volume' | 'other cluster';
 }
@@ -45,6 +48,8 @@ export interface VolumeView {
   /** The last operation of each kind that has ended, the oldest first. */
   readonly Outcomes: readonly OutcomeView[];
   readonly LastBackup?: LastBackupView;
+  /** What reading back the data of the volume's repository has found. */
+  readonly RepositoryCheck?: CheckedRepositoryView;
   /** When the schedule asks for the next backup; in the past while that has to wait. */
   readonly NextBackupAt?: string;
   /** All folders of this name other than the data. */
@@ -111,7 +116,7 @@ interface LastBackupView {
   readonly ID: string;
   readonly At: string;
   readonly SizeBytes: number;
-  /** Why older backups could not be deleted afterwards. */
+  /** A remark, such as why older backups could not be deleted afterwards. */
   readonly Warning?: string;
 }
 

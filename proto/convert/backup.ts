@@ -1,6 +1,21 @@
 import type * as wire from '../gen/shoal.ts';
-import type { BackupFailure, ManagersBackup, VolumeBackup } from '../types/volumes/backup-state.ts';
-import { messageConverter, optional, text, uint64 } from './shape.ts';
+import type {
+  BackupFailure,
+  ManagersBackup,
+  RepositoryCheck,
+  VolumeBackup,
+} from '../types/volumes/backup-state.ts';
+import {
+  flag,
+  messageConverter,
+  optional,
+  optionalList,
+  optionalTextList,
+  since,
+  text,
+  uint32,
+  uint64,
+} from './shape.ts';
 
 export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup', {
   id: text,
@@ -22,4 +37,21 @@ export const managersBackup = messageConverter<ManagersBackup, wire.ManagersBack
     last: optional(backup),
     failure: optional(failure),
   },
+);
+
+export const repositoryChecks = since(
+  { release: '0.5.0', what: 'checks of repositories' },
+  optionalList(
+    messageConverter<RepositoryCheck, wire.RepositoryCheck>('check of a repository', {
+      repository: text,
+      cycleAtMs: uint64,
+      partsRead: uint32,
+      atMs: optional(uint64),
+      allReadAtMs: optional(uint64),
+      error: optional(text),
+      damage: optional(text),
+      rottenPacks: optional(optionalTextList),
+      isRequested: optional(flag),
+    }),
+  ),
 );

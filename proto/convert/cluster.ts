@@ -5,7 +5,7 @@ import { EXPORT } from '../types/settings/export.ts';
 import { INGRESS_SETTINGS } from '../types/settings/http-table.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
-import { managersBackup } from './backup.ts';
+import { managersBackup, repositoryChecks } from './backup.ts';
 import { driver, storedObject } from './common.ts';
 import { exportSettings } from './export.ts';
 import {
@@ -102,6 +102,7 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     backup: optional(
       since({ release: '0.4.0', what: 'backups of the managers in a repository' }, managersBackup),
     ),
+    repositoryChecks: optional(repositoryChecks),
     export: optional(since(EXPORT, exportSettings)),
   },
 );

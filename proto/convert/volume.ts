@@ -173,5 +173,6 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     epoch: uint32,
     hasBackups: flag,
     mayCreate: flag,
+    rottenPacks: list(text),
   },
 );

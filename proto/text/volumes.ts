@@ -1,6 +1,9 @@
-import type { OperationView, VolumeView } from '../api/volumes.ts';
+import type { CheckedRepositoryView } from '../api/managers.ts';
+import type { BackupView, OperationView, VolumeView } from '../api/volumes.ts';
 import { humanSize } from '../base/bytes.ts';
+import { VOLUME_SETTINGS } from '../types/settings/volume-table.ts';
 import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
+import { humanAge } from './age.ts';
 
 /* What commands and the console say about a volume. Pure. */
 
@@ -40,4 +43,39 @@ function amountText({ CopiedBytes, TotalBytes }: OperationView): string {
   if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${humanSize(CopiedBytes)}`;
   const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
   return `, ${humanSize(CopiedBytes)} of ${humanSize(TotalBytes)} (${percent}%)`;
+}
+
+const NAMED_MAX = 8;
+
+/** `names` are such as `volume shop_data`. */
+export function withoutBackupLine(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `no backup: ${names.slice(0, NAMED_MAX).join(', ')}${more} (see "shoal backup --help")`;
+}
+
+/** Says how far the data of a repository is known to be readable. */
+export function checkLines(
+  { Repository, CheckedAt, AllReadAt, Damage, Error: error }: CheckedRepositoryView,
+  nowMs: number,
+): string[] {
+  const ago = (time: string): string => `${humanAge(Date.parse(time), nowMs).toLowerCase()} ago`;
+  const all = AllReadAt
+    ? `All that it had ${ago(AllReadAt)} has been read back`
+    : 'Not all of it has been read back yet';
+  return [
+    `Repository ${Repository}: ${CheckedAt ? `last checked ${ago(CheckedAt)}` : 'not checked yet'}. ${all}.`,
+    ...(Damage === undefined ? [] : [`IT IS DAMAGED: ${Damage}`]),
+    ...(error === undefined ? [] : [`THE LAST CHECK FAILED: ${error}`]),
+  ];
+}
+
+/** Returns what a restore of this backup must say; undefined if its files show one moment. */
+export function liveWarning(
+  { Live }: BackupView,
+  volume: Pick<VolumeView, 'Settings'> | undefined,
+): string | undefined {
+  if (!Live) return undefined;
+  const { label } = VOLUME_SETTINGS.restoreCommand;
+  const remedy = volume?.Settings[label] ? `${label} will run in the task` : `load its dump, as ${label} can`;
+  return `Its files were read while tasks wrote to them. Those of a database may be unusable, even if it starts: ${remedy}.`;
 }

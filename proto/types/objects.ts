@@ -32,7 +32,7 @@ import type {
   UpdateState,
 } from './states.ts';
 import type { Verdict } from './verdict.ts';
-import type { ManagersBackup } from './volumes/backup-state.ts';
+import type { ManagersBackup, RepositoryCheck } from './volumes/backup-state.ts';
 
 /**
  * Fields of every stored object. `version` is the Raft index of the entry that last changed it; a writer names the
@@ -70,6 +70,7 @@ export interface Cluster extends Stored {
   /** Whether replaced service specs are kept as revisions. Set once every node runs a release that can read them. */
   readonly keepsRevisions?: boolean;
   readonly backup?: ManagersBackup;
+  readonly repositoryChecks?: readonly RepositoryCheck[];
   readonly export?: ExportSettings;
 }
 

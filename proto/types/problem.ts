@@ -16,6 +16,7 @@ export const PROBLEM_KINDS = [
   'move-failed',
   'backup-failed',
   'backup-overdue',
+  'backup-damaged',
   'certificate',
   'receiver-failing',
 ] as const;

@@ -213,6 +213,9 @@ administrator:
   - POST /shoal/export
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
+  - GET /shoal/repositories
+  - POST /shoal/repositories/try
+  - POST /shoal/repositories/verify
   - POST /shoal/projects
   - DELETE /shoal/projects/{name}
   - POST /shoal/projects/{name}/update

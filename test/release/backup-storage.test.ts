@@ -1,11 +1,25 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer as createHttpServer, request as httpRequest } from 'node:http';
 import { connect, createServer } from 'node:net';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mount, unmountDetach } from '#agent/core/linux/sys.ts';
+import { givenAccess } from '#manager/volumes/backups/trial.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { BackupLab } from '#test/support/engine/backup-lab.ts';
 import { freePort } from '#test/support/free-port.ts';
@@ -23,7 +37,10 @@ const hasS3 = RCLONE !== undefined && /^ +s3 /m.test(execFileSync(RCLONE, ['serv
 const KEEP_ONE = { 'shoal.backup.keep': 'last=1' };
 
 /** Starts `rclone serve` on loopback. */
-async function serve(lab: BackupLab, args: readonly string[]): Promise<{ url: string } & AsyncDisposable> {
+async function serve(
+  lab: BackupLab,
+  args: readonly string[],
+): Promise<{ url: string; port: number } & AsyncDisposable> {
   const [port, folder] = [await freePort(), join(lab.folder, 'served')];
   mkdirSync(folder);
   const argv = ['serve', ...args, '--config=', `--addr=127.0.0.1:${port}`, folder];
@@ -36,6 +53,7 @@ async function serve(lab: BackupLab, args: readonly string[]): Promise<{ url: st
   });
   return {
     url: `http://127.0.0.1:${port}`,
+    port,
     async [Symbol.asyncDispose]() {
       server.kill('SIGKILL');
       await closed;
@@ -84,6 +102,77 @@ test.serial.skipIf(!hasS3)('S3', async (t) => {
   await checkStorage(t, lab, 'AWS_SECRET_ACCESS_KEY');
 });
 
+test.serial.skipIf(RCLONE === undefined)(
+  'SFTP server: needs the right key, and must have the known one',
+  async (t) => {
+    await using lab = new BackupLab();
+    const [own, host, other] = ['own', 'host', 'other'].map((name) => join(lab.folder, name)) as [
+      string,
+      string,
+      string,
+    ];
+    for (const file of [own, host, other])
+      execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
+    await using server = await serve(lab, ['sftp', `--key=${host}`, `--authorized-keys=${own}.pub`]);
+    const use = (key: string, hostKey: string): void => {
+      const keys = `${readFileSync(key)}[127.0.0.1]:${server.port} ${readFileSync(`${hostKey}.pub`)}`;
+      const given = givenAccess({
+        repository: `sftp://ann@127.0.0.1:${server.port}/shop`,
+        password: 'horse',
+        keys,
+      });
+      lab.access = { ...lab.access, repository: given.repository, env: given.env };
+    };
+    // rclone ends a session without an exit status, which fails "restic init". whole-cluster.test.ts has OpenSSH's server.
+    await lab.repositories.prepare(
+      () => ({ ...lab.access, repository: join(lab.folder, 'served', 'shop') }),
+      timeLimit(),
+    );
+    use(own, host);
+    await lab.backUp();
+    writeFileSync(join(lab.dataPath, 'rows'), 'orders');
+    t.deepEqual([(await lab.backUp(KEEP_ONE))?.id], await lab.ids());
+    const job = lab.job();
+    await lab.restore(job);
+    t.is(readFileSync(join(job.stagingPath, 'rows'), 'utf8'), 'orders');
+    use(other, host);
+    await t.throwsAsync(lab.backUp(), { message: /denies access .*Permission denied/ });
+    use(own, other);
+    await t.throwsAsync(lab.backUp(), { message: /denies access .*Host key verification failed/ });
+  },
+);
+
+test.serial.skipIf(RCLONE === undefined)(
+  'a server that answers 503 for 40 seconds fails no backup',
+  async (t) => {
+    await using lab = new BackupLab();
+    await using server = await serve(lab, ['restic']);
+    let failsUntilMs: number | undefined;
+    await using front = createHttpServer((request, response) => {
+      const { method, url = '', headers } = request;
+      const isData = method === 'POST' && url.includes('/data/');
+      if (isData) failsUntilMs ??= performance.now() + 40_000;
+      if (isData && performance.now() < (failsUntilMs ?? 0))
+        return void request.resume().on('end', () => response.writeHead(503).end());
+      request.pipe(
+        httpRequest(`${server.url}${url}`, { method, headers }, (reply) =>
+          reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
+        ),
+      );
+    });
+    const port = await freePort();
+    await once(front.listen(port, '127.0.0.1'), 'listening');
+    lab.access = { ...lab.access, repository: `rest:http://127.0.0.1:${port}` };
+    // restic 0.14 makes ten attempts, whose random delays may add up to less.
+    const result = await lab.backUp().catch((error: Error) => error.message);
+    t.true(typeof result !== 'string' || /\(503\)/.test(result));
+    t.true(
+      typeof result !== 'string' || !(await lab.repositories.restoresHoles(timeLimit())),
+      String(result),
+    );
+  },
+);
+
 test.serial('a server that never answers, or refuses connections, is unreachable', async (t) => {
   await using lab = new BackupLab();
   const port = await freePort();
@@ -96,21 +185,31 @@ test.serial('a server that never answers, or refuses connections, is unreachable
   await t.throwsAsync(lab.backUp(), { message: /is unreachable \(.*connection refused/ });
 });
 
-test.serial('retention spares other clusters, other epochs and an earlier volume of the name', async (t) => {
-  await using lab = new BackupLab();
-  await lab.repositories.prepare(() => lab.access, timeLimit());
-  const save = async (access: object, stamp: object): Promise<string> => {
-    const volume = { name: 'data', ...STAMP, ...stamp };
-    const request = { volume, source: lab.dataPath, keep: { last: 1 }, signal: timeLimit() };
-    return (await lab.repositories.save({ ...lab.access, ...access }, request)).id;
-  };
-  const earlier = await save({}, { uid: 'uid-0' });
-  await save({}, {});
-  const moved = await save({}, { generation: 2 });
-  const others = [await save({ clusterId: 'two' }, {}), await save({ epoch: 5 }, {})];
-  t.deepEqual(await lab.ids(), [earlier, moved, ...others]);
-  t.is((await lab.restore(lab.job()))?.id, moved);
-});
+test.serial(
+  'retention spares other clusters and epochs, an earlier volume, and data that was replaced',
+  async (t) => {
+    await using lab = new BackupLab();
+    await lab.repositories.prepare(() => lab.access, timeLimit());
+    const save = async (access: object, stamp: object, isMoved = false): Promise<string> => {
+      const volume = { name: 'data', ...STAMP, ...stamp };
+      const request = {
+        of: { volume, isMoved },
+        source: lab.dataPath,
+        keep: { last: 1 },
+        signal: timeLimit(),
+      };
+      return (await lab.repositories.save({ ...lab.access, ...access }, request)).id;
+    };
+    const earlier = await save({}, { uid: 'uid-0' });
+    await save({}, {});
+    await save({}, { generation: 2 }, true);
+    const replaced = await save({}, { generation: 2 }, true);
+    const current = await save({}, { generation: 3 });
+    const others = [await save({ clusterId: 'two' }, {}), await save({ epoch: 5 }, {})];
+    t.deepEqual(await lab.ids(), [earlier, replaced, current, ...others]);
+    t.is((await lab.restore(lab.job()))?.id, current);
+  },
+);
 
 /** Starts a backup that holds its lock until `end` is called. */
 async function holdLock(lab: BackupLab): Promise<{ end: () => void; ended: Promise<unknown> }> {
@@ -119,7 +218,7 @@ async function holdLock(lab: BackupLab): Promise<{ end: () => void; ended: Promi
     yield Buffer.from('state');
     await gate.promise;
   }
-  const ended = lab.repositories.save(lab.access, { source, keep: {}, signal: timeLimit() });
+  const ended = lab.repositories.save(lab.access, { of: {}, source, keep: {}, signal: timeLimit() });
   await waitFor('restic has its lock', () => readdirSync(join(lab.access.repository, 'locks')).length > 0);
   return { end: gate.resolve, ended };
 }
@@ -163,7 +262,7 @@ test.serial('input that fails leaves no backup and no lock', async (t) => {
     yield* Array.from({ length: 4 }, () => Buffer.alloc(1_000_000));
     throw new Error('the state is damaged');
   }
-  const saving = lab.repositories.save(lab.access, { source, keep: {}, signal: timeLimit() });
+  const saving = lab.repositories.save(lab.access, { of: {}, source, keep: {}, signal: timeLimit() });
   await t.throwsAsync(saving, { message: 'the state is damaged' });
   t.deepEqual([await lab.ids(), locks()], [[], []]);
 });
@@ -187,4 +286,124 @@ test.serial('a full repository and a full node are named as such', async (t) => 
   await t.throwsAsync(lab.restore(job), { message: /w1 has no room for the backup: it needs 4 MB/ });
   lab.access = { ...lab.access, repository: job.stagingPath };
   await t.throwsAsync(lab.backUp(), { message: /is full .*Free space there/ });
+});
+
+/** Backs up a photo, and returns the file of the repository in `folder` that has its data. */
+async function packOfPhoto(lab: BackupLab, folder = lab.access.repository): Promise<string> {
+  writeFileSync(join(lab.dataPath, 'photo'), randomBytes(400_000));
+  await lab.backUp();
+  const files = globSync(join(folder, 'data/*/*'));
+  return files.find((file) => statSync(file).size > 400_000) as string;
+}
+
+async function restoresPhoto(lab: BackupLab): Promise<boolean> {
+  const job = lab.job();
+  await lab.restore(job);
+  return readFileSync(join(job.stagingPath, 'photo')).equals(readFileSync(join(lab.dataPath, 'photo')));
+}
+
+function flipBit(file: string): void {
+  const bytes = readFileSync(file);
+  bytes.writeUInt8(bytes.readUInt8(1_000) ^ 1, 1_000);
+  writeFileSync(file, bytes);
+}
+
+const ALL = { number: 1, of: 1 };
+
+for (const [fate, harm] of Object.entries({ lost: rmSync, emptied: truncateSync }))
+  test.serial(
+    `a file that the storage has ${fate} is stored again by the next backup, which warns`,
+    async (t) => {
+      await using lab = new BackupLab();
+      harm(await packOfPhoto(lab));
+      t.regex((await lab.backUp())?.warning ?? '', /had lost 1 of its files: this backup is whole/);
+      t.true(await restoresPhoto(lab));
+      t.is((await lab.ids()).length, 2);
+      t.deepEqual(await lab.repositories.verify(lab.access, ALL, timeLimit()), {});
+    },
+  );
+
+test.serial('a flipped bit is found by reading back, and healed by the next backup', async (t) => {
+  await using lab = new BackupLab();
+  flipBit(await packOfPhoto(lab));
+  t.regex((await lab.repositories.verify(lab.access, ALL, timeLimit())).damage ?? '', /1 of its files/);
+  t.regex(
+    (await lab.repositories.verify(lab.access, ALL, timeLimit())).damage ?? '',
+    /^some backups lack data/,
+  );
+  await lab.backUp();
+  t.true(await restoresPhoto(lab));
+  t.deepEqual(await lab.repositories.verify(lab.access, ALL, timeLimit()), {});
+});
+
+test.serial.skipIf(RCLONE === undefined)(
+  'a flipped bit on a server: no backup that relies on it succeeds',
+  async (t) => {
+    await using lab = new BackupLab();
+    await using server = await serve(lab, ['restic', '--cache-objects=false']);
+    lab.access = { ...lab.access, repository: `rest:${server.url}` };
+    const pack = await packOfPhoto(lab, join(lab.folder, 'served'));
+    flipBit(pack);
+    const { damage, rottenPacks = [] } = await lab.repositories.verify(lab.access, ALL, timeLimit());
+    t.truthy(damage);
+    lab.access = { ...lab.access, rottenPacks };
+    // Only restic 0.17 and later can delete the file.
+    if (rottenPacks.length > 0) {
+      await t.throwsAsync(lab.backUp(), {
+        message: new RegExp(`${basename(pack)} has wrong contents. Delete it`),
+      });
+      rmSync(pack);
+    }
+    await lab.backUp();
+    t.true(await restoresPhoto(lab));
+  },
+);
+
+test.serial('paths that the label excludes are left out, at the top or at each depth', async (t) => {
+  await using lab = new BackupLab();
+  const files = ['cache/a', 'sub/cache/b', 'sub/c.tmp', 'd.tmp', 'sub/data', 'e'];
+  for (const file of files) {
+    mkdirSync(dirname(join(lab.dataPath, file)), { recursive: true });
+    writeFileSync(join(lab.dataPath, file), file);
+  }
+  await lab.backUp({ 'shoal.backup.exclude': '/cache/, *.tmp, data' });
+  const job = lab.job();
+  await lab.restore(job);
+  t.deepEqual(
+    files.filter((file) => existsSync(join(job.stagingPath, file))),
+    ['sub/cache/b', 'e'],
+  );
+});
+
+test.serial('a link whose target is not UTF-8 returns unchanged, or the backup warns', async (t) => {
+  await using lab = new BackupLab();
+  const target = Buffer.from('men\u00fc', 'latin1');
+  symlinkSync(target, join(lab.dataPath, 'latin'));
+  symlinkSync('men\u00fc', join(lab.dataPath, 'unicode'));
+  const { warning } = (await lab.backUp()) ?? {};
+  const job = lab.job();
+  await lab.restore(job);
+  const isKept = readlinkSync(join(job.stagingPath, 'latin'), 'buffer').equals(target);
+  t.regex(warning ?? '', isKept ? /^$/ : /^the link "latin" would be restored with another target/);
+});
+
+test.serial('images go with the last backup of the managers that names them', async (t) => {
+  await using lab = new BackupLab();
+  await lab.repositories.prepare(() => lab.access, timeLimit());
+  const savePair = async (): Promise<string[]> => {
+    const common = { source: lab.dataPath, signal: timeLimit() };
+    const images = await lab.repositories.save(lab.access, {
+      ...common,
+      of: { holdsImages: true },
+      keep: {},
+    });
+    const state = await lab.repositories.save(lab.access, {
+      ...common,
+      of: { imagesId: images.id },
+      keep: { last: 2 },
+    });
+    return [images.id, state.id];
+  };
+  await savePair();
+  t.deepEqual([...(await savePair()), ...(await savePair())], await lab.ids());
 });

@@ -245,11 +245,22 @@ export class Images implements ImagesOfEngine {
    * registry gives what no node has of the image for this node's platform.
    */
   async keepCopy(reference: string, signal?: AbortSignal, auth?: RegistryAuth): Promise<void> {
+    const registry =
+      auth && this.#lazyRegistry(parseReference(reference), { progress: noProgress, signal, auth });
+    await this.keepFrom(
+      this.#peersThen(NO_REGISTRY),
+      reference,
+      signal,
+      registry && this.#peersThen(registry),
+    );
+  }
+
+  /** Like `keepCopy`, from any source. The image for this node's platform comes from `source`, if that is given. */
+  async keepFrom(all: ContentSource, reference: string, signal?: AbortSignal, source = all): Promise<void> {
     const wanted = parseReference(reference);
     if (wanted.digest === undefined) throw invalid(`cannot copy image ${reference}: expected NAME@DIGEST`);
     using lease = this.store.lease(wanted.digest);
-    const opts = { source: this.#peersThen(NO_REGISTRY), progress: noProgress, signal };
-    const source = auth ? this.#peersThen(this.#lazyRegistry(wanted, { ...opts, auth })) : opts.source;
+    const opts = { source: all, progress: noProgress, signal };
     const target = await this.#fetcher.descriptorOf(wanted.digest, { ...opts, source });
     if (!this.#isHere(reference))
       await this.#fetchAndName(wanted, { target, isRegistered: false, source }, opts);

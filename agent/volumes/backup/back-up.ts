@@ -8,7 +8,7 @@ import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import { Limiter } from '../../core/image/transfer/limiter.ts';
 import { replaceFile } from '../../core/linux/files/durable.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
-import { runBackupCommand, type TaskShell } from './command.ts';
+import { runCommand, type TaskShell } from './command.ts';
 import type { Repositories } from './repositories.ts';
 
 export interface BackupModules {
@@ -43,8 +43,13 @@ export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' 
     async upload(job) {
       const { volume, operation, onProgress, signal } = job;
       const { access, source } = await sourceOf(job, modules);
-      const keep = volumeSettingsOf({ labels: volume.settings }).backupKeep;
-      const request = { volume: { name: volume.id, ...operation.stamp }, source, keep, onProgress, signal };
+      const { backupKeep: keep, backupExcludes: excludes } = volumeSettingsOf({ labels: volume.settings });
+      const of = {
+        volume: { name: volume.id, ...operation.stamp },
+        isLive: source === job.dataPath,
+        isMoved: volume.data?.movedFrom !== undefined,
+      };
+      const request = { of, source, excludes, keep, onProgress, signal };
       return { backup: await uploads.run(() => modules.repositories.save(access, request), signal) };
     },
   };
@@ -53,9 +58,7 @@ export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' 
 /** Checks the repository, so that no task stops in vain, and runs the volume's command. */
 async function prepare({ volume, signal }: StepJob, modules: BackupModules): Promise<RepositoryAccess> {
   const access = await modules.repositories.prepare(() => modules.accessOf(volume.id, signal), signal);
-  const { backupCommand } = volumeSettingsOf({ labels: volume.settings });
-  if (backupCommand)
-    await runBackupCommand(backupCommand, { ...modules, task: modules.taskOf(volume) }, signal);
+  await runCommand('backupCommand', volume, { ...modules, task: modules.taskOf(volume) }, signal);
   return access;
 }
 

@@ -1,10 +1,14 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { refused } from '#proto/base/errors.ts';
-import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import type { TaskId } from '#proto/types/ids.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 
 /** A running container of a task. */
 export interface TaskShell {
   readonly name: string;
+  readonly taskId: TaskId | undefined;
   /** Runs a program to its end. If the signal aborts, kills it and its children. */
   run(
     argv: readonly string[],
@@ -17,20 +21,42 @@ const COMMAND_MS_MAX = 3_600_000;
 const OUTPUT_BYTES_MAX = 64 * 1024;
 /** The error is stored by the managers. A program's last words name the cause. */
 const SHOWN_CHARS_MAX = 500;
-const { label } = VOLUME_SETTINGS.backupCommand;
+const CONSEQUENCES = {
+  backupCommand: 'Nothing was backed up: correct the command',
+  restoreCommand: 'It runs again in the next task: correct the command, or remove the label',
+} as const;
 
-/** Runs the command that prepares a backup. Throws with its output if it fails or takes longer than an hour. */
-export async function runBackupCommand(
-  command: string,
+/**
+ * Runs `$1` so that a failure anywhere in a pipe fails it. Without that, "dump | gzip" succeeds with an empty dump. The dash of
+ * Debian 12 has no such option, but Debian has bash.
+ */
+const WITH_PIPEFAIL = `if (set -o pipefail) 2>/dev/null; then exec /bin/sh -o pipefail -c "$1"; fi
+if command -v bash >/dev/null; then exec bash -o pipefail -c "$1"; fi
+echo 'no shell of the image reports a failure within a pipe: write the command without one'; exit 2`;
+
+export function shellArgvOf(command: string): string[] {
+  const hasPipe = /(?<!\|)\|(?!\|)/.test(command);
+  return hasPipe ? ['/bin/sh', '-c', WITH_PIPEFAIL, 'sh', command] : ['/bin/sh', '-c', command];
+}
+
+/** Runs a command of the volume's labels, if it has one. Throws with its output if it fails or takes longer than an hour. */
+export async function runCommand(
+  setting: keyof typeof CONSEQUENCES,
+  volume: Pick<AssignedVolume, 'settings'>,
   { task, clock }: { readonly task: TaskShell | undefined; readonly clock: Pick<Clock, 'timer'> },
   signal: AbortSignal,
 ): Promise<void> {
+  const { [setting]: command, commandService } = volumeSettingsOf({ labels: volume.settings });
+  const { label } = VOLUME_SETTINGS[setting];
+  if (!command) return;
   if (task === undefined)
-    throw refused(`no task runs in which ${label} could run: start the service, or remove that label`);
+    throw refused(
+      `no task${commandService ? ` of ${commandService}` : ''} runs in which ${label} could run: start the service, name another with ${VOLUME_SETTINGS.commandService.label}, or remove that label`,
+    );
   const timeout = new AbortController();
   const cancel = clock.timer(COMMAND_MS_MAX, () => timeout.abort(new Error('the time limit has passed')));
   const { exitCode, output } = await task
-    .run(['/bin/sh', '-c', command], OUTPUT_BYTES_MAX, AbortSignal.any([signal, timeout.signal]))
+    .run(shellArgvOf(command), OUTPUT_BYTES_MAX, AbortSignal.any([signal, timeout.signal]))
     .finally(cancel);
   signal.throwIfAborted();
   if (exitCode === 0 && !timeout.signal.aborted) return;
@@ -40,7 +66,5 @@ export async function runBackupCommand(
       .replace(/\p{Cc}+/gu, ' ')
       .trim()
       .slice(-SHOWN_CHARS_MAX) || 'no output';
-  throw refused(
-    `${label} ${how} in task ${task.name} (${lastWords}). Nothing was backed up: correct the command`,
-  );
+  throw refused(`${label} ${how} in task ${task.name} (${lastWords}). ${CONSEQUENCES[setting]}`);
 }

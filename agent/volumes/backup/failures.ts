@@ -32,13 +32,16 @@ const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
   ['full', DISK_FULL],
   [
     'denied',
-    /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system/i,
+    /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system|host key verification failed/i,
   ],
   [
     'missing',
     /unable to open config file:.*(no such file or directory|does not exist)|bucket does not exist/,
   ],
-  ['unreachable', /dial tcp|connection (refused|reset)|no such host|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i],
+  [
+    'unreachable',
+    /dial tcp|connection (refused|reset|lost|closed)|no such host|could not resolve|no route to host|timed out|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i,
+  ],
 ];
 
 const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: string, remedy: string]>> = {
@@ -67,7 +70,7 @@ const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: stri
   incomplete: [
     'UNAVAILABLE',
     'did not get all files',
-    'If files vanish while they are read, set shoal.backup.mode=stop; otherwise check the disk',
+    'If files vanish while they are read, leave them out with shoal.backup.exclude, or set shoal.backup.mode=pause; otherwise check the disk',
   ],
   other: ['INTERNAL', 'cannot be used', 'Run "restic check" on it'],
 };
@@ -102,16 +105,14 @@ export function detailOf(stderr: string): string {
   return messages.join('; ').slice(0, DETAIL_CHARS_MAX);
 }
 
-/** Whether a line of the error output shows that further attempts are in vain, or have taken too long. */
-export function isHopeless(line: string, retryDelayMsMax: number): boolean {
-  const isFinal = [DISK_FULL, REFUSED, LOCK_VANISHED].some((pattern) => pattern.test(line));
-  return isFinal || (retryDelayMsIn(line) ?? 0) > retryDelayMsMax;
+/** Whether a line of the error output shows that further attempts are in vain. */
+export function isHopeless(line: string): boolean {
+  return [DISK_FULL, REFUSED, LOCK_VANISHED].some((pattern) => pattern.test(line));
 }
 
-/** Returns the delay that a line announces before restic repeats a request. It grows with each failure of that request. */
-function retryDelayMsIn(line: string): number | undefined {
-  const [, minutes = '0', seconds] = /returned error, retrying after (?:(\d+)m)?([\d.]+)s:/.exec(line) ?? [];
-  return seconds === undefined ? undefined : (Number(minutes) * 60 + Number(seconds)) * 1_000;
+/** Returns the request that restic is going to repeat, if a line of its error output says so. */
+export function retriedRequestIn(line: string): string | undefined {
+  return /(\w+\(.*?\)) returned error, retrying after/.exec(line)?.[1];
 }
 
 function messagesIn(stderr: string): string[] {

@@ -1,5 +1,6 @@
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { Random } from '#proto/base/random.ts';
 import { hasFailed } from './failures.ts';
 import { BRIEF, type Credentials, type Restic } from './restic.ts';
@@ -7,7 +8,7 @@ import { BRIEF, type Credentials, type Restic } from './restic.ts';
 /* Backups share a repository, but deleting needs it alone. restic 0.14 fails at once if it cannot get its lock. */
 
 export interface LockModules {
-  readonly restic: Pick<Restic, 'call'>;
+  readonly restic: Pick<Restic, 'call' | 'isAtLeast'>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -16,6 +17,9 @@ export interface LockWait {
   readonly waitMsMax: number;
   readonly signal: AbortSignal;
 }
+
+/** Longer than the 30 minutes after which the lock of a lost node is stale. */
+export const LOCK_WAIT_MS_MAX = 45 * MINUTE_MS;
 
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 

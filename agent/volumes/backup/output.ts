@@ -15,6 +15,32 @@ export function parseSnapshots(text: string): StoredBackup[] {
   return snapshots.flatMap(backupOf).sort((a, b) => a.atMs - b.atMs);
 }
 
+/** Returns all backups in the output of `restic forget` for one group, and those that it would delete; the oldest first. */
+export function parseForgetting(text: string): Record<'series' | 'expired', StoredBackup[]> {
+  const groups = maybeParseJson(text.split('\n').find((line) => line.startsWith('[')) ?? '[]');
+  if (!Array.isArray(groups)) throw unexpected('forget');
+  const backupsIn = (...names: string[]): StoredBackup[] =>
+    groups
+      .flatMap((group: unknown) => names.flatMap((name) => (isJsonObject(group) ? group[name] : [])))
+      .flatMap(backupOf)
+      .sort((a, b) => a.atMs - b.atMs);
+  return { series: backupsIn('keep', 'remove'), expired: backupsIn('remove') };
+}
+
+/** A fault that `restic check` reports. `lost`: the index names a file that is missing or cut short, or cannot be read itself. */
+export type Fault =
+  | { readonly kind: 'lost' | 'incomplete' }
+  | { readonly kind: 'rotten'; readonly pack: string };
+
+export function parseFault(line: string): Fault | undefined {
+  if (/^pack \w+: (does not exist|unexpected file size)|error loading index/.test(line))
+    return { kind: 'lost' };
+  const [, pack] =
+    /^(?:Pack ID does not match, want|pack) (\w{64})(?:, got| contains \d+ errors)/.exec(line) ?? [];
+  if (pack !== undefined) return { kind: 'rotten', pack };
+  return /not found in (the )?(index|repository)/.test(line) ? { kind: 'incomplete' } : undefined;
+}
+
 function backupOf(snapshot: unknown): StoredBackup[] {
   if (!isJsonObject(snapshot)) return [];
   const { id, time, tags, summary } = snapshot;

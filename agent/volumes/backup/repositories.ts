@@ -1,15 +1,18 @@
 import { retry } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf, ShoalError } from '#proto/base/errors.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { Retention } from '#proto/types/settings/backup-types.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import type { RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, type StoredBackup, tagsOf } from '#proto/types/volumes/backups.ts';
 import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
 import type { StepJob } from '../step-runner.ts';
+import { countLostFiles, type DataPart, refuseRotten, repairIndex, verify } from './damage.ts';
 import { hasFailed, ResticError } from './failures.ts';
-import { type LockModules, whenUnlocked } from './locks.ts';
+import { linkWarning } from './links.ts';
+import { LOCK_WAIT_MS_MAX, type LockModules, whenUnlocked } from './locks.ts';
 import { parseBackupLine, parseSize, parseSnapshots, unexpected } from './output.ts';
 import { checkMayBeNew, prepareRepository } from './prepare.ts';
 import {
@@ -30,10 +33,11 @@ export interface RepositoriesModules extends ResticModules {
 }
 
 export interface SaveRequest {
-  /** The volume that is saved; absent for the managers' state. */
-  readonly volume?: BackupSubject['volume'];
+  readonly of: Omit<BackupSubject, 'clusterId' | 'epoch'>;
   /** A folder, or a function that returns the contents of one file for each attempt. */
   readonly source: string | (() => AsyncIterable<Uint8Array>);
+  /** See PATH_PATTERNS. */
+  readonly excludes?: readonly string[] | undefined;
   readonly keep: Retention;
   readonly onProgress?: StepJob['onProgress'];
   readonly signal: AbortSignal;
@@ -52,9 +56,8 @@ export interface RestoreRequest {
 const FOLDER_PATH = '/data';
 const FILE_NAME = 'managers.backup';
 const RESTORE_PATH = '/restore';
-/** Longer than the 30 minutes after which the lock of a lost node is stale. */
-const LOCK_WAIT_MS_MAX = 45 * 60_000;
 const ATTEMPTS_MAX = 3;
+const RESTORES_HOLES_SINCE = 15;
 
 /** What a node does with repositories of restic. */
 export class Repositories implements AsyncDisposable {
@@ -89,16 +92,50 @@ export class Repositories implements AsyncDisposable {
     }
   }
 
-  /** Writes a backup to a prepared repository, then deletes the backups that `keep` does not cover. */
+  /** Throws unless this node can write to a repository that exists. */
+  async tryOut(access: RepositoryAccess, signal: AbortSignal): Promise<void> {
+    await this.prepare(() => ({ ...access, hasBackups: true }), signal);
+  }
+
+  /** Writes a backup to a prepared repository, checks that all its data is there, and deletes those that `keep` does not cover. */
   async save(access: RepositoryAccess, request: SaveRequest): Promise<VolumeBackup> {
-    const { volume, keep, signal } = request;
-    const subject = { clusterId: access.clusterId, epoch: access.epoch, ...(volume && { volume }) };
-    const backup = await repeatWhile(
-      (error) => hasFailed(error, 'incomplete'),
-      () => this.#whenUnlocked(access, () => this.#saveOnce(access, subject, request), signal),
-    );
-    const warning = await this.#retentions.apply(access, { subject, keep }, signal);
-    return { ...backup, repository: access.repository, ...(warning !== undefined && { warning }) };
+    const { of, source, keep, signal } = request;
+    const subject = { clusterId: access.clusterId, epoch: access.epoch, ...of };
+    const { warning: ofDamage, ...backup } = await this.#saveWhole(access, subject, request);
+    await refuseRotten(access, this.#modules, signal);
+    const warning = [
+      ofDamage,
+      of.volume && typeof source === 'string' && (await linkWarning(source, this.#modules.restic, signal)),
+      await this.#retentions.apply(access, { subject, keep }, signal),
+    ]
+      .filter(Boolean)
+      .join('; ');
+    return { ...backup, repository: access.repository, ...(warning && { warning }) };
+  }
+
+  /** See `verify` in damage.ts. */
+  verify(access: RepositoryAccess, part: DataPart, signal: AbortSignal): Promise<RepositoryFindings> {
+    return verify(access, part, this.#modules, signal);
+  }
+
+  async #saveWhole(access: Credentials, subject: BackupSubject, request: SaveRequest): Promise<VolumeBackup> {
+    const { signal } = request;
+    for (let lostBefore = 0; ; ) {
+      const backup = await repeatWhile(
+        (error) => hasFailed(error, 'incomplete'),
+        () => this.#whenUnlocked(access, () => this.#saveOnce(access, subject, request), signal),
+      );
+      const lost = await countLostFiles(access, this.#modules, signal);
+      const warning = `the repository had lost ${lostBefore} of its files: this backup is whole, but older ones may lack data`;
+      if (lost === 0) return { ...backup, ...(lostBefore > 0 && { warning }) };
+      await this.#discard(access, backup.id, signal);
+      if (lostBefore > 0)
+        throw refused(
+          `repository ${access.repository} loses files, also after a repair: check its storage, and rules that delete files there`,
+        );
+      await repairIndex(access, this.#modules, signal);
+      lostBefore = lost;
+    }
   }
 
   async #saveOnce(access: Credentials, subject: BackupSubject, request: SaveRequest): Promise<VolumeBackup> {
@@ -130,7 +167,7 @@ export class Repositories implements AsyncDisposable {
       (error: unknown) => {
         throw new ShoalError(
           'UNAVAILABLE',
-          `backup ${id} lacks files that could not be read: delete it with "restic forget ${id}". Shoal could not: ${messageOf(error)}`,
+          `backup ${id} is incomplete: delete it with "restic forget ${id}". Shoal could not: ${messageOf(error)}`,
         );
       },
     );
@@ -143,7 +180,7 @@ export class Repositories implements AsyncDisposable {
   }
 
   restoresHoles(signal: AbortSignal): Promise<boolean> {
-    return this.#modules.restic.restoresHoles(signal);
+    return this.#modules.restic.isAtLeast(RESTORES_HOLES_SINCE, signal);
   }
 
   /** Restores the backup of a folder. */
@@ -175,12 +212,15 @@ export class Repositories implements AsyncDisposable {
   }
 }
 
-function backupCallOf(subject: BackupSubject, { source, signal }: SaveRequest): Call {
+function backupCallOf(subject: BackupSubject, { source, excludes = [], signal }: SaveRequest): Call {
   const args = [
     // Without --force, restic skips files with unchanged times, and a write through mmap need not change them.
     ...['backup', '--json', '--force'],
     `--host=${subject.volume?.name ?? 'managers'}`,
     `--tag=${tagsOf(subject).join(',')}`,
+    ...excludes.map(
+      (pattern) => `--exclude=${FOLDER_PATH}${pattern.startsWith('/') ? '' : '/**/'}${pattern}`,
+    ),
   ];
   const call = { patience: PATIENT, signal };
   return typeof source === 'string'

@@ -1,8 +1,11 @@
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '#proto/base/clock.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { SSH_FILES } from '#proto/types/volumes/repository.ts';
 import {
   type ConfinedMount,
   type ConfinedSpec,
@@ -38,17 +41,28 @@ export interface Call extends RunOpts {
   readonly mounts?: readonly ConfinedMount[];
   /** Takes no lock and changes nothing, so it works beside a prune and after a node has left a lock behind. */
   readonly isReadOnly?: boolean;
+  /** Reads everything from the repository itself. */
+  readonly avoidsCache?: boolean;
 }
 
 /** For calls that show whether a repository answers, while a user waits. */
-export const BRIEF: Patience = { silenceMsMax: 25_000, retryDelayMsMax: 3_000 };
-/** For transfers. One request may fail for about a minute. */
-export const PATIENT: Patience = { silenceMsMax: 5 * 60_000, retryDelayMsMax: 20_000 };
+export const BRIEF: Patience = { silenceMsMax: 25_000, failingMsMax: 5_000 };
+/** For transfers. restic 0.14 itself repeats a request for only about a minute. */
+export const PATIENT: Patience = { silenceMsMax: 5 * MINUTE_MS, failingMsMax: 5 * MINUTE_MS };
 
 /** `restic backup` has written a snapshot that lacks files. */
 const INCOMPLETE = 3;
 const REPOSITORY_PATH = '/repository';
 const CACHE_PATH = '/cache';
+/** The limits let an ssh end whose restic was killed while the server does not answer. */
+const SSH_CONFIG = `BatchMode yes
+StrictHostKeyChecking yes
+UpdateHostKeys no
+IdentityFile /etc/ssh/key
+ConnectTimeout 20
+ServerAliveInterval 60
+ServerAliveCountMax 5
+`;
 
 export function isFolder({ repository }: Pick<Credentials, 'repository'>): boolean {
   return repository.startsWith('/');
@@ -71,15 +85,15 @@ export class Restic {
     // restic 0.14 goes on after a file that it cannot restore.
     if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for'))
       return result.output;
-    throw this.#failureOf(result, access, call.patience);
+    throw this.#failureOf(result, access, call);
   }
 
-  /** Returns whether restic can restore holes in files, as it does from version 0.15 on. */
-  async restoresHoles(signal: AbortSignal): Promise<boolean> {
+  /** Returns whether restic has version 0.`wanted` or a later one. */
+  async isAtLeast(wanted: number, signal: AbortSignal): Promise<boolean> {
     const spec = { program: this.#program(), args: ['version'], mounts: [], isSingleProcess: true };
     const { output } = await ResticRun.toEnd(spec, { patience: BRIEF, signal }, this.#modules.clock);
     const [, major, minor] = /^restic (\d+)\.(\d+)/.exec(Buffer.concat(output).toString()) ?? [];
-    return Number(major) > 0 || Number(minor) >= 15;
+    return Number(major) > 0 || Number(minor) >= wanted;
   }
 
   #program(): string {
@@ -90,12 +104,15 @@ export class Restic {
     );
   }
 
-  async #specOf(access: Credentials, { args, mounts = [], isReadOnly = false }: Call): Promise<ConfinedSpec> {
+  async #specOf(
+    access: Credentials,
+    { args, mounts = [], isReadOnly = false, avoidsCache }: Call,
+  ): Promise<ConfinedSpec> {
     const { lockHost, cacheDir, proxies } = this.#opts;
     const program = this.#program();
     const folder = { source: access.repository, target: REPOSITORY_PATH, isWritable: !isReadOnly };
     // A repository in a folder is read as fast as a cache.
-    const cache = isFolder(access) ? undefined : cacheDir;
+    const cache = isFolder(access) || avoidsCache ? undefined : cacheDir;
     if (cache !== undefined) await mkdir(cache, { recursive: true, mode: 0o700 });
     return {
       program,
@@ -110,16 +127,30 @@ export class Restic {
         ...(cache === undefined ? [] : [{ source: cache, target: CACHE_PATH, isWritable: true }]),
         ...mounts,
       ],
+      ...(access.repository.startsWith('sftp:') && { files: this.#sshFiles(access) }),
       hasNetwork: !isFolder(access),
       hostname: lockHost,
       isSingleProcess: true,
     };
   }
 
+  #sshFiles({ env }: Credentials): Record<string, string> {
+    if (findProgram('ssh') === undefined)
+      throw refused(
+        `ssh is not installed on ${this.#opts.hostname}: install it there, for example with "apt-get install openssh-client"`,
+      );
+    return {
+      '/etc/passwd': 'root:x:0:0::/tmp:/bin/sh\n',
+      '/etc/ssh/ssh_config': SSH_CONFIG,
+      '/etc/ssh/key': env[SSH_FILES.key] ?? '',
+      '/etc/ssh/ssh_known_hosts': env[SSH_FILES.knownHosts] ?? '',
+    };
+  }
+
   #failureOf(
     { code, stderr, gaveUp }: RunResult,
     { repository }: Credentials,
-    patience: Patience,
+    { args, patience }: Call,
   ): ShoalError {
     const { hostname } = this.#opts;
     const where = `${repository} on ${hostname}`;
@@ -131,7 +162,7 @@ export class Restic {
       return stderr.includes('ENOENT') && stderr.includes(repository)
         ? new ResticError('missing', name, 'no such folder')
         : new ShoalError('INTERNAL', `cannot start restic on ${hostname}: ${stderr}`);
-    const kind = code === INCOMPLETE ? 'incomplete' : failureKindOf(stderr);
+    const kind = code === INCOMPLETE && args[0] === 'backup' ? 'incomplete' : failureKindOf(stderr);
     return new ResticError(kind, name, detail || `restic has ended with code ${code}`);
   }
 }
@@ -143,7 +174,7 @@ function environmentOf(access: Credentials, proxies: ProxyOpts | undefined): Rec
   const userInfo =
     user === undefined ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(restPassword)}@`;
   return {
-    ...keys,
+    ...(access.repository.startsWith('s3:') && keys),
     ...(proxies && { HTTP_PROXY: proxies.http, HTTPS_PROXY: proxies.https, NO_PROXY: proxies.no }),
     RESTIC_REPOSITORY: isFolder(access)
       ? REPOSITORY_PATH

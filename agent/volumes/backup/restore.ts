@@ -1,10 +1,17 @@
-import { readdir, rm, statfs } from 'node:fs/promises';
-import { join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { readdir, rm, statfs, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { TaskId } from '#proto/types/ids.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { chooseVolumeBackup } from '#proto/types/volumes/backups.ts';
+import { removeFile } from '../../core/linux/files/durable.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
+import type { VolumeDisk } from '../disk.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import type { BackupModules } from './back-up.ts';
+import { runCommand } from './command.ts';
 import { hasFailed } from './failures.ts';
 import { type Repositories, repeatAfterPrune } from './repositories.ts';
 
@@ -42,8 +49,27 @@ export function restoreRunner({ repositories, accessOf, hostname }: RestoreModul
       await empty(job);
       throw await noRoom(folder, totalBytes, hostname);
     });
+    if (volumeSettingsOf({ labels: volume.settings }).restoreCommand) await writeFile(markBeside(folder), '');
     await syncFileSystem(folder);
     return { backup: { id, atMs, sizeBytes: totalBytes, repository: access.repository } };
+  };
+}
+
+/** The mark stays beside the restored files, through the commit, until the volume's restore command has succeeded. */
+function markBeside(dataPath: string): string {
+  return join(dirname(dataPath), 'restore-command-due');
+}
+
+/** Returns the function that runs a volume's restore command in a task that has just started, if that is due there. */
+export function restoreCompleter(
+  modules: Pick<BackupModules, 'taskOf' | 'clock'> & { readonly disk: Pick<VolumeDisk, 'dataPath'> },
+): (volume: AssignedVolume, taskId: TaskId, signal: AbortSignal) => Promise<void> {
+  return async (volume, taskId, signal) => {
+    const mark = markBeside(modules.disk.dataPath(volume.id));
+    const task = existsSync(mark) ? modules.taskOf(volume) : undefined;
+    if (task?.taskId !== taskId) return;
+    await runCommand('restoreCommand', volume, { ...modules, task }, signal);
+    await removeFile(mark);
   };
 }
 

@@ -1,29 +1,24 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Retention } from '#proto/types/settings/backup-types.ts';
-import { type BackupSubject, seriesTagsOf } from '#proto/types/volumes/backups.ts';
+import {
+  type BackupSubject,
+  deletableOf,
+  type StoredBackup,
+  seriesTagsOf,
+} from '#proto/types/volumes/backups.ts';
 import { hasFailed } from './failures.ts';
 import { type LockModules, type LockWait, whenUnlocked } from './locks.ts';
+import { parseForgetting, parseSnapshots } from './output.ts';
 import { type Credentials, PATIENT } from './restic.ts';
 
 const POSTPONED_MS_MAX = 12 * 3_600_000;
 /** Other backups wait during a prune. What exceeds this is left for the next one. */
 const REPACK_MAX = '1G';
 
-/** Returns the arguments that delete the old backups of one series; undefined if all are kept. */
-function forgetArgsOf(subject: BackupSubject, keep: Retention): string[] | undefined {
-  const counts = Object.entries(keep).map(([period, count]) => `--keep-${period}=${count}`);
-  if (counts.length === 0) return undefined;
-  const series = [`--tag=${seriesTagsOf(subject).join(',')}`, '--group-by='];
-  return [
-    'forget',
-    '--quiet',
-    ...series,
-    ...counts,
-    '--prune',
-    `--max-repack-size=${REPACK_MAX}`,
-    '--cleanup-cache',
-  ];
+interface Rule {
+  readonly subject: BackupSubject;
+  readonly keep: Retention;
 }
 
 interface Postponed {
@@ -45,34 +40,68 @@ export class Retentions implements AsyncDisposable {
   }
 
   /** Returns a warning if the backups cannot be deleted. */
-  async apply(
-    access: Credentials,
-    { subject, keep }: { readonly subject: BackupSubject; readonly keep: Retention },
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const key = `${access.repository} ${seriesTagsOf(subject).join()}`;
+  async apply(access: Credentials, rule: Rule, signal: AbortSignal): Promise<string | undefined> {
+    const key = `${access.repository} ${seriesTagsOf(rule.subject).join()}`;
     await this.#withdraw(key);
-    const args = forgetArgsOf(subject, keep);
-    if (args === undefined) return undefined;
+    if (Object.keys(rule.keep).length === 0) return undefined;
     try {
-      await this.#forget(access, args, { waitMsMax: 0, signal });
+      await this.#forget(access, rule, { waitMsMax: 0, signal });
       return undefined;
     } catch (error) {
       signal.throwIfAborted();
       if (!hasFailed(error, 'locked')) return `older backups were not deleted: ${messageOf(error)}`;
-      this.#postpone(key, access, args);
+      this.#postpone(key, access, rule);
       return undefined;
     }
   }
 
-  async #forget(access: Credentials, args: readonly string[], wait: LockWait): Promise<void> {
-    const call = { args, patience: PATIENT, signal: wait.signal };
-    await whenUnlocked(access, () => this.#modules.restic.call(access, call), wait, this.#modules);
+  async #forget(access: Credentials, rule: Rule, wait: LockWait): Promise<void> {
+    const { signal } = wait;
+    const forget = async (): Promise<void> => {
+      const ids = (await this.#deletable(access, rule, signal)).map(({ id }) => id);
+      const args = [
+        'forget',
+        '--quiet',
+        ...ids,
+        '--prune',
+        `--max-repack-size=${REPACK_MAX}`,
+        '--cleanup-cache',
+      ];
+      if (ids.length > 0) await this.#modules.restic.call(access, { args, patience: PATIENT, signal });
+    };
+    await whenUnlocked(access, forget, wait, this.#modules);
   }
 
-  #postpone(key: string, access: Credentials, args: readonly string[]): void {
+  /** Images go with the last backup of the managers that names them. The newest may belong to one that is being written. */
+  async #deletable(
+    access: Credentials,
+    { subject, keep }: Rule,
+    signal: AbortSignal,
+  ): Promise<StoredBackup[]> {
+    const read = async (of: BackupSubject, ...args: string[]): Promise<string> => {
+      const call = {
+        args: [...args, '--json', `--tag=${seriesTagsOf(of).join(',')}`],
+        patience: PATIENT,
+        signal,
+      };
+      return Buffer.concat(await this.#modules.restic.call(access, { ...call, isReadOnly: true })).toString();
+    };
+    const counts = Object.entries(keep).map(([period, count]) => `--keep-${period}=${count}`);
+    const { series, expired } = parseForgetting(
+      await read(subject, 'forget', '--dry-run', '--group-by=', ...counts),
+    );
+    const deletable = deletableOf(series, expired);
+    if (!deletable.some(({ imagesId }) => imagesId)) return deletable;
+    const needed = series
+      .filter(({ id }) => !deletable.some((each) => each.id === id))
+      .map(({ imagesId }) => imagesId);
+    const images = parseSnapshots(await read({ ...subject, holdsImages: true }, 'snapshots'));
+    return [...deletable, ...images.slice(0, -1).filter(({ id }) => !needed.includes(id))];
+  }
+
+  #postpone(key: string, access: Credentials, rule: Rule): void {
     const ending = new AbortController();
-    const ended = this.#forget(access, args, { waitMsMax: POSTPONED_MS_MAX, signal: ending.signal })
+    const ended = this.#forget(access, rule, { waitMsMax: POSTPONED_MS_MAX, signal: ending.signal })
       .catch((err: unknown) => {
         if (!ending.signal.aborted) this.#modules.log.warn('cannot delete old backups', { series: key, err });
       })

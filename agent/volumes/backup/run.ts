@@ -10,14 +10,14 @@ import {
 } from '../../core/linux/processes/confined/confined-process.ts';
 import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
 import { cpuMsOf, ioBytesOf, signalPid } from '../../core/linux/processes/process.ts';
-import { isHopeless } from './failures.ts';
+import { isHopeless, retriedRequestIn } from './failures.ts';
 
 /** When a run is given up. By itself, restic waits for a silent server for ever, and retries for up to 15 minutes. */
 export interface Patience {
   /** Longest time without reading, writing or computing. */
   readonly silenceMsMax: number;
-  /** Longest pause between two attempts of one request. */
-  readonly retryDelayMsMax: number;
+  /** Longest time in which all attempts of one request fail. */
+  readonly failingMsMax: number;
 }
 
 export interface RunOpts {
@@ -27,6 +27,8 @@ export interface RunOpts {
   readonly input?: AsyncIterable<Uint8Array>;
   /** Receives the lines of the output, which is then not kept. Returns whether a line shows progress. */
   readonly onLine?: (line: string) => boolean;
+  /** Receives the lines of the error output, of which the result has only the last. */
+  readonly onErrorLine?: (line: string) => void;
   /** Called every second with the bytes that restic has written. */
   readonly onWritten?: (bytes: number) => void;
 }
@@ -57,6 +59,8 @@ export class ResticRun {
   readonly #abandoned = Promise.withResolvers<ConfinedEnd>();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
+  /** When each request that restic repeats has first failed. */
+  readonly #failingSinceMs = new Map<string, number>();
   /** When restic last made progress, and its I/O and processor time until then. */
   #active: { readonly atMs: number; readonly bytes: number; readonly cpuMs: number };
   #stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown } | undefined;
@@ -108,7 +112,7 @@ export class ResticRun {
 
   #readOutput(): void {
     const { stdout, stderr } = this.#process;
-    const { onLine, patience } = this.#opts;
+    const { onLine, onErrorLine } = this.#opts;
     stdout.on('data', (chunk: Buffer) => {
       this.#outputBytes += chunk.length;
       if (onLine) return;
@@ -120,8 +124,18 @@ export class ResticRun {
         if (onLine(line)) this.#active = { ...this.#active, atMs: this.#clock.monotonicMs() };
       });
     eachLine(stderr, (line) => {
-      if (isHopeless(line, patience.retryDelayMsMax)) this.#interrupt({ gaveUp: 'errors' });
+      onErrorLine?.(line);
+      if (isHopeless(line) || this.#failsTooLong(retriedRequestIn(line)))
+        this.#interrupt({ gaveUp: 'errors' });
     });
+  }
+
+  #failsTooLong(request: string | undefined): boolean {
+    if (request === undefined) return false;
+    const nowMs = this.#clock.monotonicMs();
+    const sinceMs = this.#failingSinceMs.get(request) ?? nowMs;
+    this.#failingSinceMs.set(request, sinceMs);
+    return nowMs - sinceMs > this.#opts.patience.failingMsMax;
   }
 
   #watch(): void {

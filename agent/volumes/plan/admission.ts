@@ -37,7 +37,7 @@ export function objectionTo(facts: VolumeFacts, dataPath: string): Objection | u
 export function lostData(name: string, data: VolumeData, local: LocalVolume, dataPath: string): string {
   const mountPoint = local.folder?.mountPoint;
   if (mountPoint !== undefined && data.state === 'new') return mountedOver(name, mountPoint);
-  const waysOut = `put the files back or mount their disk, restore a backup with "shoal volume restore ${name}", or start empty with "shoal volume reset ${name}"`;
+  const waysOut = `put the files back or mount their disk. "shoal volume inspect ${name}" names the other ways out`;
   return `volume ${name}: ${mismatch(data, local, dataPath)}: ${waysOut}`;
 }
 

@@ -4,6 +4,7 @@ import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
+import { humanAge } from '#proto/text/age.ts';
 import { receiverScopeText } from '#proto/text/alerts.ts';
 import { RECEIVER_FORMATS } from '#proto/types/alert.ts';
 import type { ProblemKind, ProblemLevel } from '#proto/types/problem.ts';
@@ -12,7 +13,7 @@ import { inputLines } from '../access/secret-input.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import type { ListForm } from '../list.ts';
 import { type ListOpts, listCommand, printList } from '../list.ts';
-import { humanAge, minuteOf, printJson } from '../output.ts';
+import { minuteOf, printJson } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
 
 interface AddOpts {

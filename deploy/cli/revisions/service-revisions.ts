@@ -3,6 +3,7 @@ import { callApi } from '#proto/api/client.ts';
 import type { RevisionView } from '#proto/api/services.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
+import { humanAge } from '#proto/text/age.ts';
 import type { Hider } from '#proto/text/credentials.ts';
 import { credentialHider } from '#proto/text/credentials.ts';
 import type { SpecDifference } from '#proto/text/spec-difference.ts';
@@ -11,7 +12,6 @@ import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { parseWhole } from '../option-values.ts';
-import { humanAge } from '../output.ts';
 import { followProgress } from '../progress/service.ts';
 import { harmless } from '../stack/terminal.ts';
 

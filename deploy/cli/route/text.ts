@@ -1,6 +1,6 @@
 import type { CertificateView, RouteHostView, RouteTaskView, RouteView } from '#proto/api/ingress.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { humanAge } from '../output.ts';
+import { humanAge } from '#proto/text/age.ts';
 
 export const HEADINGS = ['ADDRESS', 'ROUTE', 'STATE', 'TASKS', 'NODES', 'CERTIFICATE', 'EXPIRES'];
 

@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { DeploymentStatusView, DeploymentView, StackView } from '#proto/api/stacks.ts';
+import { humanAge } from '#proto/text/age.ts';
 import { clientFor, errorText } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { type ListOpts, printList } from '../list.ts';
-import { humanAge, printJson, printTable } from '../output.ts';
+import { printJson, printTable } from '../output.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
 import { isRefusal } from './retry.ts';

@@ -1,8 +1,10 @@
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { NodeStatusView, ProblemView, ServiceStatusView, StatusView } from '#proto/api/observing.ts';
+import { humanAge } from '#proto/text/age.ts';
+import { withoutBackupLine } from '#proto/text/volumes.ts';
 import { clientFor, errorText } from '../context.ts';
-import { humanAge, printJson } from '../output.ts';
+import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
 
 /** The exit statuses of the Monitoring Plugins, which Nagios, Icinga and others expect. */
@@ -44,7 +46,7 @@ const SHOWN = { problems: 8, effects: 4, stacks: 12 };
 
 /** Returns the text of `shoal status`. Its first line is the one that monitors show. */
 export function statusLines(status: StatusView, nowMs: number, isAll: boolean): string[] {
-  const { Problems, Deployments, Nodes, Services } = status;
+  const { Problems, Deployments, Nodes, Services, WithoutBackup } = status;
   const cut = (blocks: readonly string[][], what: keyof typeof SHOWN, indent = ''): string[] => {
     const rest = isAll ? 0 : Math.max(0, blocks.length - SHOWN[what]);
     const more = rest > 0 ? [`${indent}and ${rest} more ${what}: shoal status --all`] : [];
@@ -75,6 +77,7 @@ export function statusLines(status: StatusView, nowMs: number, isAll: boolean): 
       'stacks',
       '  ',
     ),
+    ...(WithoutBackup ? [`Data:     ${withoutBackupLine(WithoutBackup)}`] : []),
   ];
 }
 

@@ -4,7 +4,7 @@ import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Finding } from '../findings/finding.ts';

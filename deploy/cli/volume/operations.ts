@@ -34,7 +34,7 @@ export async function backUp(client: Client, name: string, { detach }: DetachOpt
   });
 }
 
-function backupText({ Name, LastBackup }: VolumeView): string {
+export function backupText({ Name, LastBackup }: VolumeView): string {
   if (LastBackup === undefined)
     throw new ShoalError('CONFLICT', `volume ${Name} was replaced during its backup`);
   const { ID, SizeBytes, Warning } = LastBackup;

@@ -1,14 +1,20 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { callApi } from '#proto/api/client.ts';
 import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import { isLost } from '#proto/text/volumes.ts';
+import { isLost, liveWarning } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
+import { ProgressDisplay } from '../progress/display.ts';
 import { unlessNotFound } from '../stack/retry.ts';
-import { followOperation } from './follow.ts';
+import { followOperation, POLL_MS } from './follow.ts';
 import { followToEnd } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes, requestOperation } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { ageOf, dataText } from './text.ts';
+
+const KNOWN_POLLS_MAX = (5 * MINUTE_MS) / POLL_MS;
 
 export interface RestoreOpts {
   readonly backup?: string;
@@ -33,6 +39,7 @@ export async function restore(client: Client, name: string, opts: RestoreOpts): 
  * can put volumes that share a task on one node. Such a task starts only after the last of them.
  */
 export async function restoreLost(client: Client, { node, yes }: RestoreOpts): Promise<void> {
+  await untilNodesAreKnown(client);
   const lost = (await readVolumes(client)).filter(isLost).map(({ Name }) => Name);
   if (lost.length === 0) return console.log('No volume is lost.');
   const chosen = await mapSuccesses(lost, async (name) => ({
@@ -58,8 +65,25 @@ export async function restoreLost(client: Client, { node, yes }: RestoreOpts): P
     );
 }
 
+/** After a restore of the managers, the old nodes count as down only when they have missed their heartbeats. */
+async function untilNodesAreKnown(client: Client): Promise<void> {
+  using display = new ProgressDisplay();
+  for (let polls = 0; polls < KNOWN_POLLS_MAX; polls++, await sleep(POLL_MS)) {
+    const [nodes, volumes] = await Promise.all([callApi(client, 'GET /nodes'), readVolumes(client)]);
+    const unknown = nodes.filter(
+      ({ ID, Status }) =>
+        !['ready', 'down'].includes(Status.State) && volumes.some(({ NodeID }) => NodeID === ID),
+    );
+    if (unknown.length === 0) return;
+    display.show([
+      `waiting until ${unknown.map(({ Description }) => Description.Hostname).join(', ')} is ready or down`,
+    ]);
+  }
+  throw refused('some nodes with volumes are neither ready nor down: see "shoal node ls", and try again');
+}
+
 /** Returns the results of the items for which `work` succeeds. A failure is printed, and sets the exit code. */
-async function mapSuccesses<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+export async function mapSuccesses<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   for (const item of items) {
     try {
@@ -74,7 +98,8 @@ async function mapSuccesses<T, R>(items: readonly T[], work: (item: T) => Promis
 
 /** Prints how old the chosen backup is, and returns its id. */
 async function announceBackup(client: Client, name: string, wantedId?: string): Promise<string> {
-  const { ID, At, Origin } = chooseBackup(name, await readBackups(client, name), wantedId);
+  const backup = chooseBackup(name, await readBackups(client, name), wantedId);
+  const { ID, At, Origin } = backup;
   const origin = {
     'this volume': '',
     'earlier volume': ' It is of an earlier volume with this name.',
@@ -83,7 +108,18 @@ async function announceBackup(client: Client, name: string, wantedId?: string): 
   console.log(
     `Backup ${ID} of volume ${name} is ${ageOf(At, Date.now())} old (${At.replace(/\.\d+/, '')}).${origin}`,
   );
+  const volume = await unlessNotFound(readVolume(client, name));
+  for (const line of [liveWarning(backup, volume) ?? [], volume ? newerCopyLines(volume, At) : []].flat())
+    console.error(`WARNING: ${line}`);
   return ID;
+}
+
+/** The folder that a move has left on its source may have more than the backup. */
+function newerCopyLines({ Copies }: VolumeView, backupAt: string): string[] {
+  return Copies.filter(({ Until, Since }) => Until && Since && Date.parse(Since) > Date.parse(backupAt)).map(
+    ({ Node, Path, Since = '' }) =>
+      `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,
+  );
 }
 
 /** Returns the backup with this id, or without one the newest backup of this cluster. `backups` has the oldest first. */
@@ -105,6 +141,8 @@ export function chooseBackup(name: string, backups: readonly BackupView[], wante
   );
 }
 
-function restoredText({ Name, Node }: VolumeView): string {
-  return `Volume ${Name} is restored on ${Node}.`;
+function restoredText({ Name, Node, Generation = 1 }: VolumeView): string {
+  const replaced =
+    Generation > 1 ? ' The replaced files are set aside on their node: see "shoal volume ls".' : '';
+  return `Volume ${Name} is restored on ${Node}.${replaced}`;
 }

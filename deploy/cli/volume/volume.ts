@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
-import { isGone, isLost } from '#proto/text/volumes.ts';
+import { checkLines, isGone, isLost } from '#proto/text/volumes.ts';
 import { clientFor, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
 import { withProgress } from '../progress/waiting.ts';
-import { patient } from '../stack/retry.ts';
+import { patient, unlessNotFound } from '../stack/retry.ts';
 import { POLL_MS } from './follow.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
@@ -157,16 +157,19 @@ async function listVolumes(client: Client, opts: ListOpts): Promise<void> {
 
 async function listBackups(client: Client, name: string, opts: ListOpts): Promise<void> {
   printList(opts, await readBackups(client, name), {
-    headings: ['ID', 'CREATED', 'AGE', 'GENERATION', 'OF'],
-    row: ({ ID, At, Generation, Origin }) => [
+    headings: ['ID', 'CREATED', 'AGE', 'GENERATION', 'OF', 'FILES'],
+    row: ({ ID, At, Generation, Origin, Live }) => [
       ID,
       At.replace(/\.\d+/, ''),
       ageOf(At, Date.now()),
       String(Generation),
       Origin,
+      Live ? 'read live' : '',
     ],
     key: ({ ID }) => ID,
   });
+  const check = opts.quiet ? undefined : (await unlessNotFound(readVolume(client, name)))?.RepositoryCheck;
+  for (const line of check ? checkLines(check, Date.now()) : []) console.error(line);
 }
 
 const REPORT_POLLS_MAX = 30_000 / POLL_MS;

@@ -6,12 +6,14 @@ import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
+import { humanAge } from '#proto/text/age.ts';
+import { backupToRepository } from '../../cli/backup/managers.ts';
 import { clientFor } from '../../cli/context.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
-import { humanAge, humanSize } from '../../cli/output.ts';
+import { humanSize } from '../../cli/output.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
 import { checkNewFile, readBackupFile, writeBackupFile } from './backup-file.ts';
-import { backupToRepository, type RepositoryOpts, restoreFromRepository } from './repository.ts';
+import { type RepositoryOpts, restoreFromRepository } from './repository.ts';
 
 export interface BackupOpts {
   readonly passphraseFile?: string;
@@ -116,9 +118,15 @@ async function restoreFile(
 
 /** Returns the id of the new manager; undefined in a dry run. */
 async function restoreRepository(client: EngineClient, opts: RestoreOpts): Promise<string | undefined> {
-  const { BackupID, Header, NodeID } = await restoreFromRepository(client, opts, restoreQueryOf(opts));
+  const {
+    BackupID,
+    Header,
+    NodeID,
+    Images = [],
+  } = await restoreFromRepository(client, opts, restoreQueryOf(opts));
   const age = humanAge(Date.parse(Header.CreatedAt), Date.now()).toLowerCase();
   console.log(`Backup ${BackupID}, ${age} old: ${describeBackup(Header)}.`);
+  for (const image of Images) console.log(`Image ${image} is restored.`);
   return NodeID;
 }
 

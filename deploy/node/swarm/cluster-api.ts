@@ -1,5 +1,7 @@
 import { hostname } from 'node:os';
+import { importImages } from '#agent/core/image/archives/image-folder.ts';
 import { clockOffIn } from '#agent/session/clock-offset.ts';
+import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';
 import { managerOwnership } from '#manager/access/tasks/services.ts';
@@ -12,8 +14,7 @@ import type { WholeManager } from '#manager/features/routes.ts';
 import { clusterRoutes } from '#manager/features/routes.ts';
 import { serveFeatures } from '#manager/features/services.ts';
 import { httpCaller } from '#manager/observe/alerts/delivery/call.ts';
-import type { Repositories } from '#manager/volumes/backups/repositories.ts';
-import { repositoryRoutes } from '#manager/volumes/backups/routes.ts';
+import { type RepositoryApiModules, repositoryRoutes } from '#manager/volumes/backups/routes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -107,9 +108,14 @@ export class ClusterApi {
   routes(swarm: SwarmNode): Route[] {
     this.#swarm = swarm;
     const { clock, repositories, audit, machine } = this.#modules;
+    const restoreImages: RepositoryApiModules['restoreImages'] = (access, id, signal) => {
+      const fill = (folder: string): Promise<void> =>
+        repositories.restore(access, { id, folder, hasHoles: false, onWritten: () => undefined, signal });
+      return importImages(machine.images, fill, signal);
+    };
     return [
       ...clusterRoutes(this.#cluster()),
-      ...repositoryRoutes({ ...this.#cluster(), lifecycle: swarm, repositories }),
+      ...repositoryRoutes({ ...this.#cluster(), lifecycle: swarm, repositories, restoreImages }),
       ...operatorRoutes({ manager: () => this.#offered('operator'), lifecycle: swarm, clock }),
       ...auditRoutes({ ...this.#cluster(), audit, hostname: () => machine.info.hostname ?? hostname() }),
     ];

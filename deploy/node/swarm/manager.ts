@@ -1,3 +1,5 @@
+import { exportImages } from '#agent/core/image/archives/image-folder.ts';
+import type { Images } from '#agent/core/image/images.ts';
 import { backupOf } from '#manager/api/backup.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
@@ -10,6 +12,7 @@ import { MembershipService } from '#manager/consensus/peers/membership-service.t
 import { startConsensus } from '#manager/consensus/start-consensus.ts';
 import { CLUSTER_DEFAULTS } from '#manager/control/cluster-defaults.ts';
 import { requestedRaftTimes } from '#manager/control/cluster-numbers.ts';
+import { keptImagesInUse } from '#manager/deployments/images/kept.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
@@ -25,7 +28,8 @@ import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
 import { ReplicatedStore } from '#manager/store/store.ts';
 import type { Store, StoreView } from '#manager/store/view.ts';
-import { keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
+import { type CheckerModules, keepRepositoriesChecked } from '#manager/volumes/backups/checker.ts';
+import { type BackupKeeperModules, keepManagersBackedUp } from '#manager/volumes/backups/keeper.ts';
 import type { Repositories } from '#manager/volumes/backups/repositories.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -72,6 +76,7 @@ export interface ManagerModules {
   readonly identity: IdentitySource;
   readonly dialer: RpcDialer;
   readonly repositories: Repositories;
+  readonly machine: { readonly images: Images };
   readonly sendHttp: SendHttp;
   readonly clock: Clock;
   readonly random: Random;
@@ -169,11 +174,20 @@ export async function startManager(
 
 function backupDuty(
   manager: Pick<LocalManager, 'nodeId' | 'store' | 'consensus' | 'machine'>,
-  { repositories, log }: ManagerModules,
+  { repositories, machine, dialer, log, metrics }: ManagerModules,
 ): (signal: AbortSignal) => Promise<void> {
   const { store } = manager;
-  const contents = (): AsyncIterable<Uint8Array> => backupOf(manager, { withSecrets: true }, store.clock);
-  return (signal) => keepManagersBackedUp({ store, repositories, contents, clock: store.clock, log }, signal);
+  const modules: BackupKeeperModules & CheckerModules = {
+    ...{ store, repositories, clock: store.clock, log, metrics },
+    contents: () => backupOf(manager, { withSecrets: true }, store.clock),
+    async exportImages(signal) {
+      const references = await keptImagesInUse({ store, dialer }, signal);
+      return references.length === 0 ? undefined : await exportImages(machine.images, references, signal);
+    },
+  };
+  return async (signal) => {
+    await Promise.all([keepManagersBackedUp(modules, signal), keepRepositoriesChecked(modules, signal)]);
+  };
 }
 
 function openConsensus(

@@ -1,7 +1,8 @@
-import type { ManagersBackupView } from '#proto/api/managers.ts';
+import type { CheckedRepositoryView, ManagersBackupView } from '#proto/api/managers.ts';
 import type { BackupView } from '#proto/api/volumes.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { timestamp } from './time.ts';
 
@@ -12,7 +13,7 @@ export function volumeBackupViews(
   { name, uid }: { readonly name: string; readonly uid: string | undefined },
 ): BackupView[] {
   return backups.flatMap((backup): BackupView[] => {
-    const { id, atMs, clusterId, volume, sizeBytes } = backup;
+    const { id, atMs, clusterId, volume, sizeBytes, isLive } = backup;
     if (volume?.name !== name) return [];
     const origin = volume.uid === uid ? 'this volume' : 'earlier volume';
     return [
@@ -23,6 +24,7 @@ export function volumeBackupViews(
         VolumeUID: volume.uid,
         Generation: volume.generation,
         ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+        ...(isLive && { Live: true }),
         Origin: isOfCluster(backup, cluster) ? origin : 'other cluster',
       },
     ];
@@ -44,5 +46,23 @@ export function managersBackupView(cluster: Cluster | undefined): ManagersBackup
       ...(last.warning !== undefined && { Warning: last.warning }),
     }),
     ...(failure && { Error: failure.error }),
+  };
+}
+
+export function repositoryView({
+  repository,
+  atMs,
+  allReadAtMs,
+  isRequested = false,
+  damage,
+  error,
+}: RepositoryCheck): CheckedRepositoryView {
+  return {
+    Repository: repository,
+    ...(atMs !== undefined && { CheckedAt: timestamp(atMs) }),
+    ...(allReadAtMs !== undefined && { AllReadAt: timestamp(allReadAtMs) }),
+    Requested: isRequested,
+    ...(damage !== undefined && { Damage: damage }),
+    ...(error !== undefined && { Error: error }),
   };
 }

@@ -13,6 +13,8 @@ import { volumeWarnings } from '../../control/volume-checks.ts';
 import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
+import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
+import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/recovery.ts';
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
@@ -28,7 +30,10 @@ import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts'
 import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 
-type TaskEffects = Pick<StackPlanView, 'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted'>;
+type TaskEffects = Pick<
+  StackPlanView,
+  'Services' | 'Volumes' | 'Complete' | 'Problems' | 'Interrupted' | 'WithoutBackup'
+>;
 
 /** Returns what a deployment would change, and why it would be refused. Changes only `copy`. */
 export async function planStack(
@@ -120,14 +125,28 @@ async function taskEffects(
       .map(({ id }) => id),
   );
   const obstacles = await newObstacles(before, after, copy.nowMs);
-  const volumes = volumeDifferences(before, after, obstacles).filter(({ Name }) => used.has(Name));
+  const volumes = volumeDifferences(before, after, obstacles, copy.nowMs).filter(({ Name }) =>
+    used.has(Name),
+  );
+  const WithoutBackup = [
+    ...[...used].filter((name) => getsNoBackup(after, name)).map((name) => `volume ${name}`),
+    ...unsavedHostFolders(outline.writes),
+  ];
   return {
+    ...(WithoutBackup.length > 0 && { WithoutBackup }),
     Services: serviceDifferences(before, after, affected),
     ...(volumes.length > 0 && { Volumes: volumes }),
     ...(Interrupted.length > 0 && { Interrupted }),
     Complete: isComplete,
     Problems: problems,
   };
+}
+
+function getsNoBackup(view: StoreView, name: string): boolean {
+  const volume = view.volumes.get(name);
+  if (volume === undefined || !lacksBackup(view, volume)) return false;
+  const { backupRepository, backupSchedule } = settingsOfVolume(view, volume);
+  return backupRepository === undefined || backupSchedule === undefined;
 }
 
 /** Adds the services that share namespaces, and so a node, with these. */

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec, type UpdateConfig } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { derivedVolumeName, isDerivedVolume } from '../../orchestrator/volumes/derived.ts';

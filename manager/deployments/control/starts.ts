@@ -3,7 +3,7 @@ import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
 import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';

@@ -132,7 +132,7 @@ async function plan<Manager extends ManagerApiModules>(
   }
   const isComplete = await forecast(copy, apply, request.signal);
   const after = viewOfCopy();
-  const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs));
+  const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs), copy.nowMs);
   return json({
     Replies: replies,
     Objects: objectDifferences(before, after),

@@ -13,6 +13,7 @@ import { timestamp } from '../../api/convert/time.ts';
 import { healthOf } from '../../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
+import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /** Returns the state of the cluster. `problems` are in the order of `findProblems`. */
@@ -20,7 +21,12 @@ export function statusView(view: StoreView, problems: readonly Problem[]): Statu
   const byCause = Map.groupBy(problems, ({ causedBy }) => causedBy);
   const ofServices = Map.groupBy(problems, ({ subject }) => subject.type === 'service' && subject.name);
   const services = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
+  const WithoutBackup = [
+    ...[...view.volumes.all()].filter((volume) => lacksBackup(view, volume)).map(({ id }) => `volume ${id}`),
+    ...unsavedHostFolders(services),
+  ];
   return {
+    ...(WithoutBackup.length > 0 && { WithoutBackup }),
     Level: problems[0]?.level ?? 'ok',
     Problems: (byCause.get(undefined) ?? []).map((each) => problemView(each, byCause.get(each.key))),
     Deployments: [...view.deployments.unfinished.all()].map(deploymentView),
@@ -55,7 +61,7 @@ export function nodeView({ id, description, role, manager, status, spec }: Node)
   return {
     ID: id,
     Name: description?.hostname || id,
-    Role: manager?.leader ? 'leader' : role,
+    Role: manager?.leader ? 'leader' : manager === undefined && spec.role === 'worker' ? 'worker' : role,
     State: status.state,
     Availability: spec.availability,
   };

@@ -2,9 +2,10 @@ import { valuesOf } from '#proto/types/access/exceptions.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
 import { ROUTE_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
-import { SERVICE_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/table.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { TASK_SETTINGS } from '#proto/types/settings/task-table.ts';
 import { HOOKS } from '#proto/types/settings/task-table.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { allowed, exceptionsOf, needs, owned, type Rule, rule, unprivileged } from './rules.ts';
 
@@ -116,8 +117,11 @@ const backupSecret = rule<string>('a secret of the project, with `backup-reposit
 const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
   follows: allowed,
   allowsOverlap: allowed,
-  // It runs in the task.
+  // They run in a task that mounts the volume.
   backupCommand: allowed,
+  restoreCommand: allowed,
+  commandService: allowed,
+  backupExcludes: allowed,
   onNodeLoss: allowed,
   nodeLossDelayMs: allowed,
   moveBytesPerSecondMax: allowed,

@@ -1,5 +1,5 @@
 import type { SecretOrConfig } from '#proto/types/objects.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { findByNames, fullNamesOf } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';

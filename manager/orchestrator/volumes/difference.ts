@@ -4,19 +4,21 @@ import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
+import { recoveryText } from './recovery.ts';
 
 /** Returns the volumes that differ between two views. `obstacles` has, by name, why a volume cannot leave its node. */
 export function volumeDifferences(
   before: StoreView,
   after: StoreView,
   obstacles: ReadonlyMap<string, string>,
+  nowMs: number,
 ): VolumePlan[] {
   const names = new Set([...before.volumes.all(), ...after.volumes.all()].map(({ id }) => id));
   return [...names].sort().flatMap((name): VolumePlan[] => {
     const [old, now] = [before.volumes.get(name), after.volumes.get(name)];
     const [from, to] = [old?.data?.nodeId, now?.data?.nodeId];
     const isLost = to !== undefined && isGone(after.nodes.get(to)) && !isGone(before.nodes.get(to));
-    const reason = obstacles.get(name);
+    const reason = obstacles.get(name) ?? (isLost && old ? recoveryText(before, old, nowMs) : undefined);
     const action = dataAction(old, now) ?? (isLost ? 'lose' : reason ? 'stay' : userAction(old, now));
     if (action === undefined) return [];
     const sizeBytes = sizeOf(old, from ?? to);

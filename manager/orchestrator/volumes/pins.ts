@@ -10,6 +10,7 @@ import { nodesWithFolder } from './adoption.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode, mountsOf, tasksByVolume } from './bindings.ts';
 import { rejoinedCopyOf } from './data.ts';
 import { hostFolderPinOf } from './host-folders.ts';
+import { waysOutOf } from './recovery.ts';
 import { isUnusedAndRejected } from './unused.ts';
 import { blockingWriterOf } from './writers.ts';
 
@@ -124,19 +125,20 @@ function whyAmbiguous({ nodes }: StoreView, volume: Volume): string | undefined 
 }
 
 /** Returns why the data of a volume cannot be used, if its node is not up. */
-export function whyUnreachable({ nodes }: StoreView, { id, data, copies }: Volume): string | undefined {
+export function whyUnreachable(view: StoreView, volume: Volume): string | undefined {
+  const [{ nodes }, { id, data, copies }] = [view, volume];
   const nodeId = data?.nodeId as NodeId;
   const state = nodes.get(nodeId)?.status.state;
   if (state === 'ready') return undefined;
   const name = nodeNameOf(nodes, nodeId);
-  const others = `"shoal volume restore ${id}" continues from the last backup; "shoal volume reset ${id}" starts empty`;
+  const others = waysOutOf(view, volume);
   if (state === undefined)
     return `volume ${id} is on node ${name}, which was removed. Possible changes: ${others}`;
   if (state !== 'down') return `volume ${id} is on ${name}, which has not reported yet`;
   const rejoined = data && rejoinedCopyOf({ data, copies });
   if (rejoined !== undefined)
     return `volume ${id} is on ${name}, which is down. If that machine has joined again as node ${rejoined.nodeId}, "docker node rm --force ${nodeId}" continues with the data there`;
-  return `volume ${id} is on ${name}, which is down. Possible changes: start ${name}, and the task continues with its data; ${others}`;
+  return `volume ${id} is on ${name}, which is down. Possible changes: start ${name}, and the task continues with its data; or ${others}`;
 }
 
 function whyApart({ nodes }: StoreView, [first, ...others]: readonly Volume[]): string | undefined {

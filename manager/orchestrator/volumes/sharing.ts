@@ -4,8 +4,8 @@ import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { isOneOff, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import { isOlderEngine } from '#proto/types/version.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import { managersRun, runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodesWithFolder } from './adoption.ts';
 import { isOnNode } from './bindings.ts';
@@ -75,12 +75,12 @@ export function mayOverlap(view: StoreView, { service }: Use, nodeId: NodeId | u
 }
 
 /** A leader of an older release would spread the replicas again. */
-export function managersKnowSharing({ nodes }: StoreView): boolean {
-  return [...nodes.managers.all()].every(knowsSharing);
+export function managersKnowSharing(view: StoreView): boolean {
+  return managersRun(view, PLACE_SETTINGS.sharesVolumes.since);
 }
 
-export function knowsSharing({ description }: Node): boolean {
-  return !isOlderEngine(description?.engine.version ?? '', PLACE_SETTINGS.sharesVolumes.since);
+export function knowsSharing(node: Node): boolean {
+  return runsRelease(node, PLACE_SETTINGS.sharesVolumes.since);
 }
 
 /** Whether services that are meant to share a volume have files in the folders of several nodes, or use several. */

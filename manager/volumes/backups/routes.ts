@@ -3,15 +3,13 @@ import type { RestoredManagersView } from '#proto/api/managers.ts';
 import type { BodyOf } from '#proto/api/routes.ts';
 import { type Answer, implement } from '#proto/api/routes.ts';
 import { booleanField, decodeBody, objectField, textField } from '#proto/api/specs/fields.ts';
-import { invalid } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
-import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { chooseManagersBackup } from '#proto/types/volumes/backups.ts';
-import { parseKeys, parsePassword, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { readBackup } from '../../api/backup.ts';
-import { managersBackupView, volumeBackupViews } from '../../api/convert/backup-replies.ts';
+import { managersBackupView, repositoryView, volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { restoreRequest } from '../../api/convert/swarm-requests.ts';
 import { type Handlers, handlersOf } from '../../api/handlers.ts';
 import type { OperatorLifecycle } from '../../api/lifecycle.ts';
@@ -19,13 +17,20 @@ import type { ClusterApiModules } from '../../api/manager.ts';
 import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
 import { wholeOf } from '../../store/view.ts';
 import type { Repositories } from './repositories.ts';
+import { type GivenRepository, givenAccess, tryRepository } from './trial.ts';
 
 export interface RepositoryApiModules extends Pick<ClusterApiModules, 'manager' | 'clock'> {
-  readonly repositories: Pick<Repositories, 'list' | 'readFile'>;
+  readonly repositories: Pick<Repositories, 'prepare' | 'list' | 'readFile'>;
+  /** Puts the images of a backup on this node, and returns their names. */
+  readonly restoreImages: (
+    access: RepositoryAccess,
+    id: string,
+    signal: AbortSignal,
+  ) => Promise<readonly string[]>;
   readonly lifecycle: Pick<OperatorLifecycle, 'restore'>;
 }
 
-/** Returns the routes that start and show the managers' backup. */
+/** Returns the routes that start and show the managers' backup, and the checks of repositories. */
 export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
   return [
     implement(
@@ -36,6 +41,17 @@ export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
       'POST /shoal/managers-backup',
       writes(async ({ control }) => {
         await control.cluster.startBackup();
+        return emptyReply();
+      }),
+    ),
+    implement(
+      'GET /shoal/repositories',
+      reads(({ cluster }) => json((cluster?.repositoryChecks ?? []).map(repositoryView))),
+    ),
+    implement(
+      'POST /shoal/repositories/verify',
+      writes(async ({ control }) => {
+        await control.cluster.requestChecks();
         return emptyReply();
       }),
     ),
@@ -52,17 +68,18 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
     const views = volumeBackupViews(backups, access, { name, uid: volume?.data?.stamp.uid });
     return json(views.filter(({ Origin }) => !view.whole || Origin === 'this volume'));
   });
+  const tryOut = handlersOf(modules).reads(async (view, request, { dialer }) => {
+    const given = decodeBody(restoreBody, await request.json<unknown>());
+    return json(await tryRepository(view, given, { ...modules, dialer }, request.signal));
+  });
   return [
     implement('GET /shoal/volumes/{name}/backups', list),
+    implement('POST /shoal/repositories/try', tryOut),
     implement('POST /shoal/managers-backup/restore', (request) => restore(modules, request)),
   ];
 }
 
-interface RestoreBody {
-  readonly repository?: string;
-  readonly password?: string;
-  /** Lines as in the secret that `shoal.backup.keys-secret` names. */
-  readonly keys?: string;
+interface RestoreBody extends GivenRepository {
   readonly backupId?: string;
   readonly dryRun?: boolean;
 }
@@ -77,29 +94,18 @@ const restoreBody = objectField<RestoreBody, BodyOf<'POST /shoal/managers-backup
 
 /** Reads the whole backup first, so that a failure of the repository leaves the node unchanged. */
 async function restore(
-  { repositories, lifecycle }: RepositoryApiModules,
+  { repositories, restoreImages, lifecycle }: RepositoryApiModules,
   request: ApiRequest,
 ): Promise<Answer<'POST /shoal/managers-backup/restore'>> {
   const body = decodeBody(restoreBody, await request.json<unknown>());
   const addresses = restoreRequest(request.query);
-  const access = accessOf(body);
+  const access = givenAccess(body);
   const backups = await repositories.list(access, request.signal);
-  const { id } = chooseManagersBackup(backups, body.backupId, access.repository);
+  const { id, imagesId } = chooseManagersBackup(backups, body.backupId, access.repository);
   const chunks = await repositories.readFile(access, id, request.signal);
   const { header } = await readBackup(Readable.from(chunks));
   const found: RestoredManagersView = { BackupID: id, Header: header };
   if (body.dryRun) return json(found);
-  return json({ ...found, NodeID: await lifecycle.restore(addresses, Readable.from(chunks)) });
-}
-
-/** Returns the access of a node that is in no cluster. */
-function accessOf({ repository = '', password = '', keys = '' }: RestoreBody): RepositoryAccess {
-  const parsed = REPOSITORY.parse(repository);
-  if (parsed === undefined) throw invalid(`invalid repository: expected ${REPOSITORY.expected}`);
-  return {
-    repository: parsed.location,
-    password: parsePassword({ name: 'the password file', data: Buffer.from(password) }),
-    env: parseKeys({ name: 'the keys file', data: Buffer.from(keys) }, parsed.kind),
-    ...{ clusterId: '', epoch: 0, hasBackups: false, mayCreate: false },
-  };
+  const Images = imagesId === undefined ? [] : await restoreImages(access, imagesId, request.signal);
+  return json({ ...found, Images, NodeID: await lifecycle.restore(addresses, Readable.from(chunks)) });
 }

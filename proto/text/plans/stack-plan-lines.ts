@@ -2,6 +2,7 @@ import type { RoutePlan } from '../../api/ingress.ts';
 import type { ServicePlan, TaskPlan } from '../../api/plans.ts';
 import type { FieldChange, StackPlanView } from '../../api/stacks.ts';
 import { withShortDigests } from '../../base/text.ts';
+import { withoutBackupLine } from '../volumes.ts';
 import { inFileWords } from './file-words.ts';
 import { INCOMPLETE, objectLine, taskLine, volumeLine } from './plan-lines.ts';
 
@@ -21,6 +22,7 @@ export function changeLines(plan: StackPlanView): string[] {
     ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
     ...Volumes.map(volumeLine),
     ...(plan.Places ?? []),
+    ...(plan.WithoutBackup ? [withoutBackupLine(plan.WithoutBackup)] : []),
     ...(Complete ? [] : [INCOMPLETE]),
   ];
   return lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run'];

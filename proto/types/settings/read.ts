@@ -3,13 +3,8 @@ import type { Revision } from '../objects.ts';
 import type { LabelMap, PortConfig } from '../specs.ts';
 import { ROUTE_SETTINGS } from './http-table.ts';
 import type { Setting } from './setting.ts';
-import {
-  INHERITED_SETTINGS,
-  NODE_SETTINGS,
-  SERVICE_SETTINGS,
-  SWARM_SETTINGS,
-  VOLUME_SETTINGS,
-} from './table.ts';
+import { NODE_SETTINGS, SERVICE_SETTINGS, SWARM_SETTINGS } from './table.ts';
+import { INHERITED_SETTINGS, VOLUME_SETTINGS } from './volume-table.ts';
 
 type Values<Table extends Record<string, Setting>> = {
   readonly [Key in keyof Table]: Exclude<

@@ -41,4 +41,6 @@ export interface RepositoryAccess {
   readonly hasBackups: boolean;
   /** Only one backup at a time may create a missing repository: two runs of `restic init` at once damage it. */
   readonly mayCreate: boolean;
+  /** See RepositoryCheck. */
+  readonly rottenPacks: readonly string[];
 }

@@ -6,7 +6,7 @@ export interface VolumeBackup {
   readonly sizeBytes: number;
   /** The location of the repository that has the backup. */
   readonly repository?: string;
-  /** Why older backups could not be deleted afterwards. */
+  /** What the operator should know, such as why older backups could not be deleted afterwards. */
   readonly warning?: string;
 }
 
@@ -22,4 +22,29 @@ export interface ManagersBackup {
 export interface BackupFailure {
   readonly atMs: number;
   readonly error: string;
+}
+
+/** What reading the data of a repository back has found. */
+export interface RepositoryFindings {
+  /** Some backups cannot be restored whole: what is wrong. */
+  readonly damage?: string;
+  /** The ids of files with wrong contents that Shoal could not take out of use. No backup succeeds while one is there. */
+  readonly rottenPacks?: readonly string[];
+}
+
+/** How far the leader is with reading a repository back. It reads a part each day, and all parts in a cycle. */
+export interface RepositoryCheck extends RepositoryFindings {
+  /** The location. */
+  readonly repository: string;
+  /** When the first part of this cycle was or is due. */
+  readonly cycleAtMs: number;
+  readonly partsRead: number;
+  /** When the last attempt began. */
+  readonly atMs?: number;
+  /** All data that the repository had at this time has been read since. */
+  readonly allReadAtMs?: number;
+  /** Why the last attempt could not read the repository. */
+  readonly error?: string;
+  /** A user waits for all data to be read. */
+  readonly isRequested?: boolean;
 }

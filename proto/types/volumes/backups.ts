@@ -6,8 +6,16 @@ import type { BackupChoice, VolumeBackup, VolumeStamp } from './volume.ts';
 
 /** What a backup is of. It is stored in the tags of restic's snapshot. */
 export interface BackupSubject extends Pick<RepositoryAccess, 'clusterId' | 'epoch'> {
-  /** Absent for the managers' state. */
+  /** Absent for the managers' state and its images. */
   readonly volume?: VolumeStamp & { readonly name: string };
+  /** The files were read while tasks wrote to them. */
+  readonly isLive?: boolean;
+  /** The volume's generation continues the one before it, because a move has made it. */
+  readonly isMoved?: boolean;
+  /** It has the images that belong to a backup of the managers. */
+  readonly holdsImages?: boolean;
+  /** For the managers' state: the backup with its images, if it needs any. */
+  readonly imagesId?: string;
 }
 
 /** A backup in a repository. */
@@ -20,25 +28,45 @@ export interface StoredBackup extends BackupSubject, Pick<VolumeBackup, 'id' | '
  * Returns the tags that all backups of one series have. A retention applies to one series. A new epoch begins a new one,
  * so that a cluster that was restored for a trial deletes no backups of the original.
  */
-export function seriesTagsOf({ clusterId, epoch, volume }: BackupSubject): string[] {
-  const subject = volume ? [`volume=${volume.name}`, `uid=${volume.uid}`] : ['managers'];
+export function seriesTagsOf({ clusterId, epoch, volume, holdsImages }: BackupSubject): string[] {
+  const subject = volume
+    ? [`volume=${volume.name}`, `uid=${volume.uid}`]
+    : [holdsImages ? 'images' : 'managers'];
   return ['shoal', `cluster=${clusterId}`, `epoch=${epoch}`, ...subject];
 }
 
 export function tagsOf(subject: BackupSubject): string[] {
-  return [...seriesTagsOf(subject), ...(subject.volume ? [`generation=${subject.volume.generation}`] : [])];
+  const { volume, isLive, isMoved, imagesId } = subject;
+  const more = [
+    volume && `generation=${volume.generation}`,
+    isLive && 'live',
+    isMoved && 'moved',
+    imagesId && `images=${imagesId}`,
+  ];
+  return [...seriesTagsOf(subject), ...more.flatMap((tag) => tag || [])];
 }
 
 /** Returns undefined for a snapshot that Shoal has not written. */
 export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
-  const [clusterId, epoch, name, uid, generation] = ['cluster', 'epoch', 'volume', 'uid', 'generation'].map(
-    (key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1),
-  );
+  const [clusterId, epoch, name, uid, generation, imagesId] = [
+    'cluster',
+    'epoch',
+    'volume',
+    'uid',
+    'generation',
+    'images',
+  ].map((key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1));
   if (!tags.includes('shoal') || clusterId === undefined || !/^\d+$/.test(epoch ?? '')) return undefined;
   const cluster = { clusterId, epoch: Number(epoch) };
-  if (tags.includes('managers')) return cluster;
+  if (tags.includes('managers')) return { ...cluster, ...(imagesId && { imagesId }) };
+  if (tags.includes('images')) return { ...cluster, holdsImages: true };
   if (name === undefined || uid === undefined) return undefined;
-  return { ...cluster, volume: { name, uid, generation: Number(generation) || 0 } };
+  return {
+    ...cluster,
+    volume: { name, uid, generation: Number(generation) || 0 },
+    ...(tags.includes('live') && { isLive: true }),
+    ...(tags.includes('moved') && { isMoved: true }),
+  };
 }
 
 /** Whether the cluster, or one that it was restored from, has written the backup. */
@@ -76,7 +104,7 @@ export function chooseManagersBackup(
   backupId: string | undefined,
   repository: string,
 ): StoredBackup {
-  const ofManagers = backups.filter(({ volume }) => volume === undefined);
+  const ofManagers = backups.filter(({ volume, holdsImages }) => volume === undefined && !holdsImages);
   const none = `repository ${repository} has no backup`;
   if (backupId !== undefined)
     return byId(
@@ -93,6 +121,22 @@ export function chooseManagersBackup(
   throw refused(
     `repository ${repository} has backups of ${newest.length} clusters: add ${choices.join(', or ')}`,
   );
+}
+
+/**
+ * Returns those of the `expired` backups of a series that may be deleted. The last one of each generation that a restore, reset
+ * or failover has replaced stays, because it may be the only copy of that data. `series` is sorted by time.
+ */
+export function deletableOf(
+  series: readonly StoredBackup[],
+  expired: readonly StoredBackup[],
+): StoredBackup[] {
+  const lastOf = new Map(series.map((backup) => [backup.volume?.generation ?? 0, backup]));
+  const isKept = ({ id, volume }: StoredBackup): boolean =>
+    volume !== undefined &&
+    lastOf.get(volume.generation)?.id === id &&
+    !lastOf.get(volume.generation + 1)?.isMoved;
+  return expired.filter((backup) => !isKept(backup));
 }
 
 /** `id` may be a prefix, or restic's long id. */

@@ -1,4 +1,4 @@
-import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '../settings/table.ts';
+import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '../settings/volume-table.ts';
 import type { LabelMap, Mount, TaskSpec } from '../specs.ts';
 
 /*
@@ -9,6 +9,9 @@ import type { LabelMap, Mount, TaskSpec } from '../specs.ts';
 const LIVE_LABELS: readonly string[] = [
   ...Object.values(INHERITED_SETTINGS),
   VOLUME_SETTINGS.backupCommand,
+  VOLUME_SETTINGS.restoreCommand,
+  VOLUME_SETTINGS.commandService,
+  VOLUME_SETTINGS.backupExcludes,
   VOLUME_SETTINGS.allowsOverlap,
 ].map(({ label }) => label);
 

@@ -2,10 +2,11 @@ import { refused, type ShoalError } from '../../base/errors.ts';
 import type { Cluster, SecretOrConfig } from '../objects.ts';
 import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '../settings/read.ts';
-import { INHERITED_SETTINGS } from '../settings/table.ts';
+import { INHERITED_SETTINGS } from '../settings/volume-table.ts';
 import type { LabelMap } from '../specs.ts';
 import { type ByName, findByNames, fullNamesOf } from '../stacks.ts';
 import type { RepositoryAccess } from './assigned.ts';
+import type { RepositoryCheck } from './backup-state.ts';
 import type { Volume } from './volume.ts';
 
 /* From the labels `shoal.backup.*` and the secrets that they name to what restic needs. */
@@ -20,6 +21,7 @@ export interface RepositoryView {
 /** The only variables that a secret may set for restic, which runs as root. */
 const STORAGE_VARIABLES: Readonly<Record<Repository['kind'], readonly string[]>> = {
   folder: [],
+  sftp: [],
   rest: ['RESTIC_REST_USERNAME', 'RESTIC_REST_PASSWORD'],
   s3: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'],
 };
@@ -93,6 +95,8 @@ export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}):
   const password = secretOf(backupPasswordSecret.label);
   if (password === undefined) throw missingLabel(backupPasswordSecret.label, 'SECRET', 'password');
   const keys = secretOf(backupKeysSecret.label);
+  if (keys === undefined && kind === 'sftp')
+    throw missingLabel(backupKeysSecret.label, 'SECRET', 'key of ssh');
   return {
     repository: location,
     password: parsePassword(password),
@@ -101,10 +105,18 @@ export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}):
     epoch: view.cluster?.epoch ?? 0,
     hasBackups: hasBackupsIn(view, location),
     mayCreate: false,
+    rottenPacks: checkOf(view.cluster, location)?.rottenPacks ?? [],
   };
 }
 
-function hasBackupsIn({ cluster, volumes }: RepositoryView, location: string): boolean {
+export function checkOf(
+  cluster: Cluster | undefined,
+  location: string | undefined,
+): RepositoryCheck | undefined {
+  return cluster?.repositoryChecks?.find(({ repository }) => repository === location);
+}
+
+export function hasBackupsIn({ cluster, volumes }: RepositoryView, location: string): boolean {
   if (cluster?.backup?.last?.repository === location) return true;
   return Iterator.from(volumes.all()).some(({ lastBackup }) => lastBackup?.repository === location);
 }
@@ -112,7 +124,10 @@ function hasBackupsIn({ cluster, volumes }: RepositoryView, location: string): b
 function repositoryIn(settings: LabelMap): Repository {
   const { label } = backupRepository;
   const text = settings[label];
-  if (!text) throw missingLabel(label, 'REPOSITORY', 'repository');
+  if (!text)
+    throw refused(
+      `no repository for backups is set: run "shoal backup enable REPOSITORY", or give the volume the label ${label}`,
+    );
   const repository = REPOSITORY.parse(text);
   if (repository === undefined) throw refused(`invalid label ${label}: expected ${REPOSITORY.expected}`);
   return repository;
@@ -148,12 +163,15 @@ export function parsePassword(secret: SecretText): string {
 
 /** Returns the variables for one kind of storage, from lines in the form of a shell's environment file. */
 export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMap {
+  const text = textOf(secret).replaceAll('\r', '');
+  if (kind === 'sftp') return sshKeysIn(text, secret.name);
   const known = Object.values(STORAGE_VARIABLES).flat();
-  const entries = textOf(secret)
+  const entries = text
+    .replace(PRIVATE_KEY, (key) => key.replace(/.+/g, ''))
     .split('\n')
     .map((line) => line.trim())
     .flatMap((line, index): [string, string][] => {
-      if (line === '' || line.startsWith('#')) return [];
+      if (line === '' || line.startsWith('#') || HOST_KEY.test(line)) return [];
       const [, name = '', value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.*)$/.exec(line) ?? [];
       if (known.includes(name)) return [[name, value.replace(/^(["'])(.*)\1$/, '$2')]];
       throw refused(
@@ -162,6 +180,23 @@ export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMa
     });
   // A volume with a repository of its own may inherit the swarm's keys for another kind of storage.
   return Object.fromEntries(entries.filter(([name]) => STORAGE_VARIABLES[kind].includes(name)));
+}
+
+/** The names under which `RepositoryAccess.env` has the contents of ssh's files. */
+export const SSH_FILES = { key: 'SSH_KEY', knownHosts: 'SSH_KNOWN_HOSTS' } as const;
+
+const PRIVATE_KEY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----$.+?^-----END [A-Z ]*PRIVATE KEY-----$/ms;
+/** A line of ssh-keyscan or of known_hosts. */
+const HOST_KEY = /^(@cert-authority )?[^\s#]\S* (ssh|ecdsa|sk)-\S+ [\w+/=]+/;
+
+function sshKeysIn(text: string, name: string): LabelMap {
+  const [key] = PRIVATE_KEY.exec(text) ?? [];
+  const hosts = text.split('\n').filter((line) => HOST_KEY.test(line));
+  if (key !== undefined && hosts.length > 0)
+    return { [SSH_FILES.key]: `${key}\n`, [SSH_FILES.knownHosts]: `${hosts.join('\n')}\n` };
+  throw refused(
+    `${name} has no ${key === undefined ? 'private key' : 'key of the server'}: expected a private key without passphrase and the server's keys, as from "cat KEY; ssh-keyscan HOST"`,
+  );
 }
 
 function textOf({ name, data }: SecretText): string {

@@ -36,9 +36,7 @@ import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { LOOPBACK_PORTS } from '#proto/types/settings/loopback-ports.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
-import type { BackupFailure, ManagersBackup, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import fc from '#test/support/fast-check.ts';
-
 import {
   anyId,
   anyInteger,
@@ -58,7 +56,7 @@ import {
   texts,
   uint32,
 } from './specs.ts';
-import { anyAssignedVolume } from './volumes.ts';
+import { anyAssignedVolume, anyManagersBackup, anyRepositoryChecks } from './volumes.ts';
 
 /** Random values of all stored objects and assignments, for property tests. */
 
@@ -334,17 +332,8 @@ export const anyCluster = object<Cluster>(
       { url: text, headers: textMap, sendsMetrics: flag },
       { authority: text, logsSinceMs: count },
     ),
-    backup: object<ManagersBackup>(
-      {},
-      {
-        startedAtMs: count,
-        last: object<VolumeBackup>(
-          { id: text, atMs: count, sizeBytes: count },
-          { repository: text, warning: text },
-        ),
-        failure: object<BackupFailure>({ atMs: count, error: text }, {}),
-      },
-    ),
+    backup: anyManagersBackup,
+    repositoryChecks: anyRepositoryChecks,
     rootRotation: object<RootRotation>({ next: rootCa, joinSecrets }, { issuing: flag, replaced: text }),
   },
 );

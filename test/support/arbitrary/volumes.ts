@@ -1,4 +1,5 @@
 import type * as assigned from '#proto/types/volumes/assigned.ts';
+import type { BackupFailure, ManagersBackup, RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
@@ -81,4 +82,23 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
 export const anyReportedVolume = object<assigned.ReportedVolume>(
   { name: text, asides },
   { folder, status, removed: stamp },
+);
+
+export const anyManagersBackup = object<ManagersBackup>(
+  {},
+  { startedAtMs: count, last: backup, failure: object<BackupFailure>({ atMs: count, error: text }, {}) },
+);
+
+export const anyRepositoryChecks = shortList(
+  object<RepositoryCheck>(
+    { repository: text, cycleAtMs: count, partsRead: uint32 },
+    {
+      atMs: count,
+      allReadAtMs: count,
+      error: text,
+      damage: text,
+      rottenPacks: shortList(text),
+      isRequested: flag,
+    },
+  ),
 );

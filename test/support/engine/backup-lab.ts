@@ -25,7 +25,7 @@ export class BackupLab implements AsyncDisposable {
   /** What the managers answer. */
   access: RepositoryAccess = {
     ...{ repository: join(this.folder, 'new', 'repository'), password: 'correct horse', env: {} },
-    ...{ clusterId: 'one', epoch: 0, hasBackups: false, mayCreate: true },
+    ...{ clusterId: 'one', epoch: 0, hasBackups: false, mayCreate: true, rottenPacks: [] },
   };
 
   constructor(modules: Partial<RepositoriesModules> = {}) {

@@ -49,7 +49,7 @@ export async function extractArchive(
   }
 }
 
-function temporaryOf(store: ImageStore): TemporaryPath {
+export function temporaryOf(store: ImageStore): TemporaryPath {
   const path = store.blobs.temporary();
   return {
     path,

@@ -1,7 +1,7 @@
 import { h } from 'preact';
 import type { Prepared } from '#proto/api/client.ts';
 import type { BackupView, OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { operationText } from '#proto/text/volumes.ts';
+import { liveWarning, operationText } from '#proto/text/volumes.ts';
 import { send } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import type { Loading } from '../../client/use-api.ts';
@@ -88,10 +88,12 @@ export function backupAction(volume: VolumeView): Action {
   };
 }
 
-export function restoreAction({ Name }: VolumeView, backup: BackupView): Action<RestoreValues> {
+export function restoreAction(volume: VolumeView, backup: BackupView): Action<RestoreValues> {
+  const { Name } = volume;
   const age = relativeText(Date.parse(backup.At), Date.now());
   const origin = ORIGINS[backup.Origin];
-  const warning = `Tasks stop, and continue without what was written since the backup (${age}). The replaced folder is set aside.${origin}`;
+  const warning =
+    `Tasks stop, and continue without what was written since the backup (${age}). The replaced folder is set aside.${origin} ${liveWarning(backup, volume) ?? ''}`.trim();
   return {
     title: `Restore ${Name} from backup ${backup.ID}`,
     confirm: 'Restore',

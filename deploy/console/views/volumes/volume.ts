@@ -100,6 +100,7 @@ function notices(volume: VolumeView): Content {
   const warnings = [
     CannotMove && `The data cannot leave its node: ${CannotMove}`,
     LastBackup?.Warning,
+    volume.RepositoryCheck?.Damage && `Its repository is damaged: ${volume.RepositoryCheck.Damage}`,
     ...Users.map(({ Warning }) => Warning),
   ];
   return [
@@ -125,12 +126,14 @@ function dataCard(volume: VolumeView, project: string): Content {
   return h(Card, { title: 'Data' }, h(Facts, { facts }));
 }
 
-function safetyCard({ OnNodeLoss, LastBackup, NextBackupAt, Generation, Followed }: VolumeView): Content {
+function safetyCard(volume: VolumeView): Content {
+  const { OnNodeLoss, LastBackup, NextBackupAt, RepositoryCheck, Generation, Followed } = volume;
   const facts = {
     Tasks: Followed ? 'run where the data is' : 'get the folder of their own node',
     'If its node is lost': OnNodeLoss && ON_NODE_LOSS[OnNodeLoss],
     'Last backup': LastBackup ? h(Time, { at: LastBackup.At }) : muted('never'),
     'Next backup': NextBackupAt ? h(Time, { at: NextBackupAt }) : muted('not scheduled'),
+    'Backups last checked': RepositoryCheck?.CheckedAt && h(Time, { at: RepositoryCheck.CheckedAt }),
     Generation,
   };
   return h(Card, { title: 'Protection' }, h(Facts, { facts }));
@@ -185,8 +188,7 @@ function Backups({ volume, project }: { readonly volume: VolumeView; readonly pr
       empty: h(Empty, { icon: 'clock', title: 'No backup yet' }),
     });
   const advice = html`
-    <p>If its disk is lost, so is the data. The labels <code>shoal.backup.repository</code> and${' '}
-      <code>shoal.backup.password-secret</code> of the swarm or the volume turn backups on.</p>`;
+    <p>If its disk is lost, so is the data. <code>shoal backup enable REPOSITORY</code> turns backups on.</p>`;
   const content = repository
     ? loaded(result, table)
     : h(Empty, { icon: 'warning', title: 'This volume has no backups' }, advice);

@@ -1,26 +1,23 @@
 import type { Engine } from '#agent/core/open-engine.ts';
-import type { ManagerCall } from '#agent/session/manager-calls.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { askForRepository } from '#agent/volumes/backup/access.ts';
 import type { BackupModules } from '#agent/volumes/backup/back-up.ts';
 import { backupRunners } from '#agent/volumes/backup/back-up.ts';
 import type { TaskShell } from '#agent/volumes/backup/command.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
-import { restoreRunner } from '#agent/volumes/backup/restore.ts';
-import type { VolumeDisk } from '#agent/volumes/disk.ts';
+import { restoreCompleter, restoreRunner } from '#agent/volumes/backup/restore.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import { boundContainersOf, commandContainerOf } from '#agent/volumes/plan/command-task.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
-import { reportedVolume } from '#proto/convert/volume.ts';
-import type { RpcServer } from '#proto/rpc/types.ts';
-import type { NodeAssignments } from '#proto/types/assignments.ts';
+import { reportedVolume, repositoryAccess } from '#proto/convert/volume.ts';
+import type { Implementation, RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import { isBoundTo } from '#proto/types/volumes/rules.ts';
 import type { Machine } from '../../machine.ts';
 import { openTransfer } from './transfer.ts';
 
@@ -57,15 +54,17 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   const callManager = managerCalls('Volumes', modules);
   const authorise: NodeVolumes['source'] = (request, signal) => volumes.source(request, signal);
   const transfer = stack.use(openTransfer(opts, { ...modules, log, authorise }));
+  const backups: BackupModules = {
+    ...{ repositories, clock, localCopy: transfer.localCopy },
+    accessOf: (volume, signal) => askForRepository(volume, { callManager, clock }, signal),
+    taskOf: (volume) => taskOf(volume, volumes, machine.engine),
+  };
   const runners: StepRunners = {
     move: { copy: transfer.move, finish: transfer.move },
-    ...repositoryRunners({
-      ...{ hostname: opts.hostname, repositories, callManager, disk, clock },
-      engine: machine.engine,
-      localCopy: transfer.localCopy,
-      assigned: () => volumes.assigned,
-    }),
+    backup: backupRunners(backups),
+    restore: { copy: restoreRunner({ ...backups, repositories, hostname: opts.hostname }) },
   };
+  stack.use(offerRepositories(modules));
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
       ...{ disk, runners, clock, random, log },
@@ -79,7 +78,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
       stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
     }),
   );
-  const gate = new VolumeGate({ volumes });
+  const gate = new VolumeGate({ volumes, afterStart: restoreCompleter({ ...backups, disk }) });
   stack.use(
     machine.engine.modules.volumes.claims.connect({
       isCurrent: () => volumes.assigned !== undefined && modules.isConnected(),
@@ -89,36 +88,31 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }
 
-interface Modules extends Pick<BackupModules, 'localCopy' | 'clock'> {
-  readonly hostname: string;
-  readonly repositories: Repositories;
-  readonly callManager: ManagerCall<'Volumes'>;
-  readonly engine: Pick<Engine, 'containers' | 'execs'>;
-  readonly disk: Pick<VolumeDisk, 'containers'>;
-  readonly assigned: () => NodeAssignments | undefined;
-}
-
-/** Returns the runners of backups and restores. */
-function repositoryRunners(modules: Modules): Pick<StepRunners, 'backup' | 'restore'> {
-  const accessOf: BackupModules['accessOf'] = (volume, signal) => askForRepository(volume, modules, signal);
-  return {
-    backup: backupRunners({ ...modules, accessOf, taskOf: (volume) => taskOf(volume, modules) }),
-    restore: { copy: restoreRunner({ ...modules, accessOf }) },
+/** Lets managers try a repository from this node, until the result is disposed of. */
+function offerRepositories({ peerServer, repositories }: VolumesModules): Disposable {
+  const service: Implementation<'NodeBackups'> = {
+    async tryRepository(access, { signal }) {
+      await repositories.tryOut(repositoryAccess.fromWire(access), signal);
+      return {};
+    },
   };
+  peerServer.add('NodeBackups', 'manager', service);
+  return { [Symbol.dispose]: () => peerServer.remove('NodeBackups') };
 }
 
-/** Returns the first running task by name that is bound to the volume, and prefers those that may write. */
-function taskOf(volume: AssignedVolume, { engine, disk, assigned }: Modules): TaskShell | undefined {
-  const [found] = disk
-    .containers(volume.id)
-    .filter(({ taskId, isRunning }) => {
-      const task = taskId && assigned()?.tasks.get(taskId);
-      return isRunning && task !== undefined && isBoundTo(volume, task);
-    })
-    .sort((a, b) => Number(b.writes) - Number(a.writes) || a.name.localeCompare(b.name));
+function taskOf(
+  volume: AssignedVolume,
+  volumes: NodeVolumes,
+  engine: Pick<Engine, 'containers' | 'execs'>,
+): TaskShell | undefined {
+  const { assigned } = volumes;
+  const found =
+    assigned &&
+    commandContainerOf(volume, boundContainersOf(volume, volumes.containers(volume.id), assigned));
   if (found === undefined) return undefined;
   return {
     name: found.name,
+    taskId: found.taskId,
     // Two runs of the command at once would write to the same dump.
     run: (...call) =>
       engine.execs.runToEnd(engine.containers.find(found.id), ...call, { name: `backup of ${volume.id}` }),

@@ -12,7 +12,7 @@ import { nodeProblems } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
-import { managersBackupProblemOf, volumeProblems } from './volumes.ts';
+import { managersBackupProblemOf, repositoryProblems, volumeProblems } from './volumes.ts';
 
 /**
  * Returns what is wrong now, errors first. Starts, updates and moves that go on in the usual time are no problems. `causedBy`
@@ -32,11 +32,12 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     yield;
   }
   const found = [
-    ...[...view.nodes.all()].flatMap(nodeProblems),
+    ...[...view.nodes.all()].flatMap((node) => nodeProblems(context, node)),
     ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
+    ...repositoryProblems(context),
     ...certificateProblems(context),
     ...exportProblems(context),
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),

@@ -2,10 +2,12 @@ import { ConditionKind, conditionsIn, type NodeCondition } from '#proto/types/co
 import type { Node } from '#proto/types/objects.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
-import { nodeKey } from './context.ts';
+import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { nodeKey, type ProblemContext } from './context.ts';
 
 /** Returns the problems of a node. Conditions that it reported before it went down last until it reports again. */
-export function nodeProblems(node: Node): Problem[] {
+export function nodeProblems(context: ProblemContext, node: Node): Problem[] {
   const subject: ProblemSubject = { type: 'node', name: node.description?.hostname || node.id };
   const conditions = conditionsIn(node.description?.engine.labels, 'ready');
   const absence = absenceOf(node, subject, conditions);
@@ -16,9 +18,29 @@ export function nodeProblems(node: Node): Problem[] {
   );
   const cause = node.status.state === 'down' && { causedBy: nodeKey(node.id) };
   return [
-    ...(absence ? [absence] : []),
+    ...(absence ? [absence.kind === 'node-down' ? withLosses(context, node, absence) : absence] : []),
     ...shown.map((condition) => ({ ...conditionProblem(node, subject, condition), ...cause })),
   ];
+}
+
+/** Adds what is left of the node's volumes, and the command that continues from that. */
+function withLosses({ view, nowMs }: ProblemContext, node: Node, problem: Problem): Problem {
+  const volumes = view.volumes
+    .byNode(node.id)
+    .filter(({ data, users }) => data?.nodeId === node.id && users.some(({ isBound }) => isBound));
+  if (volumes.length === 0) return withNamesake(view, node, problem);
+  const left = volumes.map((volume) => `${volume.id} (${recoveryText(view, volume, nowMs)})`);
+  const cause = `${problem.cause}. It has the data of ${left.join(', ')}`;
+  return { ...problem, cause, next: recoveryCommandOf(view, volumes) ?? problem.next };
+}
+
+/** A machine that was set up anew joins as another node, often with the name that it had. */
+function withNamesake({ nodes }: StoreView, { id, description }: Node, problem: Problem): Problem {
+  const isNamesake = (other: Node): boolean =>
+    other.status.state === 'ready' && other.description?.hostname === description?.hostname;
+  if (!Iterator.from(nodes.all()).some(isNamesake)) return problem;
+  const summary = `the former node ${problem.subject.name} is down, and another has its name`;
+  return { ...problem, summary, next: `shoal node rm --force ${id}` };
 }
 
 /** A drained worker may be switched off. */

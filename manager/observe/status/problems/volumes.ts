@@ -5,6 +5,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
 import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
+import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../../../orchestrator/volumes/sharing.ts';
 import { stateOf } from '../../../volumes/state.ts';
 import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
@@ -43,9 +44,9 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
   const effect = waiting.length > 0 ? `, so no task of ${waiting.join(', ')} can start` : '';
   return {
     ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
-    summary: `volume ${id}: ${loss}${effect}`,
+    summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,
     cause: Message,
-    next: `shoal volume backups ${id}`,
+    next: recoveryCommandOf(view, [volume]) ?? `shoal volume inspect ${id}`,
   };
 }
 
@@ -105,4 +106,34 @@ export function managersBackupProblemOf({ view }: ProblemContext): Problem | und
     cause: failure.error,
     next: 'shoal swarm backup',
   };
+}
+
+export function repositoryProblems({ view }: ProblemContext): Problem[] {
+  return (view.cluster?.repositoryChecks ?? []).flatMap(({ repository, damage, error }): Problem[] => {
+    const common = {
+      key: `repository/${repository}`,
+      level: 'warning',
+      subject: { type: 'cluster', name: 'cluster' },
+    } as const;
+    if (damage !== undefined)
+      return [
+        {
+          ...common,
+          kind: 'backup-damaged',
+          summary: `repository ${repository} is damaged`,
+          cause: damage,
+          next: 'shoal backup now',
+        },
+      ];
+    if (error === undefined) return [];
+    return [
+      {
+        ...common,
+        kind: 'backup-failed',
+        summary: `repository ${repository} cannot be read back`,
+        cause: error,
+        next: 'shoal backup verify',
+      },
+    ];
+  });
 }

@@ -1,6 +1,6 @@
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';

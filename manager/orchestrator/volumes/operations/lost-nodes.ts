@@ -1,9 +1,10 @@
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { NodeChoice } from '#scheduler/choose-node.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { waysOutOf } from '../recovery.ts';
 import { hasData, hasLiveData, type Placed, startReplacement, whyBusy, whyNoRepository } from './begin.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { groupOf } from './group.ts';
@@ -70,8 +71,7 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   const { id, lastBackup } = volume;
   const { action } = nodeLossPolicyOf(view, volume);
   if (action === 'empty') return undefined;
-  if (action === 'wait')
-    return `volume ${id} waits for "shoal volume restore ${id}" or "shoal volume reset ${id}"`;
+  if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
   // The repository may have backups of an earlier volume with this name.
   if (lastBackup === undefined)
     return `volume ${id} has no backup: run "shoal volume reset ${id}" to start empty`;

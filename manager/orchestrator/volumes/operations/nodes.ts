@@ -5,6 +5,7 @@ import { SCHEMA } from '../../../store/schema.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { knowsVolumes } from '../data.ts';
+import { waysOutOf } from '../recovery.ts';
 
 /* Says why a node cannot take part in an operation on a volume. */
 
@@ -24,11 +25,11 @@ export function upgradeNeededBy(view: StoreView, id: NodeId): string | undefined
 }
 
 /** Returns why the data of a volume cannot be read for a move or a backup; undefined if it can. */
-export function whyUnreadable(view: StoreView, { id, data }: Volume): string | undefined {
+export function whyUnreadable(view: StoreView, volume: Volume): string | undefined {
+  const { id, data } = volume;
   if (data?.nodeId === undefined || data.state === 'new') return `no task has used volume ${id} yet`;
   const loss = lossOf(view, data.nodeId);
-  if (loss !== undefined)
-    return `${loss}: bring it back, or run "shoal volume restore ${id}" or "shoal volume reset ${id}"`;
+  if (loss !== undefined) return `${loss}: bring it back, or ${waysOutOf(view, volume)}`;
   const unconfirmed = `node ${nodeNameOf(view.nodes, data.nodeId)} has not confirmed the folder of volume ${id} yet: try again in a few seconds`;
   return upgradeNeededBy(view, data.nodeId) ?? (data.state === 'found' ? unconfirmed : undefined);
 }

@@ -1,7 +1,7 @@
 import { assert } from '#proto/base/assert.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/table.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
@@ -176,13 +176,21 @@ export function beginRestore(
   const volume = volumeToRestore(view, name, request.as ?? name);
   check(volume.data === undefined && volume.users.length > 0 ? NOT_FOLLOWED : undefined);
   check(whyNoRepository(view, view.volumes.get(name) ?? volume));
-  const nodeId = nodeForNewData(view, volume, request, context, check);
+  const original = request.as === undefined ? undefined : view.volumes.get(name);
+  const wanted = request.nodeId ?? (original && trialNodeOf(view, original, context));
+  const nodeId = nodeForNewData(view, volume, { nodeId: wanted }, context, check);
   const id = nextOperationId(view, [volume]);
   const uid = `${uidPrefixOf(view)}restored-${id}`;
   const stamp = volume.data === undefined ? { uid, generation: 1 } : nextGeneration(volume.data.stamp);
   const restoreFrom = { volume: name, ...(request.backupId && { backupId: request.backupId }) };
   const operation = { id, kind: 'restore', step: 'copy', nodeId, stamp, restoreFrom } as const;
   return started([put(begun(volume, { ...operation, reason: REQUESTED }, context.nowMs))]);
+}
+
+/** Returns a node on which the tasks of a volume may run, for a copy of it. No task names the copy yet. */
+function trialNodeOf(view: StoreView, original: Volume, { usage }: OperationContext): NodeId | undefined {
+  const choice = chooseTarget(view, usage, groupOf(view, original), {});
+  return 'nodeId' in choice ? choice.nodeId : undefined;
 }
 
 /** Docker's rule for the names of volumes, within the length of a file name. */

@@ -22,10 +22,7 @@ test('gate: a task whose data is missing is rejected with the ways out, and the 
   lab.disk.loseData('db');
   await lab.assign(READY, ['a']);
   t.is(lab.statusOf('a')?.state, Rejected);
-  t.regex(
-    lab.statusOf('a')?.error ?? '',
-    /its data is missing from .*"shoal volume restore db".*"shoal volume reset db"/,
-  );
+  t.regex(lab.statusOf('a')?.error ?? '', /its data is missing from .*"shoal volume inspect db"/);
   t.is(lab.reported, undefined);
 });
 

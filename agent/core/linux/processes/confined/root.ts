@@ -39,6 +39,10 @@ export function enterRoot(spec: ConfinedSpec): void {
   mount('tmpfs', NEW_ROOT, 'tmpfs', MS.NOSUID | MS.NODEV | MS.NOEXEC, 'mode=0700');
   mkdirSync(join(NEW_ROOT, 'tmp'));
   for (const { handle, target, flags } of binds) bindAt(join(NEW_ROOT, target), handle, flags);
+  for (const [path, text] of Object.entries(spec.files ?? {})) {
+    mkdirSync(dirname(join(NEW_ROOT, path)), { recursive: true });
+    writeFileSync(join(NEW_ROOT, path), text, { mode: 0o600 });
+  }
   process.chdir(NEW_ROOT);
   pivotRootHere();
   unmountDetach('.');

@@ -6,11 +6,13 @@ export interface ConfinedSpec {
   /** Added to PATH and the locale. It reaches the program through a socket, so it may hold secrets. */
   readonly env?: Readonly<Record<string, string>>;
   readonly mounts: readonly ConfinedMount[];
+  /** The contents of further files by their absolute paths. They are kept in memory, so they may hold secrets. */
+  readonly files?: Readonly<Record<string, string>>;
   /** Shares the machine's network, with its files for name resolution and its root certificates. */
   readonly hasNetwork?: boolean;
   /** The host name that the program sees. Default: the machine's. */
   readonly hostname?: string;
-  /** The program starts no others. It then gets no PID namespace, and keeps the pid of its launcher. */
+  /** The program starts no others, or only such as end with it. It then gets no PID namespace, and keeps the pid of its launcher. */
   readonly isSingleProcess?: boolean;
 }
 

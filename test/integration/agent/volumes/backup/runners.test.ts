@@ -68,6 +68,7 @@ test.serial('a command that fails or has no task fails the backup, and nothing i
   };
   const task: TaskShell = {
     name: 'db.1',
+    taskId: undefined,
     run: (argv) => Promise.resolve({ exitCode: 2, output: `${argv.at(-1)}: no such database\n` }),
   };
   const job = lab.job({ 'shoal.backup.command': 'pg_dump shop' });

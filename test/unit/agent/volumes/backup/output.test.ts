@@ -1,6 +1,6 @@
 import test from 'ava';
-import { detailOf, failureKindOf, isHopeless } from '#agent/volumes/backup/failures.ts';
-import { parseBackupLine, parseSnapshots } from '#agent/volumes/backup/output.ts';
+import { detailOf, failureKindOf, isHopeless, retriedRequestIn } from '#agent/volumes/backup/failures.ts';
+import { parseBackupLine, parseFault, parseSnapshots } from '#agent/volumes/backup/output.ts';
 import { configuredMountPoints } from '#agent/volumes/backup/prepare.ts';
 import fc from '#test/support/fast-check.ts';
 
@@ -32,18 +32,38 @@ test('detail: has no credentials and no repetitions', (t) => {
   t.is(detailOf(retries.join('\n')), `Stat: ${REFUSED.replace('ann:***@', '')}`);
 });
 
-test('retries: are given up when their delay is long, or the server refuses the request', (t) => {
-  const endings = ['860.4ms: EOF', '2.5s: EOF', '3.1s: EOF', '1m2s: EOF', '1s: 403 Forbidden (403)'];
+test('retries: are given up at once only if the server refuses the request, however long their delay is', (t) => {
+  const lines = ['1m2s: EOF', '1s: 403 Forbidden (403)'].map(
+    (ending) => `Save(<data/7a>) returned error, retrying after ${ending}`,
+  );
+  t.deepEqual(lines.map(isHopeless), [false, true]);
+  t.deepEqual([...lines, 'Fatal: EOF'].map(retriedRequestIn), [
+    'Save(<data/7a>)',
+    'Save(<data/7a>)',
+    undefined,
+  ]);
+});
+
+test('faults of a check: are told apart in the words of restic 0.14 and 0.18', (t) => {
+  const pack = '7a'.repeat(32);
+  const lines = [
+    `pack ${pack}: does not exist`,
+    `pack ${pack}: unexpected file size: got 0, expected 2000252`,
+    `Pack ID does not match, want ${pack}, got 6b41`,
+    `pack ${pack} contains 2 errors: [blob b3d6: ciphertext verification failed]`,
+    '  tree 4f6f: file "f1" blob b313 not found in index',
+    `pack ${pack}: not referenced in any index`,
+  ];
   t.deepEqual(
-    endings.map((ending) => isHopeless(`Save returned error, retrying after ${ending}`, 3_000)),
-    [false, false, true, true, true],
+    lines.map((line) => parseFault(line)?.kind),
+    ['lost', 'lost', 'rotten', 'rotten', 'incomplete', undefined],
   );
 });
 
 test('a lock that vanishes while restic reads it: ends the run at once, which is repeated as for any lock', (t) => {
   for (const cause of ['open /repository/locks/7a: no such file or directory', '<lock/7a> does not exist']) {
     const line = `Load(<lock/7a>, 0, 0) returned error, retrying after 552.3ms: ${cause}`;
-    t.deepEqual([isHopeless(line, 3_000), failureKindOf(line)], [true, 'locked']);
+    t.deepEqual([isHopeless(line), failureKindOf(line)], [true, 'locked']);
   }
 });
 

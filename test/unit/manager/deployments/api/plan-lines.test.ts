@@ -55,6 +55,7 @@ test("plan lines: have the file's keys and units", async (t) => {
     '+ deploy.placement.preferences: spread: node.labels.zone',
     '+ deploy.resources.limits.memory: 512M',
     '+ deploy.resources.limits.cpus: 0.5',
+    'volume shop_data: create on local-manager',
   ]);
 });
 
@@ -67,6 +68,7 @@ test('plan lines: a changed label of a volume is named by itself, and restarts n
     'service shop_db: update, no task restarts',
     '- volumes.data.labels.shoal.backup.keep: last=3',
     '+ volumes.data.labels.shoal.backup.keep: last=5',
+    'no backup: volume shop_data (see "shoal backup --help")',
   ]);
 });
 

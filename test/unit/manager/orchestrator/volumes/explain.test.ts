@@ -36,7 +36,7 @@ async function planned(sim: ReportingCluster, ...changes: Change[]): Promise<str
   const Complete = await forecast(copy, async () => copy.write(changes), new AbortController().signal);
   const after = copy.view();
   const Services = [serviceDifference(before, after, DB) ?? []].flat();
-  const Volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs));
+  const Volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs), copy.nowMs);
   return planLines({ Replies: [], Objects: [], Services, Volumes, Complete }).join('\n');
 }
 
@@ -76,7 +76,7 @@ test('plan: when its node fails, a task waits, or starts empty if its label says
   const sim = withDatabase();
   t.regex(
     await planned(sim, down(sim)),
-    /finds no node: volume data is on a.*\nvolume data \(48MB\): unavailable until a returns$/,
+    /finds no node: volume data is on a.*\nvolume data \(48MB\): unavailable until a returns: no backup$/,
   );
   const empty = withDatabase({
     'shoal.volume.on-node-loss': 'empty',

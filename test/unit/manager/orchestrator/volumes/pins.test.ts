@@ -27,7 +27,7 @@ test('pin: while its node is down, a task waits with the ways out, and starts th
   sim.advance(3_600_000);
   t.regex(
     sim.reason(db),
-    /^volume data is on a, which is down.*start a.*volume restore data.*volume reset data/,
+    /^volume data is on a, which is down.*start a.*volume reset data" to start empty, because it has no backup$/,
   );
   sim.nodeState('a', 'ready');
   sim.settle();
@@ -53,7 +53,7 @@ test('pin: when its node was removed, a task waits for a restore or a reset', (t
   const db = sim.deploy('db', DATA);
   sim.removeNode('a');
   sim.settle();
-  t.regex(sim.reason(db), /^volume data is on node a, which was removed.*restore.*reset/);
+  t.regex(sim.reason(db), /^volume data is on node a, which was removed.*volume reset/);
 });
 
 test('pin: if the node of a new volume goes down before it has created the folder, another is chosen', (t) => {

@@ -248,7 +248,7 @@ test('move: a refusal names the cause and the remedy', (t) => {
   move(cluster, 'data', 'd');
   refuses('d', /a move of volume data to node d is in progress: .*shoal volume cancel data/);
   cluster.lose('a');
-  refuses('d', /node a is down: .*shoal volume restore data/);
+  refuses('d', /node a is down: .*shoal volume reset data/);
 });
 
 test('drain: a task that waits for its new folder starts first, and then moves', (t) => {

@@ -1,0 +1,97 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { CheckedRepositoryView } from '#proto/api/managers.ts';
+import type { VolumeView } from '#proto/api/volumes.ts';
+import { checkLines } from '#proto/text/volumes.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { clientFor } from '../context.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { withProgress } from '../progress/waiting.ts';
+import { patient } from '../stack/retry.ts';
+import { followOperation } from '../volume/follow.ts';
+import { backupText } from '../volume/operations.ts';
+import { type Client, readVolumes, requestOperation } from '../volume/requests.ts';
+import { mapSuccesses } from '../volume/restore.ts';
+import { DEFAULTS, type EnableOpts, enable, PASSWORD_FILE } from './enable.ts';
+import { backupToRepository } from './managers.ts';
+
+const ENABLE_HELP = `
+The repository is a folder that every node has mounted, sftp:USER@HOST:PATH, rest:https://HOST/PATH or
+s3:https://HOST/BUCKET/PATH. It is created unless it exists, and no setting changes unless every node can write to it.
+Then all volumes and the managers are backed up. Settings that the swarm has already stay, unless an option names them.`;
+const POLL_MS = 500;
+
+/** `shoal backup …`: the backups of the whole cluster. */
+export function backupCommand(): Command {
+  const backup = new Command('backup')
+    .description('Back up volumes, services and built images')
+    .addHelpText(
+      'after',
+      '\nFolders of the host get no backup: put their data into a volume, or save them by other means.',
+    );
+  backup
+    .command('enable <repository>')
+    .description('Set up scheduled backups, try the repository from every node, and back everything up')
+    .option(
+      '--password-file <file>',
+      `file with the password (default: the swarm's, else ~/${PASSWORD_FILE}, which is created)`,
+    )
+    .option(
+      '--keys-file <file>',
+      "file with the keys of the storage; for sftp, a private key and the server's keys",
+    )
+    .option('--schedule <cron>', `when backups start, in UTC (default: ${DEFAULTS.schedule})`)
+    .option('--keep <counts>', `which backups stay (default: ${DEFAULTS.keep})`)
+    .addHelpText('after', ENABLE_HELP)
+    .action(async (repository: string, opts: EnableOpts, command: Command) => {
+      await enable(clientFor(command), repository, opts);
+      await backUpAll(clientFor(command));
+    });
+  backup
+    .command('now')
+    .description('Back up all volumes that services use, and then the managers')
+    .action((_opts: object, command: Command) => backUpAll(clientFor(command)));
+  backup
+    .command('verify')
+    .description('Read all data of all repositories back now; the exit status is 1 if one is damaged')
+    .action((_opts: object, command: Command) => verify(clientFor(command)));
+  return backup;
+}
+
+/** The managers come last, so that their backup knows those of the volumes. A failure does not end the others. */
+async function backUpAll(client: EngineClient): Promise<void> {
+  const done = new Set<string>();
+  await mapSuccesses((await readVolumes(client)).filter(wantsBackups), async ({ Name }) => {
+    if (done.has(Name)) return;
+    const started = await requestOperation(client, 'backup', Name);
+    await mapSuccesses([Name, ...started.Together], async (Volume) => {
+      done.add(Volume);
+      console.log(backupText(await followOperation(client, 'backup', { ...started, Volume })));
+    });
+  });
+  await backupToRepository(client);
+}
+
+function wantsBackups({ Users, State, Settings }: VolumeView): boolean {
+  return (
+    Users.some(({ Bound }) => Bound) &&
+    State !== 'new' &&
+    Settings[INHERITED_SETTINGS.backupSchedule.label] !== 'never'
+  );
+}
+
+async function verify(client: EngineClient): Promise<void> {
+  await callApi(client, 'POST /shoal/repositories/verify');
+  const repositories = await withProgress('reading the repositories', untilChecked(patient(client)));
+  for (const repository of repositories) console.log(checkLines(repository, Date.now()).join('\n'));
+  if (repositories.some(({ Damage, Error: error }) => (Damage ?? error) !== undefined)) process.exitCode = 1;
+}
+
+async function untilChecked(client: Client): Promise<readonly CheckedRepositoryView[]> {
+  for (;;) {
+    await sleep(POLL_MS);
+    const repositories = await callApi(client, 'GET /shoal/repositories');
+    if (!repositories.some(({ Requested }) => Requested)) return repositories;
+  }
+}

@@ -1,0 +1,71 @@
+import { humanAge } from '#proto/text/age.ts';
+import type { Service } from '#proto/types/objects.ts';
+import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
+import { hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import type { StoreView } from '../../store/view.ts';
+import { settingsOfVolume, type VolumeRow } from './operations/operation.ts';
+
+/* What is left of a volume if its node is lost, and how its tasks continue. */
+
+/** Returns the last backup, unless the volume's labels now name another repository, where a restore would not find it. */
+export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBackup | undefined {
+  const { lastBackup } = volume;
+  const location = settingsOfVolume(view, volume).backupRepository?.location;
+  return location !== undefined && (lastBackup?.repository ?? location) === location ? lastBackup : undefined;
+}
+
+/** The newest copy of a volume's data outside its node. */
+export interface Recovery {
+  /** The command of `shoal volume` that continues from it. */
+  readonly verb: 'restore';
+  /** Such as `backup`. */
+  readonly what: string;
+  readonly atMs: number;
+}
+
+export function recoveryOf(view: StoreView, volume: VolumeRow): Recovery | undefined {
+  const backup = restorableBackupOf(view, volume);
+  return backup && { verb: 'restore', what: 'backup', atMs: backup.atMs };
+}
+
+/** Returns a text such as `backup, 3 hours old`. */
+export function recoveryText(view: StoreView, volume: VolumeRow, nowMs: number): string {
+  const recovery = recoveryOf(view, volume);
+  return recovery ? `${recovery.what}, ${humanAge(recovery.atMs, nowMs).toLowerCase()} old` : 'no backup';
+}
+
+/** Returns the commands that let tasks continue without the data. It has no ages, so that a stored copy of it stays true. */
+export function waysOutOf(view: StoreView, volume: VolumeRow): string {
+  const { id } = volume;
+  const reset = `"shoal volume reset ${id}" to start empty`;
+  const recovery = recoveryOf(view, volume);
+  if (recovery !== undefined)
+    return `run "shoal volume ${recovery.verb} ${id}" for the last ${recovery.what}, or ${reset}`;
+  if (settingsOfVolume(view, volume).backupRepository === undefined)
+    return `run ${reset}, because it has no backup`;
+  // Managers that were restored from a backup do not know of the later ones.
+  return `run ${reset}; no backup of it is recorded, but "shoal volume backups ${id}" reads the repository`;
+}
+
+/** Returns the one command that continues these lost volumes; undefined if nothing is left of any. */
+export function recoveryCommandOf(view: StoreView, volumes: readonly VolumeRow[]): string | undefined {
+  const [verb] = volumes.flatMap((volume) => recoveryOf(view, volume)?.verb ?? []).sort();
+  return verb && `shoal volume ${verb} ${volumes.length === 1 ? volumes[0]?.id : '--lost'}`;
+}
+
+/** Whether services keep data in a volume that has no backup, although its labels do not say `never`. */
+export function lacksBackup(view: StoreView, volume: VolumeRow): boolean {
+  const isUsed = volume.data !== undefined && volume.users.some(({ isBound }) => isBound);
+  return (
+    isUsed &&
+    restorableBackupOf(view, volume) === undefined &&
+    settingsOfVolume(view, volume).backupSchedule !== 'never'
+  );
+}
+
+/** Names the host folders that keep these services on a node. No backup has such folders. */
+export function unsavedHostFolders(services: Iterable<Pick<Service, 'spec'>>): string[] {
+  return [...services].flatMap(({ spec }) =>
+    tiedNodeOf(spec) ? `${hostFoldersText(spec)} of ${spec.name}` : [],
+  );
+}

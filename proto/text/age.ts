@@ -1,0 +1,21 @@
+const UNITS: readonly (readonly [string, number])[] = [
+  ['year', 365 * 86_400],
+  ['month', 30 * 86_400],
+  ['week', 7 * 86_400],
+  ['day', 86_400],
+  ['hour', 3_600],
+  ['minute', 60],
+];
+
+/** Returns the time since `sinceMs` in Docker's words: `About a minute`, `3 hours`. */
+export function humanAge(sinceMs: number, nowMs: number): string {
+  const seconds = Math.max(0, Math.floor((nowMs - sinceMs) / 1_000));
+  if (seconds < 1) return 'Less than a second';
+  for (const [unit, size] of UNITS) {
+    const count = Math.floor(seconds / size);
+    if (count === 1 && (unit === 'minute' || unit === 'hour'))
+      return `About ${unit === 'hour' ? 'an' : 'a'} ${unit}`;
+    if (count >= 1) return `${count} ${unit}${count === 1 ? '' : 's'}`;
+  }
+  return `${seconds} second${seconds === 1 ? '' : 's'}`;
+}
