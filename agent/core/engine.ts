@@ -2,6 +2,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
+import type { HealthResult, Probe } from './execs/health-state.ts';
 import type { PortBinding } from './networks/node-network.ts';
 
 /*
@@ -26,6 +27,8 @@ export interface MemoryInputs {
   readonly variables?: readonly string[];
   /** Creates the API socket of a task in an empty folder of the machine, before the container has a process. */
   readonly serveSocket?: (folder: string) => Promise<void>;
+  /** Called when the container has its network, and no process yet. If it returns a function, packets pass only that many ms. */
+  readonly lease?: () => (() => number) | undefined;
 }
 
 export type { RegistryAuth };
@@ -137,6 +140,8 @@ export interface TaskExtras {
   readonly mesh: boolean;
   /** Id of the task's service, if that has HTTP routes. */
   readonly routedService?: string;
+  /** See `AssignedTask.replacesHealthy`. Until its health check passes, that also runs each second. */
+  readonly replacesHealthy?: boolean;
   /** Generic resources of the node that are assigned exclusively to this task. */
   readonly resources?: readonly GenericResource[];
 }
@@ -193,6 +198,8 @@ export interface Containers {
    * Its background processes stay. If the signal aborts, kills it and rejects; it may then run again.
    */
   runOnce(idOrName: string, command: SingleCommand, signal: AbortSignal): Promise<CommandOutcome>;
+  /** See `probeContainer`. The result does not change the container's health. */
+  probe(idOrName: string, probe: Probe, signal: AbortSignal): Promise<HealthResult | undefined>;
   summary(idOrName: string): ContainerSummary;
   /** Returns the TCP ports that the container's image exposes; see `imagePortsOf`. */
   imagePorts(idOrName: string): Promise<readonly number[]>;

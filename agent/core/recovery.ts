@@ -107,6 +107,8 @@ async function adopt(container: Container, core: CoreModules, modules: Modules):
     if (!exit && lives && init) signalProcess(init, SIGKILL);
     return modules.exits.handleExit(container, exit ?? { code: 137, atMs: clock.wallMs() });
   }
+  // The daemon before may have ended during a suspension.
+  if (container.run.status === 'running') modules.starter.cgroup(container.spec).thaw();
   if (runtime.startIfWaiting(container.id)) emitContainer(core.events, container, 'start');
   modules.onStarted(container);
 }

@@ -58,6 +58,8 @@ export interface TaskController {
   remove(signal: AbortSignal): Promise<void>;
   /** Replaces the hooks of `shutdown`; see `AssignedTask.preStop`. Absent if the executor runs no commands. */
   setPreStop?(label: string): void;
+  /** Absent without the label `shoal.traffic.check`. */
+  readonly traffic?: TaskTraffic | undefined;
   phase(): TaskPhase;
   info(): RunInfo;
   /** Absent if the executor's tasks have no network. */
@@ -70,6 +72,18 @@ export interface TaskRoutes {
   set(routes: readonly RoutePort[] | undefined): void;
   /** Makes a running task with routes reachable for ingress nodes. Afterwards `info` has its address and its image's ports. */
   admit(): Promise<void>;
+}
+
+/** The traffic check of a running task. */
+export interface TaskTraffic {
+  readonly everyMs: number;
+  /** Returns undefined while the task is paused. Never rejects. */
+  check(signal: AbortSignal): Promise<TrafficResult | undefined>;
+}
+
+export interface TrafficResult {
+  readonly kind: 'passes' | 'fails' | 'silent';
+  readonly reason: string;
 }
 
 /** The state of a task's process. */

@@ -7,7 +7,7 @@ export interface ManagerCallsModules {
   readonly manager: (avoid: string | undefined) => string | undefined;
 }
 
-type Service = 'ApiRelay' | 'Attachments' | 'ImageUses' | 'TaskAccess' | 'Volumes';
+type Service = 'ApiRelay' | 'Attachments' | 'ImageUses' | 'TaskAccess' | 'VolumeLeases' | 'Volumes';
 
 /** Makes one call to one manager. */
 export type ManagerCall<Name extends Service> = <T>(

@@ -68,6 +68,14 @@ export function routedStatus(
   return isSame ? status : next;
 }
 
+/** Returns the status of a running task with the result of its traffic check: a failure has a reason. */
+export function trafficStatus(status: TaskStatus, failure: string | undefined): TaskStatus {
+  const started = MESSAGES[TaskState.Running];
+  const message =
+    failure === undefined ? `${started}` : `${started}, and fails its traffic check: ${failure}`;
+  return { ...status, passesTraffic: failure === undefined, message };
+}
+
 /** Returns the error for an ended process, with Docker Swarm's text: `task: non-zero exit (1)`. */
 export function exitError(code: number, reason: string | undefined): string | undefined {
   if (code === 0) return reason;

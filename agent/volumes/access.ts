@@ -1,6 +1,6 @@
 import { refused } from '#proto/base/errors.ts';
-import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import type { OperationStep } from '#proto/types/volumes/volume.ts';
+import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import { DATA } from '../core/files/volume-state.ts';
 import type { VolumeContainer, VolumeDisk } from './disk.ts';
 import { lostData } from './plan/admission.ts';
@@ -10,11 +10,11 @@ const NAMES_SHOWN_MAX = 5;
 
 /**
  * Returns the folder that a step of a move or backup reads. Throws FAILED_PRECONDITION if it does not have the volume's data,
- * if another file system is mounted inside it, or if a container writes to it during `finish`.
+ * if another file system is mounted inside it, or if a container writes to it while its tasks should be stopped.
  */
 export async function readableData(
   { id: name, data }: AssignedVolume,
-  step: OperationStep,
+  operation: AssignedOperation,
   disk: Pick<VolumeDisk, 'read' | 'dataPath' | 'containers'>,
 ): Promise<string> {
   if (data === undefined) throw refused(`volume ${name} has no data that tasks follow`);
@@ -25,8 +25,9 @@ export async function readableData(
     throw refused(
       `volume ${name}: a copy would lack the files of the file system that is mounted at ${mountPoint}: unmount it, or make it a volume of its own`,
     );
-  const writers =
-    step === 'finish' ? disk.containers(name).filter((each) => each.isRunning && each.writes) : [];
+  const writers = holdsTasks(operation)
+    ? disk.containers(name).filter((each) => each.isRunning && each.writes)
+    : [];
   if (writers.length === 0) return path;
   throw refused(
     `volume ${name} cannot be copied completely while these containers write to it: ${namesOf(writers)}: stop them, and try again`,

@@ -10,6 +10,8 @@ export interface LocalVolume {
   /** This node's volume of the name has mount options or a plugin. There is no `folder` then. */
   readonly hasDriver?: boolean;
   readonly staging?: Staging;
+  /** The last standby copy that the managers have recorded. Nothing writes to it: the next one fills `staging`. */
+  readonly standby?: Staging;
   readonly asides: readonly AsideFolder[];
   /** A user has removed the data with this stamp, and the managers may not know yet. */
   readonly removed?: VolumeStamp;
@@ -63,16 +65,31 @@ export interface VolumeDisk {
   /** Throws CONFLICT if a container or a mount point uses the aside. */
   removeAside(name: string, aside: AsideFolder): Promise<void>;
 
-  /** Creates the staging folder for an operation, unless there is one. */
+  stagingPaths(name: string): StagingPaths;
+  /** Creates the staging folder for an operation, unless there is one. Takes over one that `isScratch`, with its files. */
   openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths>;
   completeStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void>;
   /** Makes the complete staging folder the volume's folder. There must be no other. */
   promoteStaging(name: string, labels: LabelMap | undefined): Promise<void>;
   setStagingAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void>;
   removeStaging(name: string): Promise<void>;
+
+  /** Makes the staging folder the standby copy. The copy before it, if there is one, becomes the staging folder. */
+  keepAsStandby(name: string): Promise<void>;
+  /** Makes the standby copy the volume's folder. There must be no other. */
+  promoteStandby(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void>;
+  setStandbyAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void>;
+  removeStandby(name: string): Promise<void>;
 }
 
 export interface StagingPaths {
   readonly stagingPath: string;
   readonly workPath: string;
+  /** The files of the standby copy. */
+  readonly standbyPath: string;
+}
+
+/** Whether a staging folder has only a copy of data that exists elsewhere, and never becomes the data itself. */
+export function isScratch({ kind }: Pick<Staging, 'kind'>): boolean {
+  return kind === 'backup' || kind === 'standby';
 }

@@ -11,6 +11,7 @@ import type { VolumeClaim } from '../core/files/volume-claims.ts';
 import { writeStamp } from '../core/files/volume-state.ts';
 import { newVolumeRecord, type VolumeRecord } from '../core/files/volumes.ts';
 import { syncToDisk } from '../core/linux/files/durable.ts';
+import { exchangePaths } from '../core/linux/files/exchange.ts';
 import { TASK_LABEL } from '../exec/container/spec.ts';
 import type { LocalVolume, Staging, StagingPaths, VolumeContainer, VolumeDisk } from './disk.ts';
 import { StagingFolders } from './staging-folders.ts';
@@ -28,24 +29,40 @@ export class EngineDisk implements VolumeDisk {
   readonly #modules: EngineDiskModules;
   readonly #volumes: EngineDiskModules['volumes'];
   readonly #stagings: StagingFolders;
+  readonly #standbys: StagingFolders;
 
   constructor(modules: EngineDiskModules) {
     this.#modules = modules;
     this.#volumes = modules.volumes;
-    this.#stagings = new StagingFolders(modules.volumes.folders.parent);
+    this.#stagings = new StagingFolders(modules.volumes.folders.parent, 'staging');
+    this.#standbys = new StagingFolders(modules.volumes.folders.parent, 'standby');
   }
 
   names(): string[] {
     const named = this.#volumes.list().flatMap((record) => this.#nameOf(record) ?? []);
-    return [...new Set([...named, ...this.#stagings.names(), ...this.#volumes.claims.removals.keys()])];
+    return [
+      ...new Set([
+        ...named,
+        ...this.#stagings.names(),
+        ...this.#standbys.names(),
+        ...this.#volumes.claims.removals.keys(),
+      ]),
+    ];
   }
 
   /** Reads the folder last: a removal or promotion in between must not look like one that has not happened. */
   async read(name: string): Promise<LocalVolume> {
     const removed = this.#volumes.claims.removals.get(name);
     const staging = await this.#stagings.read(name);
+    const standby = await this.#standbys.read(name);
     const own = this.#hasDriver(name) ? { hasDriver: true } : await this.#readFolder(name);
-    return { ...own, asides: this.#asides(name), ...(staging && { staging }), ...(removed && { removed }) };
+    return {
+      ...own,
+      asides: this.#asides(name),
+      ...(staging && { staging }),
+      ...(standby && { standby }),
+      ...(removed && { removed }),
+    };
   }
 
   dataPath(name: string): string {
@@ -114,30 +131,62 @@ export class EngineDisk implements VolumeDisk {
     await this.#volumes.erase(name);
   }
 
-  openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
-    return this.#stagings.open(name, staging);
+  stagingPaths(name: string): StagingPaths {
+    return { ...this.#stagings.pathsOf(name), standbyPath: this.#standbys.pathsOf(name).stagingPath };
+  }
+
+  async openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
+    await this.#stagings.open(name, staging);
+    return this.stagingPaths(name);
   }
 
   completeStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
     return this.#stagings.complete(name, staging);
   }
 
-  async promoteStaging(name: string, labels: LabelMap | undefined): Promise<void> {
-    const folder = this.#volumes.folders.of(name);
-    this.#volumes.putRecord(newVolumeRecord({ name, labels: labels ?? null }, this.#modules));
-    renameSync(this.#stagings.folderOf(name), folder);
-    await syncToDisk(dirname(folder));
-    await this.#stagings.tidy(folder);
+  promoteStaging(name: string, labels: LabelMap | undefined): Promise<void> {
+    return this.#promote(this.#stagings, name, labels);
   }
 
-  async setStagingAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
-    const folder = this.#renameToAside(name, this.#stagings.folderOf(name), aside);
-    await syncToDisk(dirname(folder));
-    await this.#stagings.tidy(folder);
+  setStagingAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    return this.#setAsideFrom(this.#stagings, name, aside);
   }
 
   removeStaging(name: string): Promise<void> {
     return this.#volumes.folders.discard(this.#stagings.folderOf(name));
+  }
+
+  async keepAsStandby(name: string): Promise<void> {
+    const [staging, standby] = [this.#stagings.folderOf(name), this.#standbys.folderOf(name)];
+    (exists(standby) ? exchangePaths : renameSync)(staging, standby);
+    await syncToDisk(dirname(standby));
+  }
+
+  async promoteStandby(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
+    await writeStamp(this.#standbys.folderOf(name), stamp);
+    await this.#promote(this.#standbys, name, labels);
+  }
+
+  setStandbyAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    return this.#setAsideFrom(this.#standbys, name, aside);
+  }
+
+  removeStandby(name: string): Promise<void> {
+    return this.#volumes.folders.discard(this.#standbys.folderOf(name));
+  }
+
+  async #promote(from: StagingFolders, name: string, labels: LabelMap | undefined): Promise<void> {
+    const folder = this.#volumes.folders.of(name);
+    this.#volumes.putRecord(newVolumeRecord({ name, labels: labels ?? null }, this.#modules));
+    renameSync(from.folderOf(name), folder);
+    await syncToDisk(dirname(folder));
+    await from.tidy(folder);
+  }
+
+  async #setAsideFrom(from: StagingFolders, name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    const folder = this.#renameToAside(name, from.folderOf(name), aside);
+    await syncToDisk(dirname(folder));
+    await from.tidy(folder);
   }
 
   #hasDriver(name: string): boolean {

@@ -9,6 +9,7 @@ import { readableData } from './access.ts';
 import type { VolumeContainer } from './disk.ts';
 import { type Objection, objectionTo } from './plan/admission.ts';
 import { claimsOf } from './plan/claims.ts';
+import { isStagedFor } from './plan/next-change.ts';
 import { type ReporterModules, VolumeReporter } from './reporter.ts';
 import { VolumeSizes } from './sizes.ts';
 import { type KeeperModules, VolumeKeeper } from './volume-keeper.ts';
@@ -102,7 +103,7 @@ export class NodeVolumes implements AsyncDisposable {
   }
 
   /**
-   * Returns the folder that the target of a move may read in this step. Throws FORBIDDEN for any other caller, and
+   * Returns the folder that the target of a move or standby copy may read in this step. Throws FORBIDDEN for any other caller, and
    * FAILED_PRECONDITION if the folder cannot be copied.
    */
   async source(
@@ -116,10 +117,14 @@ export class NodeVolumes implements AsyncDisposable {
     // A folder that was just found gets its stamp in this pass.
     if (this.#moving(request) !== undefined) await this.#reconcile(request.volume);
     const volume = this.#moving(request);
-    if (volume !== undefined) return { dataPath: await readableData(volume, request.step, disk), volume };
+    const operation = volume?.operation;
+    if (volume && operation?.kind === 'move')
+      return { dataPath: await readableData(volume, operation, disk), volume };
+    if (volume && operation && isStagedFor(await disk.read(volume.id), operation))
+      return { dataPath: disk.stagingPaths(volume.id).stagingPath, volume };
     throw new ShoalError(
       'FORBIDDEN',
-      `volume ${request.volume}: the source knows of no move to node ${request.peer} in the step ${request.step}: check that it reaches a manager`,
+      `volume ${request.volume}: the source knows of no copy to node ${request.peer} in the step ${request.step}: check that it reaches a manager`,
     );
   }
 
@@ -143,8 +148,14 @@ export class NodeVolumes implements AsyncDisposable {
   #moving({ volume: name, operationId, step, peer }: SourceRequest): AssignedVolume | undefined {
     const volume = this.#assigned?.volumes.get(name);
     const { operation, data } = volume ?? {};
-    const isRecorded = operation?.kind === 'move' && operation.id === operationId && operation.step === step;
-    return isRecorded && operation.nodeId === peer && data?.nodeId === this.#assigned?.self.nodeId
+    const isSending =
+      operation?.kind === 'move'
+        ? operation.step === step
+        : operation?.kind === 'standby' && operation.step === 'upload';
+    return isSending &&
+      operation?.id === operationId &&
+      operation.nodeId === peer &&
+      data?.nodeId === this.#assigned?.self.nodeId
       ? volume
       : undefined;
   }

@@ -2,13 +2,13 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { DATA, writeStamp } from '../core/files/volume-state.ts';
 import { replaceFile, syncToDisk } from '../core/linux/files/durable.ts';
 import { entryNames, maybeReadJson } from '../core/linux/files/maybe-read.ts';
 import type { Staging, StagingPaths } from './disk.ts';
+import { isScratch } from './disk.ts';
 
-/** No volume's name can begin with a dot. */
-const PREFIX = '.staging-';
 const NOTE = 'staging.json';
 const WORK = 'work';
 
@@ -18,26 +18,32 @@ interface Note extends Staging {
 }
 
 /**
- * The staging folders, one per volume at most. Each has the layout of a volume's folder and lies beside those, so that one
+ * The staging folders or the standby copies, one per volume at most. Each has the layout of a volume's folder and lies beside those, so that one
  * rename turns it into a volume.
  */
 export class StagingFolders {
   readonly #parent: string;
+  /** No volume's name can begin with a dot. */
+  readonly #prefix: string;
 
   /** `parent` is the folder of all volumes. */
-  constructor(parent: string) {
+  constructor(parent: string, purpose: 'staging' | 'standby') {
+    this.#prefix = `.${purpose}-`;
     this.#parent = parent;
   }
 
   names(): string[] {
     return entryNames(this.#parent)
-      .filter((entry) => entry.startsWith(PREFIX))
+      .filter((entry) => entry.startsWith(this.#prefix))
       .flatMap((entry) => noteIn(maybeReadJson(join(this.#parent, entry, NOTE)))?.name ?? []);
   }
 
   /** The name is hashed, because it may be as long as a file name can be. */
   folderOf(name: string): string {
-    return join(this.#parent, `${PREFIX}${createHash('sha256').update(name).digest('hex').slice(0, 32)}`);
+    return join(
+      this.#parent,
+      `${this.#prefix}${createHash('sha256').update(name).digest('hex').slice(0, 32)}`,
+    );
   }
 
   async read(name: string): Promise<Staging | undefined> {
@@ -51,18 +57,23 @@ export class StagingFolders {
     return staging;
   }
 
+  pathsOf(name: string): Omit<StagingPaths, 'standbyPath'> {
+    return { stagingPath: join(this.folderOf(name), DATA), workPath: join(this.folderOf(name), WORK) };
+  }
+
   /** Writes the note first: the next daemon finds the folder by it. */
-  async open(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
-    const folder = this.folderOf(name);
-    if ((await this.read(name)) === undefined) {
-      await mkdir(folder, { recursive: true });
+  async open(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
+    const [before, { stagingPath, workPath }] = [await this.read(name), this.pathsOf(name)];
+    // With another stamp the files come from another folder, to which the listings do not apply.
+    if (before && isScratch(before) && !isSameStamp(before.stamp, staging.stamp))
+      await rm(workPath, { recursive: true, force: true });
+    if (before === undefined || isScratch(before)) {
+      await mkdir(this.folderOf(name), { recursive: true });
       await this.#write({ ...staging, name, isComplete: false });
       await syncToDisk(this.#parent);
     }
-    const paths = { stagingPath: join(folder, DATA), workPath: join(folder, WORK) };
-    await mkdir(paths.stagingPath, { recursive: true });
-    await mkdir(paths.workPath, { recursive: true, mode: 0o700 });
-    return paths;
+    await mkdir(stagingPath, { recursive: true });
+    await mkdir(workPath, { recursive: true, mode: 0o700 });
   }
 
   async complete(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {

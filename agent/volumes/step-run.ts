@@ -4,9 +4,9 @@ import type { Log } from '#proto/base/log.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import type { OperationKind, OperationStatus, OperationStep } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
-import type { VolumeDisk } from './disk.ts';
+import type { StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle } from './plan/admission.ts';
-import { isStagingOf } from './plan/next-change.ts';
+import { isStagedFor } from './plan/next-change.ts';
 import type { StepJob, StepRunner } from './step-runner.ts';
 
 export type StepRunners = {
@@ -64,8 +64,13 @@ export class StepRun implements AsyncDisposable {
     const { log, onEnd } = this.#modules;
     const { kind, step } = this.#operation;
     try {
-      const { backup } = await this.#perform(this.#aborting.signal);
-      this.#status = { ...this.#status, isDone: true, ...(backup && { backup }) };
+      const { backup, pauseMs } = await this.#perform(this.#aborting.signal);
+      this.#status = {
+        ...this.#status,
+        isDone: true,
+        ...(backup && { backup }),
+        ...(pauseMs !== undefined && { pauseMs }),
+      };
     } catch (err) {
       if (this.#aborting.signal.aborted) return;
       log.warn('an operation on a volume has failed', { volume: this.#volume.id, kind, step, err });
@@ -75,32 +80,64 @@ export class StepRun implements AsyncDisposable {
   }
 
   async #perform(signal: AbortSignal): Promise<StepResult> {
-    const { disk } = this.#modules;
     const { kind, step } = this.#operation;
-    if (kind === 'move' || kind === 'restore') return await this.#receive(signal);
-    if (kind === 'remove') await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
-    else await readableData(this.#volume, step, disk);
-    return kind === 'remove' ? {} : await this.#callRunner(signal);
+    if (kind === 'move' || kind === 'restore' || (kind === 'standby' && step === 'upload'))
+      return await this.#receive(signal);
+    if (kind === 'failover') return await this.#awaitTakeover(signal);
+    if (kind !== 'remove') return await this.#copyData(signal);
+    await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
+    return {};
   }
 
-  /** Fills the staging folder with the next generation. */
+  /** Performs a step that reads this node's data. After `finish`, the staging folder shows one moment of it. */
+  async #copyData(signal: AbortSignal): Promise<StepResult> {
+    const { disk } = this.#modules;
+    const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
+    await readableData(this.#volume, this.#operation, disk);
+    if (step === 'upload' && isStagedFor(await disk.read(name), this.#operation))
+      return await this.#callRunner({ ...disk.stagingPaths(name), isStaged: true }, signal);
+    const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
+    signal.throwIfAborted();
+    if (step === 'finish') await disk.completeStaging(name, { id, kind, stamp });
+    return result;
+  }
+
+  /** Changes nothing, because the lost node may return. Managers that were restored may know only of an earlier copy. */
+  async #awaitTakeover(signal: AbortSignal): Promise<StepResult> {
+    const { disk } = this.#modules;
+    const [name, { standby: wanted, stamp }] = [this.#volume.id, this.#operation];
+    const local = await disk.read(name);
+    if (local.standby?.stamp.uid !== stamp.uid || local.standby.id < (wanted?.id ?? 0))
+      throw refused(
+        `the standby copy of volume ${name} is missing from ${disk.stagingPaths(name).standbyPath}: put it back, or restore or reset the volume`,
+      );
+    const obstacle = replacementObstacle(name, local);
+    if (obstacle !== undefined) throw refused(obstacle);
+    const [result] = await Promise.all([
+      this.#callRunner(disk.stagingPaths(name), signal),
+      this.#fetchImages(signal),
+    ]);
+    return result;
+  }
+
+  /** Fills the staging folder with the next generation, or the next standby copy. */
   async #receive(signal: AbortSignal): Promise<StepResult> {
     const { disk } = this.#modules;
     const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
     const local = await disk.read(name);
     // A complete folder never changes again: the managers may have committed it already.
-    if (local.staging?.isComplete && isStagingOf(local.staging, this.#operation)) return local.staging;
+    if (isStagedFor(local, this.#operation)) return local.staging ?? {};
     const obstacle = replacementObstacle(name, local);
     if (obstacle !== undefined) throw refused(obstacle);
-    if (step === 'copy') await this.#fetchImages(signal);
-    const result = await this.#callRunner(signal);
+    if (step !== 'finish') await this.#fetchImages(signal);
+    const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
-    if (kind === 'restore' || step === 'finish')
+    if (kind !== 'move' || step === 'finish')
       await disk.completeStaging(name, { id, kind, stamp, ...result });
     return result;
   }
 
-  /** Fails a move, because its task runs at the source and could not start here. A restore is needed in any case. */
+  /** Fails a move, because its task runs at the source and could not start here. Other copies are needed in any case. */
   async #fetchImages(signal: AbortSignal): Promise<void> {
     const { fetchImage, log } = this.#modules;
     for (const image of this.#operation.images)
@@ -108,21 +145,23 @@ export class StepRun implements AsyncDisposable {
         signal.throwIfAborted();
         const message = `volume ${this.#volume.id}: the target cannot fetch the image ${image.image}: ${messageOf(err)}`;
         if (this.#operation.kind === 'move') throw refused(message, { cause: err });
-        log.warn('cannot fetch the image for a restored volume', { volume: this.#volume.id, err });
+        log.warn('cannot fetch the image for the tasks of a volume', { volume: this.#volume.id, err });
       });
   }
 
-  async #callRunner(signal: AbortSignal): Promise<StepResult> {
+  async #callRunner(
+    paths: StagingPaths & Pick<StepJob, 'isStaged'>,
+    signal: AbortSignal,
+  ): Promise<StepResult> {
     const { disk, runners, onProgress } = this.#modules;
     const [volume, operation] = [this.#volume, this.#operation];
-    const { id, kind, step, stamp } = operation;
+    const { kind, step } = operation;
     const runner = runners[kind]?.[step];
     if (runner === undefined)
       throw new ShoalError(
         'NOT_IMPLEMENTED',
         `the step ${step} of a ${kind} is not implemented on this node`,
       );
-    const paths = await disk.openStaging(volume.id, { id, kind, stamp });
     const note: StepJob['onProgress'] = ({ copiedBytes, totalBytes }) => {
       this.#status = { ...this.#status, copiedBytes, totalBytes };
       onProgress();

@@ -1,5 +1,5 @@
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import type { OperationStatus, VolumeBackup } from '#proto/types/volumes/volume.ts';
+import type { OperationStatus } from '#proto/types/volumes/volume.ts';
 
 /** One step of an operation on a volume, for the node that does the work. */
 export interface StepJob {
@@ -11,6 +11,10 @@ export interface StepJob {
   readonly stagingPath: string;
   /** An existing folder for the runner's own files, which lasts as long as the staging folder. */
   readonly workPath: string;
+  /** The folder of this node's standby copy, if it has one. */
+  readonly standbyPath?: string;
+  /** In the step `upload` of a backup: the staging folder has the complete copy of this operation. */
+  readonly isStaged?: boolean;
   readonly onProgress: (progress: Pick<OperationStatus, 'copiedBytes' | 'totalBytes'>) => void;
   /** Aborts when the operation has ended or reached another step, or the daemon stops. */
   readonly signal: AbortSignal;
@@ -20,4 +24,4 @@ export interface StepJob {
  * Performs a step. A step may be repeated after a restart. When `copy` of a restore or `finish` of a move resolves, the
  * staging folder is complete and synced. A rejection fails the operation, and users read its message.
  */
-export type StepRunner = (job: StepJob) => Promise<{ readonly backup?: VolumeBackup }>;
+export type StepRunner = (job: StepJob) => Promise<Pick<OperationStatus, 'backup' | 'pauseMs'>>;

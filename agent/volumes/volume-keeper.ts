@@ -71,8 +71,8 @@ export class VolumeKeeper implements AsyncDisposable {
   /** Whether the node has nothing under the name, and nothing is left to do. */
   get isIdle(): boolean {
     const isBusy = this.#isPassDue || this.#step !== undefined || this.#failure !== undefined;
-    const { folder, hasDriver, staging, removed, asides = [] } = this.#local ?? {};
-    return !isBusy && !folder && !hasDriver && !staging && !removed && asides.length === 0;
+    const { folder, hasDriver, staging, standby, removed, asides = [] } = this.#local ?? {};
+    return !isBusy && !folder && !hasDriver && !staging && !standby && !removed && asides.length === 0;
   }
 
   report(sizeBytes: number | undefined): ReportedVolume | undefined {
@@ -150,7 +150,10 @@ export class VolumeKeeper implements AsyncDisposable {
   async #apply(change: FolderChange, { volume }: VolumeFacts): Promise<void> {
     const { disk, clock, log } = this.#modules;
     const name = this.#name;
-    log.info('changing the folders of a volume', { volume: name, change: change.kind });
+    log[change.kind === 'keepAsStandby' ? 'debug' : 'info']('changing the folders of a volume', {
+      volume: name,
+      change: change.kind,
+    });
     switch (change.kind) {
       case 'stamp':
         return await disk.stamp(name, change.stamp, volume?.labels);
@@ -164,6 +167,14 @@ export class VolumeKeeper implements AsyncDisposable {
         return await this.#removeEmpty(change);
       case 'removeStaging':
         return await disk.removeStaging(name);
+      case 'keepAsStandby':
+        return await disk.keepAsStandby(name);
+      case 'promoteStandby':
+        return await disk.promoteStandby(name, change.stamp, volume?.labels);
+      case 'setStandbyAside':
+        return await disk.setStandbyAside(name, { generation: change.generation, sinceMs: clock.wallMs() });
+      case 'removeStandby':
+        return await disk.removeStandby(name);
       case 'forgetRemoval':
         return disk.forgetRemoval(name);
     }

@@ -5,12 +5,21 @@ import type { Log } from '#proto/base/log.ts';
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import { TaskFaultError, TaskState } from '#proto/types/states.ts';
-import { type TaskController, type TaskExit, TemporaryError } from '../exec/executor.ts';
-import { exitError, failedStatus, routedStatus, statusInState, waitingStatus } from '../task/status.ts';
+import { type TaskController, type TaskExit, TemporaryError, type TrafficResult } from '../exec/executor.ts';
+import {
+  exitError,
+  failedStatus,
+  routedStatus,
+  statusInState,
+  trafficStatus,
+  waitingStatus,
+} from '../task/status.ts';
 import { nextStep, type Step, type TaskAction } from '../task/step.ts';
+import { watchTraffic } from './traffic-watch.ts';
 
 const TEMPORARY_RETRY_MS = 1_000;
 const ADMIT_RETRY_MS = 5_000;
+const PAUSED: TrafficResult = { kind: 'silent', reason: 'it is paused' };
 /**
  * After this many temporary failures in a row the task fails, so that the managers can react and a service update does not
  * wait forever.
@@ -121,7 +130,8 @@ export class TaskManager implements AsyncDisposable {
     const overtaken = new AbortController();
     const signal = AbortSignal.any([this.#closing.signal, overtaken.signal]);
     const watching = this.#watchOvertaken(action, overtaken);
-    const following = action === 'wait' ? this.#followRoutes(signal) : undefined;
+    const following =
+      action === 'wait' ? Promise.all([this.#followRoutes(signal), this.#followTraffic(signal)]) : undefined;
     try {
       const status = await this.#call(action, to, signal);
       if (!this.#closing.signal.aborted) this.#move(status);
@@ -157,6 +167,18 @@ export class TaskManager implements AsyncDisposable {
       const retry = isDone ? [] : [this.#modules.clock.sleep(ADMIT_RETRY_MS, signal).catch(() => undefined)];
       await Promise.race([changed, ended, ...retry]);
     }
+  }
+
+  /** Reports only changes between passing and failing: each costs the managers a write. */
+  async #followTraffic(signal: AbortSignal): Promise<void> {
+    const { controller, clock, saved } = this.#modules;
+    if (controller.traffic === undefined) return;
+    await watchTraffic(controller.traffic, clock, signal, (failure) => {
+      const { state, passesTraffic } = this.#status;
+      if (state !== TaskState.Running || passesTraffic === (failure === undefined)) return;
+      this.#status = trafficStatus(this.#status, failure);
+      saved(this.#status);
+    });
   }
 
   /** Reports the task's address, or why routes cannot reach it. Returns false after a failure; the task keeps running. */
@@ -200,8 +222,10 @@ export class TaskManager implements AsyncDisposable {
   async #start(to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
     const reason = await controller.start(signal, this.#explain);
+    const traffic = controller.traffic && ((await controller.traffic.check(signal)) ?? PAUSED);
     const status = statusInState(this.#status, to, clock.wallMs(), controller.info());
     if (status.container?.exitCode !== undefined) return this.#ended(status, await controller.wait(signal));
+    if (traffic) return trafficStatus(status, traffic.kind === 'passes' ? undefined : traffic.reason);
     return reason === undefined ? status : { ...status, message: `${status.message}, but ${reason}` };
   }
 

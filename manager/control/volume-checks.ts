@@ -7,6 +7,7 @@ import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { whySharedNetwork } from '../orchestrator/volumes/operations/failover.ts';
 import { mayWriteTable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 
@@ -57,7 +58,7 @@ function namedWarnings(
   const [first, second] = [1, 2].map((slot) => expandedMount(id, spec, mount, slot));
   if (spec.mode.kind !== 'replicated' || first === undefined) return [];
   const row = view.volumes.get(first.source);
-  const { follows, allowsOverlap } = volumeSettingsOf({ labels: labelsOf(first, row) });
+  const { follows, allowsOverlap, onNodeLoss } = volumeSettingsOf({ labels: labelsOf(first, row) });
   if (!follows || row?.copies.some(({ folder }) => folder?.hasDriver)) return [];
   const isPerSlot = first.source !== second?.source;
   const hasSeveral = Math.max(spec.mode.replicas, settingsOf(spec).replicasMax ?? 0) > 1;
@@ -74,6 +75,11 @@ function namedWarnings(
     );
   else if (isFollowed && !mount.readOnly && !allowsOverlap && startsFirst(spec))
     warnings.push(`${subject}: ${stopsFirst(mount.source)}`);
+  const open = onNodeLoss === 'standby' ? whySharedNetwork(view, spec) : undefined;
+  if (open !== undefined)
+    warnings.push(
+      `${open}, so its old task could not be silenced: volume ${mount.source} fails over only by "shoal volume failover"`,
+    );
   return warnings;
 }
 

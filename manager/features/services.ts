@@ -7,7 +7,7 @@ import { attachmentService } from '../api/attachments.ts';
 import { controlService } from '../api/forward.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
 import { imageUsesService } from '../deployments/images/uses-service.ts';
-import { volumeService } from '../volumes/node-calls.ts';
+import { leaseService, volumeService } from '../volumes/node-calls.ts';
 import { leaderRoutes, type WholeManager } from './routes.ts';
 
 /** Adds the RPC services that answer from the API's modules, each with the nodes that may call it. */
@@ -19,6 +19,7 @@ export function serveFeatures(
   server.add('Attachments', 'node', attachmentService(modules));
   server.add('ImageUses', 'node', imageUsesService(modules));
   server.add('Volumes', 'node', volumeService(modules));
+  server.add('VolumeLeases', 'node', leaseService(modules));
   server.add('TaskAccess', 'node', taskAccessService(modules));
   server.add('ApiRelay', 'node', taskRelayService(modules, modules.wholeApi));
   server.add('Audit', 'manager', auditService(modules.audit));

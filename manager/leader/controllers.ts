@@ -25,6 +25,7 @@ import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
 import { volumeOperationController } from '../orchestrator/volumes/operations/advance.ts';
 import { volumeRelocationController } from '../orchestrator/volumes/operations/automatic.ts';
 import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { standbyController } from '../orchestrator/volumes/operations/standby.ts';
 import { volumeController } from '../orchestrator/volumes/records.ts';
 
 /**
@@ -48,6 +49,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   verdictController,
   volumeRelocationController,
   backupScheduleController,
+  standbyController,
   autoscaleController,
   rollingController,
   handoverController,

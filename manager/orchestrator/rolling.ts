@@ -97,10 +97,13 @@ function planUpdate(progress: Progress, context: ReconcileContext): Plan {
 
 /**
  * Orders slots for replacement: first slots that are down, because replacing them stops no running task; then running slots;
- * last slots whose tasks never found a node.
+ * then those that pass a traffic check, so that a primary is replaced once; last slots whose tasks never found a node.
  */
 function inOrder(slots: readonly Slot[]): Slot[] {
-  const rank = (slot: Slot): number => (isUp(slot) ? 1 : hasNeverRun(slot) ? 2 : 0);
+  const rank = (slot: Slot): number => {
+    if (!isUp(slot)) return hasNeverRun(slot) ? 3 : 0;
+    return activeOf(slot).some(({ status }) => status.passesTraffic) ? 2 : 1;
+  };
   return [...slots].sort((a, b) => rank(a) - rank(b));
 }
 

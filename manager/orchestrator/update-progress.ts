@@ -3,11 +3,21 @@ import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
-import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
-import { openCanaryOf, type ServiceState } from './service-state.ts';
-import { activeOf, isAccepting, isRunning, isUnplaced, isVacant, type Slot } from './slots.ts';
+import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
+import {
+  activeOf,
+  isAccepting,
+  isRunning,
+  isUnplaced,
+  isVacant,
+  newestOf,
+  type Slot,
+  taskNameOf,
+} from './slots.ts';
+import { majorOutcomesOf } from './volumes/operations/operation.ts';
 
 /*
  * Measures the progress of an update from the stored tasks alone. The tasks of an update are those that match the
@@ -88,7 +98,7 @@ function releasedAtMs(state: ServiceState, task: Task): number {
   const isAwaited = ({ operation }: Volume): boolean =>
     holdsTasks(operation) || (awaitsMove && operation?.kind === 'move');
   if (task.nodeId === undefined && volumes.some(isAwaited)) return Number.POSITIVE_INFINITY;
-  const outcomes = volumes.flatMap((volume) => volume.outcomes);
+  const outcomes = volumes.flatMap(majorOutcomesOf);
   return Math.max(0, ...outcomes.map(({ error, endedAtMs: atMs }) => (error && awaitsMove ? 0 : atMs)));
 }
 
@@ -134,10 +144,39 @@ export function hasNeverRun(slot: Slot): boolean {
 }
 
 /**
- * Returns until when an update waits for a slot that is down to run again, and counts it against the parallelism. Returns 0
- * for slots that have ended, fail repeatedly or find no node, because they could stay down indefinitely.
+ * Returns until when a slot counts against the parallelism of every voluntary stop. Replicas with a volume each are often the
+ * members of one database, which loses its quorum or its last copy with one stop too many: they count for any reason.
  */
 export function downUntilMs(state: ServiceState, slot: Slot): number {
+  if (!isMember(state, slot)) return awaitedUntilMs(state, slot);
+  const task = activeOf(slot).findLast(isRunning);
+  if (task === undefined) return Number.POSITIVE_INFINITY;
+  const monitorMs = updateConfigOf(state.service).monitorNs / NS_PER_MS;
+  return task.attempt ? (runningSinceMs(task) ?? 0) + monitorMs : awaitedUntilMs(state, slot);
+}
+
+/** Returns the members that are down and cannot be expected back: they have ended, fail repeatedly or find no node. */
+export function brokenMembers(state: ServiceState, nowMs: number): Slot[] {
+  const isBroken = (slot: Slot): boolean =>
+    downUntilMs(state, slot) > nowMs && awaitedUntilMs(state, slot) <= nowMs;
+  return state.hasVolumes ? state.slots.filter(isBroken) : [];
+}
+
+/** Says why no further replica is stopped. */
+export function downText({ service }: ServiceState, down: readonly Slot[]): string {
+  const names = down.map((slot) => taskNameOf(service, newestOf(slot))).join(', ');
+  return `${names} ${down.length === 1 ? 'is' : 'are'} down, and the parallelism of updates lets only ${updateConfigOf(service).parallelism} of its replicas be down at a time`;
+}
+
+function isMember(state: ServiceState, { key }: Slot): boolean {
+  const isOwn = ({ serviceId, slot }: VolumeUser): boolean => serviceId === state.service.id && slot === key;
+  return state
+    .volumesOf(key)
+    .some(({ data, users }) => data && data.state !== 'new' && !data.isUnused && users.some(isOwn));
+}
+
+/** Returns until when a slot that is down is expected to run again; 0 if it could stay down indefinitely. */
+function awaitedUntilMs(state: ServiceState, slot: Slot): number {
   // A slot can still be vacant because this pass reached its limit of changes. The next pass fills it.
   if (!state.isGlobal && isVacant(slot)) return Number.POSITIVE_INFINITY;
   if (state.isHeld(slot)) return Number.POSITIVE_INFINITY;

@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { UpdateStatus } from '#proto/types/objects.ts';
 import { hasFailed, type RolloutCause, ranWell, type Verdict } from '#proto/types/verdict.ts';
 import type { Change } from '../store/changes.ts';
@@ -21,8 +22,11 @@ import {
 import { activeOf, isUnplaced, taskNameOf } from './slots.ts';
 import { isBeingDeployed } from './stacks.ts';
 import {
+  brokenMembers,
+  downText,
   inFlightUntilMs,
   isReplaceable,
+  isUp,
   outdatedSlots,
   type Progress,
   taskToKeep,
@@ -36,7 +40,7 @@ import {
   withoutStableRevision,
   withStableRevision,
 } from './updates/stable-revision.ts';
-import { awaitedMoveOf } from './volumes/operations/update-moves.ts';
+import { type AwaitedMove, awaitedMoveOf } from './volumes/operations/update-moves.ts';
 
 const IN_PROGRESS = 'update in progress';
 
@@ -138,6 +142,7 @@ function phaseOf(progress: Progress, status: UpdateStatus, context: ReconcileCon
   const isReplacing = isTrial && slots.length < canariesOf(state.slots.length);
   const move = awaitedMoveOf(state, status, context);
   const errors = canaryErrorsOf(progress, status, context);
+  const member = awaitedMemberOf(progress, status);
   const policy: RolloutPolicy = {
     ...rules,
     slots,
@@ -146,6 +151,7 @@ function phaseOf(progress: Progress, status: UpdateStatus, context: ReconcileCon
       ...(move && !retriesMoves(progress)
         ? [limitOf(move.failsAtMs, { kind: 'move', message: move.message })]
         : []),
+      ...(member ? [limitOf(member.failsAtMs, { kind: 'not-ready', message: member.message })] : []),
       ...(errors?.tooMany ? [limitOf(0, errors.tooMany)] : []),
     ],
     unproven: errors?.unmeasured,
@@ -159,9 +165,24 @@ function phaseOf(progress: Progress, status: UpdateStatus, context: ReconcileCon
   ];
   return {
     policy,
-    detail: `${move ? `: ${move.message}` : detailOf(state, canaries)}${threat}`,
+    detail: `${move ? `: ${move.message}` : detailOf(state, canaries) || (member ? `: ${member.message}` : '')}${threat}`,
     isTrial,
     checkAtMs,
+  };
+}
+
+/** Returns what the update says while broken members keep it from stopping another, and when it gives up. */
+function awaitedMemberOf({ state, config, nowMs }: Progress, status: UpdateStatus): AwaitedMove | undefined {
+  const broken = brokenMembers(state, nowMs).filter((slot) => !state.isOutdatedSlot(slot));
+  if (config.parallelism === 0 || broken.length < config.parallelism || !outdatedSlots(state).some(isUp))
+    return undefined;
+  const starts = state.slots.flatMap(({ tasks }) =>
+    tasks.filter((task) => !task.attempt && !state.isOutdated(task)),
+  );
+  const sinceMs = Math.max(status.startedAtMs, ...starts.map(({ createdAtMs }) => createdAtMs));
+  return {
+    message: downText(state, broken),
+    failsAtMs: state.deadlineOf(sinceMs + config.delayNs / NS_PER_MS),
   };
 }
 

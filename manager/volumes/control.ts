@@ -6,10 +6,12 @@ import { countedUsage } from '../leader/usage-counters.ts';
 import { beginRemove } from '../orchestrator/volumes/operations/remove.ts';
 import {
   beginBackup,
+  beginFailover,
   beginMove,
   beginReset,
   beginRestore,
   cancelOperation,
+  type ForceRequest,
   type Started,
 } from '../orchestrator/volumes/operations/requests.ts';
 import type { Expectation } from '../store/changes.ts';
@@ -50,13 +52,21 @@ export class Volumes {
     return new Volumes({ ...this.#modules, store }, this.#reporting);
   }
 
-  async move(name: string, request: OnNode<{ bytesPerSecondMax: number }> = {}): Promise<Started> {
+  async move(
+    name: string,
+    request: OnNode<{ bytesPerSecondMax: number; force: boolean }> = {},
+  ): Promise<Started> {
     const usage = await countedUsage(this.#modules.store.view());
     return this.#write((view, nowMs) => beginMove(view, name, withNodeId(view, request), { nowMs, usage }));
   }
 
-  backUp(name: string): Promise<Started> {
-    return this.#write((view, nowMs) => beginBackup(view, name, { nowMs }));
+  backUp(name: string, request: ForceRequest = {}): Promise<Started> {
+    return this.#write((view, nowMs) => beginBackup(view, name, { nowMs }, request));
+  }
+
+  async failOver(name: string, request: ForceRequest = {}): Promise<Started> {
+    const usage = await countedUsage(this.#modules.store.view());
+    return this.#write((view, nowMs) => beginFailover(view, name, request, { nowMs, usage }));
   }
 
   async restore(name: string, request: OnNode<{ backupId: string; as: string }> = {}): Promise<Started> {

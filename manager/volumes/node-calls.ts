@@ -7,6 +7,7 @@ import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { repositoryOfVolume } from '#proto/types/volumes/repository.ts';
+import { leaseHolderOf } from '#proto/types/volumes/rules.ts';
 import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
 import { changeOnLeader } from '../api/leader-change.ts';
 import { type ClusterApiModules, requireManager } from '../api/manager.ts';
@@ -40,6 +41,17 @@ export function volumeService(modules: Modules): Implementation<'Volumes'> {
     async repository({ volume }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
       return repositoryAccess.toWire(repositoryFor(view, memberOf(view, call), volume));
+    },
+  };
+}
+
+/** Returns the RPC service that renews leases. Its read barrier shows that no failover had begun when the node asked. */
+export function leaseService(modules: Pick<Modules, 'manager' | 'clock'>): Implementation<'VolumeLeases'> {
+  return {
+    async renew({ names }, call) {
+      const view = await freshView(requireManager(modules), modules.clock, call.signal);
+      const nodeId = memberOf(view, call);
+      return { names: names.filter((name) => leaseHolderOf(view.volumes.get(name)) === nodeId) };
     },
   };
 }

@@ -5,7 +5,13 @@ import { sameValue } from '#proto/types/same-value.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
-import { put, type VolumeRow, withdrawn, withStatus } from '../orchestrator/volumes/operations/operation.ts';
+import {
+  put,
+  replacesData,
+  type VolumeRow,
+  withdrawn,
+  withStatus,
+} from '../orchestrator/volumes/operations/operation.ts';
 import { withoutData } from '../orchestrator/volumes/operations/remove.ts';
 import type { Update } from '../store/changes.ts';
 import { compareTexts } from '../store/tree.ts';
@@ -119,8 +125,9 @@ function reportedRow(row: VolumeRow, report: Received): VolumeRow {
   return withoutRemovedData(withOwnStatus({ ...row, copies }, report), report);
 }
 
-function copyOf(row: VolumeRow, { nodeId, folder, asides, wasRestored }: Received): VolumeCopy[] {
-  if (folder === undefined) return asides.length === 0 ? [] : [{ nodeId, asides }];
+function copyOf(row: VolumeRow, { nodeId, folder, asides, hasStandby, wasRestored }: Received): VolumeCopy[] {
+  const others = { nodeId, asides, ...(hasStandby && { hasStandby }) };
+  if (folder === undefined) return asides.length === 0 && !hasStandby ? [] : [others];
   const stored = row.copies.find((copy) => copy.nodeId === nodeId)?.folder;
   const { stamp, labels, sizeBytes: _measured, ...rest } = folder;
   const sizeBytes = settledSize(stored, folder);
@@ -131,7 +138,7 @@ function copyOf(row: VolumeRow, { nodeId, folder, asides, wasRestored }: Receive
     ...(sizeBytes !== undefined && { sizeBytes }),
     ...(labels && labelled.length < LABELLED_COPIES_MAX && { labels }),
   };
-  return [{ nodeId, folder: accepted, asides }];
+  return [{ ...others, folder: accepted }];
 }
 
 /**
@@ -165,6 +172,6 @@ function withOwnStatus(row: VolumeRow, { nodeId, status, nowMs }: Received): Vol
 function withoutRemovedData(row: VolumeRow, { nodeId, removed, nowMs }: Received): VolumeRow {
   const { data, operation } = row;
   if (data?.nodeId !== nodeId || !isSameStamp(data.stamp, removed)) return row;
-  const needsData = operation?.kind === 'move' || operation?.kind === 'backup';
+  const needsData = operation !== undefined && operation.kind !== 'remove' && !replacesData(operation.kind);
   return withoutData(needsData ? withdrawn(row, 'the volume was removed on its node', nowMs) : row);
 }

@@ -14,7 +14,7 @@ import type { NodeCallModules } from '../api/node-call.ts';
 import { callNode, nameOf, wholeBody } from '../api/node-call.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { mergeOf } from '../orchestrator/volumes/merge.ts';
-import { findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
+import { type ForceRequest, findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Volumes } from './control.ts';
 import { volumeViews } from './view.ts';
@@ -59,7 +59,11 @@ function operationRoutes({ writes }: Handlers<VolumeManager>): Route[] {
     implement('POST /shoal/volumes/{name}/move', begins(move)),
     implement(
       'POST /shoal/volumes/{name}/backup',
-      begins((volumes, { ref }) => volumes.backUp(ref)),
+      begins((volumes, request) => volumes.backUp(request.ref, forceQuery(request))),
+    ),
+    implement(
+      'POST /shoal/volumes/{name}/failover',
+      begins((volumes, request) => volumes.failOver(request.ref, forceQuery(request))),
     ),
     implement('POST /shoal/volumes/{name}/restore', begins(restore)),
     implement(
@@ -79,7 +83,7 @@ function move(volumes: Volumes, request: ApiRequest): Promise<Started> {
   const bytesPerSecondMax = rate === undefined ? undefined : BYTE_RATE.parse(rate);
   if (rate !== undefined && bytesPerSecondMax === undefined)
     throw invalid(`invalid rate ${JSON.stringify(rate)}: expected ${BYTE_RATE.expected}`);
-  return volumes.move(request.ref, { ...nodeQuery(request), bytesPerSecondMax });
+  return volumes.move(request.ref, { ...nodeQuery(request), ...forceQuery(request), bytesPerSecondMax });
 }
 
 /** restic accepts any start of a snapshot's id. */
@@ -95,7 +99,11 @@ function restore(volumes: Volumes, request: ApiRequest): Promise<Started> {
 }
 
 function remove(volumes: Volumes, request: ApiRequest): Promise<Started> {
-  return volumes.remove(request.ref, { ...nodeQuery(request), force: boolQuery(request.query, 'force') });
+  return volumes.remove(request.ref, { ...nodeQuery(request), ...forceQuery(request) });
+}
+
+function forceQuery({ query }: ApiRequest): ForceRequest {
+  return { force: boolQuery(query, 'force') };
 }
 
 function nodeQuery(request: ApiRequest): { readonly node: string | undefined } {

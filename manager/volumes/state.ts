@@ -4,13 +4,16 @@ import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { lossOf, upgradeNeededBy } from '../orchestrator/volumes/operations/nodes.ts';
+import { majorOutcomesOf } from '../orchestrator/volumes/operations/operation.ts';
 import { waysOutOf } from '../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../orchestrator/volumes/sharing.ts';
 import type { StoreView } from '../store/view.ts';
 
 type State = Pick<VolumeView, 'State' | 'Message'>;
 
-const OPERATING: Readonly<Record<OperationKind, VolumeStateWord>> = {
+const OPERATING: Readonly<Record<OperationKind, VolumeStateWord | undefined>> = {
+  standby: undefined,
+  failover: 'failing over',
   move: 'moving',
   backup: 'backing up',
   restore: 'restoring',
@@ -21,7 +24,8 @@ const OPERATING: Readonly<Record<OperationKind, VolumeStateWord>> = {
 /** Returns the state of a volume in a word, and what the operator has to know of it. */
 export function stateOf(view: StoreView, volume: Volume, nowMs: number): State {
   const { data, operation } = volume;
-  if (operation && !operation.sparesData) return { State: OPERATING[operation.kind] };
+  const State = operation && !operation.sparesData ? OPERATING[operation.kind] : undefined;
+  if (State !== undefined) return { State };
   return data
     ? stateOfData(view, volume, data, nowMs)
     : { State: 'per node', Message: whyNotFollowed(view, volume) };
@@ -40,10 +44,14 @@ function stateOfData(view: StoreView, volume: Volume, { state, nodeId }: VolumeD
   return { State: 'missing', Message: `${found}: put the folder back, or ${waysOut}` };
 }
 
-/** Whether a move or restore has ended so recently that the node may not have reported its new folder yet. */
-function isJustCommitted({ outcomes }: Volume, nowMs: number): boolean {
-  const { kind, error, endedAtMs = 0 } = outcomes.at(-1) ?? {};
-  return (kind === 'move' || kind === 'restore') && error === undefined && nowMs - endedAtMs < REPORT_MS_MAX;
+/** Whether a move, failover or restore has ended so recently that the node may not have reported its new folder yet. */
+function isJustCommitted(volume: Volume, nowMs: number): boolean {
+  const { kind, error, endedAtMs = 0 } = majorOutcomesOf(volume).at(-1) ?? {};
+  return (
+    (kind === 'move' || kind === 'failover' || kind === 'restore') &&
+    error === undefined &&
+    nowMs - endedAtMs < REPORT_MS_MAX
+  );
 }
 
 const REPORT_MS_MAX = 10_000;

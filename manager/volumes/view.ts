@@ -1,7 +1,14 @@
-import type { CopyView, OperationView, OutcomeView, VolumeUserView, VolumeView } from '#proto/api/volumes.ts';
+import type {
+  CopyView,
+  OperationView,
+  OutcomeView,
+  StandbyView,
+  VolumeUserView,
+  VolumeView,
+} from '#proto/api/volumes.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { checkOf } from '#proto/types/volumes/repository.ts';
-import { dataFolderOf, isSameStamp } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type {
   AsideFolder,
   Volume,
@@ -17,8 +24,16 @@ import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { hasData } from '../orchestrator/volumes/operations/begin.ts';
 import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
-import { settingsOfVolume } from '../orchestrator/volumes/operations/operation.ts';
+import {
+  majorOutcomesOf,
+  outcomeOf,
+  settingsOfVolume,
+} from '../orchestrator/volumes/operations/operation.ts';
+import { getsStandby, standbyObstacleOf } from '../orchestrator/volumes/operations/standby.ts';
+import { whyStopWaits } from '../orchestrator/volumes/operations/stop.ts';
+import { recoveryOf } from '../orchestrator/volumes/recovery.ts';
 import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
 import type { StoreView } from '../store/view.ts';
 import { wholeOf } from '../store/view.ts';
@@ -42,7 +57,9 @@ export async function volumeViews(
 function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
   const check = checkOf(wholeOf(view).cluster, settingsOfVolume(view, volume).backupRepository?.location);
-  const { id, labels = {}, data, operation, outcomes, lastBackup, copies } = volume;
+  const { id, labels = {}, data, lastBackup, copies } = volume;
+  const operation = majorOperationOf(volume);
+  const waits = whyStopWaits(view, volume, nowMs)?.reason;
   return {
     Name: id,
     ...stateOf(view, volume, nowMs),
@@ -52,9 +69,12 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     Users: userViews(view, volume),
     Labels: labels,
     Settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
-    ...(operation && { Operation: operationView(view, operation) }),
-    Outcomes: outcomes.map((outcome) => outcomeView(view, outcome)),
+    ...(operation && { Operation: { ...operationView(view, operation), ...(waits && { Waits: waits }) } }),
+    Outcomes: majorOutcomesOf(volume).map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),
+    ...((volume.standby !== undefined || getsStandby(view, volume)) && {
+      Standby: standbyView(view, volume),
+    }),
     ...(check && { RepositoryCheck: repositoryView(check) }),
     ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
@@ -83,11 +103,13 @@ function userViews(view: StoreView, volume: Volume): VolumeUserView[] {
 
 function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {
   const { nodeId, stamp } = data;
+  const recovery = recoveryOf(view, volume);
   const sizeBytes = dataFolderOf(volume)?.sizeBytes;
   return {
     ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
+    ...(recovery && { Recovery: recovery.verb }),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
   };
 }
@@ -117,6 +139,23 @@ function outcomeView(view: StoreView, outcome: VolumeOutcome): OutcomeView {
     EndedAt: timestamp(outcome.endedAtMs),
     ...(outcome.error !== undefined && { Error: outcome.error }),
     Failures: outcome.failures,
+  };
+}
+
+function standbyView(view: StoreView, volume: Volume): StandbyView {
+  const { standby, operation } = volume;
+  const last = outcomeOf(volume, 'standby');
+  const error =
+    (hasData(volume) && standbyObstacleOf(view, volume)) || (last?.failures ? last.error : undefined);
+  return {
+    ...(standby && {
+      Node: nodeNameOf(view.nodes, standby.nodeId),
+      At: timestamp(standby.atMs),
+      PauseMs: standby.pauseMs ?? 0,
+    }),
+    Automatic: standby?.isFenced ?? false,
+    ...(operation?.kind === 'standby' && { Operation: operationView(view, operation) }),
+    ...(error !== undefined && { Error: error }),
   };
 }
 

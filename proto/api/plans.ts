@@ -51,10 +51,20 @@ export interface VolumePlan {
   readonly Name: string;
   /**
    * - create: starts empty. adopt: a folder that exists is followed from now on. unfollow: tasks no longer follow the data.
-   * - move, restore, reset: the operation of that name.
+   * - move, failover, restore, reset: the operation of that name.
    * - keep: its last service goes, and the data stays. stay: should move, and cannot. lose: its node is down.
    */
-  readonly Action: 'create' | 'adopt' | 'unfollow' | 'move' | 'restore' | 'reset' | 'keep' | 'stay' | 'lose';
+  readonly Action:
+    | 'create'
+    | 'adopt'
+    | 'unfollow'
+    | 'move'
+    | 'failover'
+    | 'restore'
+    | 'reset'
+    | 'keep'
+    | 'stay'
+    | 'lose';
   /** Names of the data's node before and after the change. */
   readonly From?: string;
   readonly To?: string;

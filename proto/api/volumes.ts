@@ -39,14 +39,19 @@ export interface VolumeView {
   /** Why the data has not left a node that is drained, unsuitable or lost. */
   readonly CannotMove?: string;
   /** What happens if the node is lost; present for followed volumes. */
-  readonly OnNodeLoss?: 'wait' | 'restore' | 'empty';
+  readonly OnNodeLoss?: 'wait' | 'standby' | 'restore' | 'empty';
+  /** The operation that would continue from the newest copy outside the data's node; absent without such a copy. */
+  readonly Recovery?: 'failover' | 'restore';
   readonly Users: readonly VolumeUserView[];
   readonly Labels: Readonly<Record<string, string>>;
   /** The `shoal.*` labels that apply, with those of the swarm as defaults. */
   readonly Settings: Readonly<Record<string, string>>;
+  /** This and `Outcomes` leave out the renewal of the standby copy. */
   readonly Operation?: OperationView;
   /** The last operation of each kind that has ended, the oldest first. */
   readonly Outcomes: readonly OutcomeView[];
+  /** Present if the volume has a standby copy, or should have one. */
+  readonly Standby?: StandbyView;
   readonly LastBackup?: LastBackupView;
   /** What reading back the data of the volume's repository has found. */
   readonly RepositoryCheck?: CheckedRepositoryView;
@@ -70,6 +75,7 @@ export type VolumeStateWord =
   | 'node down'
   | 'moving'
   | 'backing up'
+  | 'failing over'
   | 'restoring'
   | 'resetting'
   | 'removing';
@@ -98,6 +104,8 @@ export interface OperationView {
   readonly CopiedBytes: number;
   readonly TotalBytes: number;
   readonly BytesPerSecondMax?: number;
+  /** Why it may not stop the tasks yet. */
+  readonly Waits?: string;
 }
 
 export interface OutcomeView {
@@ -110,6 +118,21 @@ export interface OutcomeView {
   readonly Error?: string;
   /** Failures of this kind since its last success. */
   readonly Failures: number;
+}
+
+export interface StandbyView {
+  /** This, `At` and `PauseMs` are absent before the first copy is complete. */
+  readonly Node?: string;
+  /** The copy has all writes from before this time. */
+  readonly At?: string;
+  /** How long the tasks were paused for it; 0 if nothing had changed. */
+  readonly PauseMs?: number;
+  /** The tasks run under a lease, so the managers fail over by themselves. */
+  readonly Automatic: boolean;
+  /** The renewal in progress. */
+  readonly Operation?: OperationView;
+  /** Why the last renewal has failed, or none begins. */
+  readonly Error?: string;
 }
 
 interface LastBackupView {
@@ -171,12 +194,19 @@ export const VOLUME_ROUTES = {
   'GET /shoal/volumes/{name}/backups': operation<{ reply: readonly BackupView[] }>('view'),
   /** Adds the files that other nodes have under a volume's name to its folder, and sets their folders aside. */
   'POST /shoal/volumes/{name}/merge': operation<{ reply: MergedView }>('administer'),
-  /** Begins to move a volume, at most at `rate` bytes a second. */
-  'POST /shoal/volumes/{name}/move': operation<{ query: OnNode & { rate?: string }; reply: StartedView }>(
+  /** Begins to move a volume, at most at `rate` bytes a second. With `force`, also while other replicas are down. */
+  'POST /shoal/volumes/{name}/move': operation<{
+    query: OnNode & { rate?: string; force?: boolean };
+    reply: StartedView;
+  }>('deploy'),
+  /** Begins a backup of a volume. With `force`, it may stop a task while other replicas are down. */
+  'POST /shoal/volumes/{name}/backup': operation<{ query: { force?: boolean }; reply: StartedView }>(
     'deploy',
   ),
-  /** Begins a backup of a volume. */
-  'POST /shoal/volumes/{name}/backup': operation<{ reply: StartedView }>('deploy'),
+  /** Begins to make the standby copy of a lost volume its data. With `force`, also a copy that is long overdue. */
+  'POST /shoal/volumes/{name}/failover': operation<{ query: { force?: boolean }; reply: StartedView }>(
+    'deploy',
+  ),
   /** Begins to restore a backup, by default the newest; with `as`, into a new volume of that name. */
   'POST /shoal/volumes/{name}/restore': operation<{
     query: OnNode & { backup?: string; as?: string };

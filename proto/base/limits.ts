@@ -84,6 +84,11 @@ export const LIMITS = {
   configBytesEnd: 1000 * 1024,
   /** Named volumes that one node reports to the managers. A node runs at most 255 containers. */
   volumesPerNodeMax: 2_000,
+  /**
+   * How long the tasks of a volume with automatic failover may send packets after their node has asked for a lease. It outlasts
+   * a restart of the daemon. A failover waits as long, so all releases must agree on it.
+   */
+  volumeLeaseMs: 40_000,
   /** Status reports that an agent keeps while no manager is reachable. */
   statusReportsWaitingMax: 10_000,
   /**

@@ -82,6 +82,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   project: optional(text),
   joinedTaskId: optional(id<TaskId>()),
   preStop: optional(text),
+  replacesHealthy: optional(flag),
   released: flag,
 });
 
@@ -150,6 +151,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   names: list(text),
   slot: optional(uint64),
   standby: optional(flag),
+  isShut: optional(flag),
   routeTarget: optional(routeTarget),
   startPhase: optional(word<StartPhase>('phase of a start', { preparing: true, starting: true })),
 });

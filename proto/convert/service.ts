@@ -120,7 +120,12 @@ const taskLabels = since(
   ),
   (labels) => SERVICE_SETTINGS.joins.label in labels,
 );
-const nodeLabels = since(TASK_SOCKETS, taskLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
+const checkLabels = since(
+  { release: '0.5.0', what: 'traffic checks' },
+  taskLabels,
+  (labels) => SERVICE_SETTINGS.trafficCheck.label in labels,
+);
+const nodeLabels = since(TASK_SOCKETS, checkLabels, (labels) => SERVICE_SETTINGS.apiRole.label in labels);
 
 /**
  * Converts service labels and marks those that need a newer release. An older leader would run a scheduled job at once,

@@ -49,6 +49,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   ports: optional(portItems),
   startedAtMs: optional(uint64),
   imagePorts: optional(optionalList(uint32)),
+  passesTraffic: optional(flag),
 });
 
 export const networkAttachments = list(

@@ -1,6 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId, ServiceId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
+import { PAUSES } from '../types/volumes/rules.ts';
 import type * as types from '../types/volumes/volume.ts';
 import { backup } from './backup.ts';
 import { rowConverter } from './common.ts';
@@ -12,6 +13,7 @@ import {
   messageConverter,
   optional,
   optionalList,
+  since,
   text,
   textMap,
   uint32,
@@ -20,13 +22,20 @@ import {
 } from './shape.ts';
 
 const nodeId = id<NodeId>();
-const kind = word<types.OperationKind>('operation on a volume', {
-  move: true,
-  backup: true,
-  restore: true,
-  reset: true,
-  remove: true,
-});
+const kind = since(
+  PAUSES,
+  word<types.OperationKind>('operation on a volume', {
+    move: true,
+    backup: true,
+    standby: true,
+    failover: true,
+    restore: true,
+    reset: true,
+    remove: true,
+  }),
+  (value) => value === 'standby' || value === 'failover',
+);
+
 const step = word<types.OperationStep>('step of an operation', {
   copy: true,
   stop: true,
@@ -38,6 +47,17 @@ const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a 
   uid: text,
   generation: uint64,
 });
+
+const standby = since(
+  PAUSES,
+  messageConverter<types.StandbyCopy, wire.StandbyCopy>('standby copy', {
+    id: uint64,
+    nodeId,
+    atMs: uint64,
+    pauseMs: optional(uint64),
+    isFenced: optional(flag),
+  }),
+);
 
 const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volume', {
   serviceId: id<ServiceId>(),
@@ -54,6 +74,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   isAdopted: optional(flag),
   movedFrom: optional(nodeId),
   isUnused: optional(flag),
+  standbyId: optional(since(PAUSES, uint64)),
 });
 
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('folder of a volume', {
@@ -78,6 +99,7 @@ const status = messageConverter<types.OperationStatus, wire.OperationStatus>('st
   totalBytes: uint64,
   error: optional(text),
   backup: optional(backup),
+  pauseMs: optional(uint64),
 });
 
 const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('choice of a backup', {
@@ -107,8 +129,18 @@ const taskImage = messageConverter<assigned.TaskImage, wire.TaskImage>('image of
   registryAuth: optional(registryAuth),
 });
 
-const VOLUME_FIELDS = { id: text, users: list(user), labels: optional(textMap), data: optional(data) };
-const COPY_FIELDS = { folder: optional(folder), asides: list(aside) };
+const VOLUME_FIELDS = {
+  id: text,
+  users: list(user),
+  labels: optional(textMap),
+  data: optional(data),
+  standby: optional(standby),
+};
+const COPY_FIELDS = {
+  folder: optional(folder),
+  asides: list(aside),
+  hasStandby: optional(since(PAUSES, flag)),
+};
 const OPERATION_FIELDS = {
   id: uint64,
   kind,
@@ -121,6 +153,8 @@ const OPERATION_FIELDS = {
   bytesPerSecondMax: optional(uint64),
   restoreFrom: optional(backupChoice),
   sparesData: optional(flag),
+  pausesWith: optional(since(PAUSES, optionalList(text))),
+  standby: optional(standby),
 };
 
 const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volume', {
@@ -132,6 +166,7 @@ const operation = messageConverter<types.VolumeOperation, wire.VolumeOperation>(
   ...OPERATION_FIELDS,
   status: optional(status),
   isAutomatic: optional(flag),
+  isForced: optional(since({ release: '0.5.0', what: 'forced moves and backups' }, flag)),
   progressAtMs: optional(uint64),
 });
 

@@ -1,7 +1,6 @@
 import type { CheckedRepositoryView } from '../api/managers.ts';
 import type { BackupView, OperationView, VolumeView } from '../api/volumes.ts';
 import { humanSize } from '../base/bytes.ts';
-import { VOLUME_SETTINGS } from '../types/settings/volume-table.ts';
 import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
 import { humanAge } from './age.ts';
 
@@ -20,6 +19,8 @@ export function isGone({ Followed, Users, Copies, Operation }: VolumeView): bool
 const ACTIVITIES: Readonly<Record<OperationKind, string>> = {
   move: 'moving to',
   backup: 'backing up on',
+  standby: 'renewing the standby copy on',
+  failover: 'failing over to',
   restore: 'restoring on',
   reset: 'starting empty on',
   remove: 'removing from',
@@ -35,7 +36,12 @@ const STEPS: Readonly<Record<OperationStep, string>> = {
 /** For example `moving to w2: copying, 120MB of 1.07GB (11%)`. */
 export function operationText(operation: OperationView): string {
   const { Kind, Node, Step } = operation;
-  const step = Kind === 'remove' ? '' : `: ${STEPS[Step]}${amountText(operation)}`;
+  if (operation.Waits !== undefined)
+    return `${ACTIVITIES[Kind]} ${Node}: waiting, because ${operation.Waits}`;
+  if (Kind === 'failover' && Step === 'copy')
+    return `${ACTIVITIES[Kind]} ${Node}: making sure that the old task is silent`;
+  const step =
+    Kind === 'remove' ? '' : `: ${Kind === 'standby' ? 'copying' : STEPS[Step]}${amountText(operation)}`;
   return `${ACTIVITIES[Kind]} ${Node}${step}`;
 }
 
@@ -75,7 +81,8 @@ export function liveWarning(
   volume: Pick<VolumeView, 'Settings'> | undefined,
 ): string | undefined {
   if (!Live) return undefined;
-  const { label } = VOLUME_SETTINGS.restoreCommand;
+  // The table of settings needs libraries that the console cannot load.
+  const label = 'shoal.backup.restore-command';
   const remedy = volume?.Settings[label] ? `${label} will run in the task` : `load its dump, as ${label} can`;
   return `Its files were read while tasks wrote to them. Those of a database may be unusable, even if it starts: ${remedy}.`;
 }

@@ -47,6 +47,8 @@ export interface AssignedTask {
    * value stays; at first that of the task's revision.
    */
   readonly preStop?: string;
+  /** The task continues with the data of one that was healthy. Counts only when its container is created. */
+  readonly replacesHealthy?: boolean;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
 }
@@ -139,6 +141,8 @@ export interface EndpointInfo {
   readonly routeTarget?: RouteTarget;
   /** Present until the task runs or is asked to stop, if its service has `hasComposeNames`. */
   readonly startPhase?: StartPhase;
+  /** Connections that load balancing has sent to the task are reset at their next packet. */
+  readonly isShut?: boolean;
 }
 
 /** Where ingress nodes send the requests for a task. */

@@ -340,6 +340,8 @@ export interface TaskStatus {
   readonly meshAddr?: string;
   /** The TCP ports that the image exposes. Present once the task's node has prepared it for requests of HTTP routes. */
   readonly imagePorts?: readonly number[];
+  /** The last result of the label `shoal.traffic.check`; absent without it. `message` says why it fails. */
+  readonly passesTraffic?: boolean;
   /** Ports published in host mode, as bound on the node. */
   readonly ports?: readonly PortConfig[];
 }

@@ -122,6 +122,7 @@ deployer:
   - DELETE /shoal/volumes/{name}
   - POST /shoal/volumes/{name}/backup
   - POST /shoal/volumes/{name}/cancel
+  - POST /shoal/volumes/{name}/failover
   - POST /shoal/volumes/{name}/move
   - POST /shoal/volumes/{name}/reset
   - POST /shoal/volumes/{name}/restore

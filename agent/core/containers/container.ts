@@ -35,6 +35,8 @@ export class Container {
   lastRestartDelayMs = 0;
   /** Number of operations that need the processes suspended; see `suspend`. */
   suspensions = 0;
+  /** Grows with each suspension, so that a check can tell that one has delayed it. */
+  timesSuspended = 0;
   readonly #waiters = new Set<Waiter>();
   readonly #changed = new Set<() => void>();
   readonly #storage: ContainerStorage;

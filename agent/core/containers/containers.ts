@@ -16,7 +16,9 @@ import type {
   WaitCondition,
 } from '../engine.ts';
 import type { Execs } from '../execs/execs.ts';
+import type { HealthResult, Probe } from '../execs/health-state.ts';
 import type { Attachment } from '../execs/io.ts';
+import { probeContainer } from '../execs/probes.ts';
 import { runOnce } from '../execs/run-once.ts';
 import { countersOf } from '../execs/usage.ts';
 import { isAlive, signalProcess } from '../linux/processes/process.ts';
@@ -311,6 +313,13 @@ export class ContainerEngine implements Containers {
 
   runOnce(idOrName: string, command: SingleCommand, signal: AbortSignal): Promise<CommandOutcome> {
     return runOnce(this.find(idOrName), command, signal, {
+      clock: this.#core.clock,
+      execs: this.#modules.execs,
+    });
+  }
+
+  probe(idOrName: string, probe: Probe, signal: AbortSignal): Promise<HealthResult | undefined> {
+    return probeContainer(this.find(idOrName), probe, signal, {
       clock: this.#core.clock,
       execs: this.#modules.execs,
     });

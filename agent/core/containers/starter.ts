@@ -35,6 +35,7 @@ import type { BundleWriter } from './bundle.ts';
 import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
+import { fenceContainer } from './fencing.ts';
 import { writeMemoryFiles, writeVariables } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
@@ -122,6 +123,8 @@ export class Starter implements AsyncDisposable {
       needsSandbox(spec) ? this.#openSandbox(spec, attachments) : Promise.resolve(undefined),
       rootfs.mount(spec.id, spec.imageId, join(bundle, 'rootfs'), users),
     );
+    const leftMs = inputs.lease?.();
+    if (leftMs) await fenceContainer(spec, sandbox?.netnsPath, leftMs, this.#core);
     const mounts = [...writeMemoryFiles(bundle, files, users), ...socket];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });

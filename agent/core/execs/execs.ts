@@ -237,6 +237,11 @@ export class Execs {
     const { runtime, spawner, clock, opts } = this.#core;
     const { attachStdin, attachStdout, attachStderr } = exec.config;
     const process = this.#process(exec, await this.#accountsOf(exec.container));
+    // The runtime refuses a frozen container.
+    await exec.container.waitUntil(
+      () => exec.container.suspensions === 0,
+      signal ?? new AbortController().signal,
+    );
     // The engine may have stopped meanwhile.
     signal?.throwIfAborted();
     const owner = this.#ownerOf(process, exec.container);

@@ -8,6 +8,12 @@ const DEFAULT_START_INTERVAL_MS = 5_000;
 const DEFAULT_RETRIES = 3;
 const RESULTS_KEPT = 5;
 
+/** A command that must exit with 0, or a path that must answer GET with a status from 200 to 299. */
+export type Probe = { readonly timeoutMs: number } & (
+  | { readonly command: readonly string[] }
+  | { readonly port: number; readonly path: string }
+);
+
 /** A health check with Docker's defaults filled in. */
 export interface HealthCheck {
   readonly command: readonly string[];

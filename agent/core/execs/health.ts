@@ -1,10 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
-import { messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
-import { timestamp } from '../containers/record.ts';
-import { goDuration } from '../durations.ts';
 import type { EventBus } from '../events.ts';
 import type { Execs } from './execs.ts';
 import {
@@ -15,11 +12,9 @@ import {
   nextHealth,
   STARTING,
 } from './health-state.ts';
+import { probeContainer } from './probes.ts';
 
-const OUTPUT_BYTES_MAX = 4096;
-const TIMED_OUT = -1;
-/** How much longer than its timeout the start of a command may take. Docker allows this time, too. */
-const START_SLACK_MS = 30_000;
+const EARLY_EVERY_MS = 1_000;
 
 interface Modules {
   readonly clock: Clock;
@@ -43,6 +38,7 @@ export function watchHealth(container: Container, modules: Modules): (() => void
   const ending = new AbortController();
   const watch = new HealthMonitor(container, check, startedAtMs, modules, ending.signal);
   watch.scheduleCheck();
+  if (container.spec.extras?.replacesHealthy) watch.checkEarly().catch(() => undefined);
   return () => ending.abort(new Error('the container has ended'));
 }
 
@@ -85,46 +81,26 @@ class HealthMonitor {
     this.#signal.addEventListener('abort', cancel, { once: true });
   }
 
+  /** Finds the first success sooner than the interval would. Failures of these checks do not count. */
+  async checkEarly(): Promise<void> {
+    const isStarting = (): boolean =>
+      this.#container.run.health?.Status === 'starting' && !this.#signal.aborted;
+    while (isStarting()) {
+      await this.#modules.clock.sleep(EARLY_EVERY_MS, this.#signal);
+      const result = isStarting() ? await this.#probe() : undefined;
+      if (result?.ExitCode === 0 && isStarting()) this.#storeResult(result);
+    }
+  }
+
   async #runCheck(): Promise<void> {
-    const paused = this.#container.run.status === 'paused';
-    const result = paused ? undefined : await this.#probe();
+    const result = await this.#probe();
     if (this.#signal.aborted || !this.#container.hasProcess) return;
     if (result) this.#storeResult(result);
     this.scheduleCheck();
   }
 
-  async #probe(): Promise<HealthResult> {
-    const { clock, execs } = this.#modules;
-    const { command, timeoutMs } = this.#check;
-    const Start = timestamp(clock.wallMs());
-    const timeout = new AbortController();
-    const exceeded = `Health check exceeded timeout (${goDuration(timeoutMs)})`;
-    const abortAfter = (ms: number): (() => void) =>
-      clock.timer(ms, () => timeout.abort(new Error(exceeded)));
-    let cancel = abortAfter(timeoutMs + START_SLACK_MS);
-    // As in Docker, the timeout begins when the command runs: on a busy machine its start alone can take longer.
-    const onStart = (): void => {
-      cancel();
-      cancel = abortAfter(timeoutMs);
-    };
-    try {
-      const signal = AbortSignal.any([timeout.signal, this.#signal]);
-      const { exitCode, output } = await execs.runToEnd(this.#container, command, OUTPUT_BYTES_MAX, signal, {
-        onStart,
-      });
-      const End = timestamp(clock.wallMs());
-      if (!timeout.signal.aborted) return { Start, End, ExitCode: exitCode, Output: output };
-      return {
-        Start,
-        End,
-        ExitCode: TIMED_OUT,
-        Output: output === '' ? exceeded : `${exceeded}: ${output}`,
-      };
-    } catch (error) {
-      return { Start, End: timestamp(clock.wallMs()), ExitCode: TIMED_OUT, Output: messageOf(error) };
-    } finally {
-      cancel();
-    }
+  #probe(): Promise<HealthResult | undefined> {
+    return probeContainer(this.#container, this.#check, this.#signal, this.#modules);
   }
 
   #storeResult(result: HealthResult): void {

@@ -2,6 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { tryParseReference } from '#proto/image/reference.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
+import type { TaskId } from '#proto/types/ids.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
@@ -17,10 +18,12 @@ import {
   type TaskController,
   type TaskExit,
   type TaskPhase,
+  type TaskTraffic,
   TemporaryError,
 } from '../executor.ts';
 import { ContainerHooks } from './container-hooks.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
+import { trafficOf } from './container-traffic.ts';
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
@@ -45,6 +48,8 @@ export interface ContainerControllerModules {
   readonly claims: Pick<ResourceClaims, 'claim'>;
   /** Absent if no task is started, or none with the label `shoal.api`. */
   readonly sockets?: { serve(taskId: string, folder: string): Promise<void> } | undefined;
+  /** See `Leases.leaseOf`. */
+  readonly leases?: { leaseOf(taskId: TaskId): (() => number) | undefined } | undefined;
 }
 
 /**
@@ -53,6 +58,7 @@ export interface ContainerControllerModules {
  */
 export class ContainerController implements TaskController {
   readonly routes: ContainerRoutes;
+  readonly traffic: TaskTraffic | undefined;
   readonly #hooks: ContainerHooks;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
@@ -63,6 +69,7 @@ export class ContainerController implements TaskController {
     this.#context = context;
     this.#modules = modules;
     this.#hooks = new ContainerHooks(context, modules);
+    this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
 
@@ -156,12 +163,13 @@ export class ContainerController implements TaskController {
   }
 
   #memoryInputs(): MemoryInputs {
-    const { files, sockets } = this.#modules;
+    const { files, sockets, leases } = this.#modules;
     const { task, revision } = this.#context;
     const hasSocket = settingsOf({ labels: revision.serviceLabels }).apiRole !== undefined;
     return {
       files: files.of(this.#context),
       variables: files.variablesOf(this.#context),
+      lease: () => leases?.leaseOf(task.id),
       ...(hasSocket && sockets && { serveSocket: (folder: string) => sockets.serve(task.id, folder) }),
     };
   }

@@ -230,6 +230,7 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
   const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
   return {
+    ...(task.replacesHealthy && { replacesHealthy: true }),
     attachments: task.networks.flatMap((attachment) =>
       attachmentOf(attachment, byId.get(attachment.networkId), revision.task),
     ),

@@ -19,6 +19,7 @@ import { hex } from './network-command.ts';
 import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
+import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
 
@@ -199,6 +200,7 @@ function outgoingNat({ insideGroup: inside, meshGroup: outer }: InstanceNames): 
 const SETS = `  set nodeips { type ipv4_addr; }
   set inside { type ipv4_addr; flags interval; }
   set dns_only { type ifname; }
+  set shut { type ipv4_addr; }
   ${bridgeSets('ipv4_addr')}
   map ports { type inet_proto . inet_service : verdict; }
   map ports_ip { type ipv4_addr . inet_proto . inet_service : verdict; }
@@ -260,6 +262,7 @@ function filterChains(context: PlanContext): string {
   chain forward { type filter hook forward priority filter; policy accept;
     ${apart.ipv4 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
+    ${resetShut(context, 'ip')}
     iifname . oifname @bridges accept
     ${refuseUnassigned(context, `iifgroup ${outer}`)}
     ct state vmap { established : accept, related : accept, invalid : drop }
@@ -271,6 +274,9 @@ function filterChains(context: PlanContext): string {
     ${directAccess('ip')}
     iifgroup ${inside} oifgroup != { ${inside}, ${outer} } accept
     drop
+  }
+  chain output { type filter hook output priority filter; policy accept;
+    ${resetShut(context, 'ip')}
   }
   chain input { type filter hook input priority filter; policy accept;
     ${mesh === undefined ? '' : `udp dport ${mesh.port} ip saddr != @nodeips drop`}
@@ -318,12 +324,14 @@ const PUBLISHED6 = `fib daddr type local ip6 daddr . meta l4proto . th dport vma
  * Returns the fixed part of the node's IPv6 table. Containers may connect to the outside; connections to containers are
  * accepted only at published ports.
  */
-function nodeTable6({ names, apart, translates, lacks }: PlanContext): string {
+function nodeTable6(context: PlanContext): string {
+  const { names, apart, translates, lacks } = context;
   const timeouts = timeoutsOf('ip6', lacks);
   const inside = names.insideGroup;
   const outer = names.meshGroup;
   return `
   set inside { type ifname; }
+  set shut { type ipv6_addr; }
   ${bridgeSets('ipv6_addr')}
   map ports { type inet_proto . inet_service : verdict; }
   map ports_ip { type ipv6_addr . inet_proto . inet_service : verdict; }
@@ -345,7 +353,11 @@ function nodeTable6({ names, apart, translates, lacks }: PlanContext): string {
     ct status dnat ip6 saddr ::1 oifname != "lo" masquerade
     ${outgoingNat(names)}
   }
+  chain output { type filter hook output priority filter; policy accept;
+    ${resetShut(context, 'ip6')}
+  }
   chain forward { type filter hook forward priority filter; policy accept;
+    ${resetShut(context, 'ip6')}
     ${apart.ipv6 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     iifname . oifname @bridges accept

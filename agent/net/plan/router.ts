@@ -6,6 +6,7 @@ import { routerNamespace } from './names.ts';
 import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
+import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 
 /**
@@ -31,7 +32,7 @@ export function routerFragment(context: PlanContext, router: RouterContext): Fra
     link({ name: ROUTER_DEVICE, fixed, create, mtu: router.mtu }),
     deviceSetting(ROUTER_DEVICE, 'rp_filter', 0),
   ];
-  const base = routerTable('ip', router.gateway);
+  const base = routerTable(context, 'ip', router.gateway);
   const gateway6 = ipv6For(router, router.gateway);
   if (gateway6 === undefined)
     return new Map([[id, fragmentPart({ items, base, settings: ROUTER_SETTINGS })]]);
@@ -42,7 +43,7 @@ export function routerFragment(context: PlanContext, router: RouterContext): Fra
       address6('lo', `${gateway6}/128`),
     ],
     base,
-    base6: routerTable('ip6', gateway6),
+    base6: routerTable(context, 'ip6', gateway6),
     settings: { ...ROUTER_SETTINGS, ...ROUTER_SETTINGS6 },
   };
   return new Map([[id, fragmentPart(part)]]);
@@ -85,11 +86,12 @@ const ROUTER_SETTINGS6 = {
   'net/ipv6/conf/all/forwarding': 1,
 };
 
-function routerTable(family: Family, gateway: string): string {
+function routerTable(context: PlanContext, family: Family, gateway: string): string {
   const type = family === 'ip' ? 'ipv4_addr' : 'ipv6_addr';
   return `
   map vips { type ${type} : verdict; }
   set self { type ${type} . ${type}; }
+  set shut { type ${type}; }
   chain pre { type nat hook prerouting priority dstnat; policy accept;
     meta l4proto { tcp, udp, sctp } ${family} daddr vmap @vips
   }
@@ -97,6 +99,7 @@ function routerTable(family: Family, gateway: string): string {
     ct status dnat ${family} saddr . ${family} daddr @self snat to ${gateway}
   }
   chain forward { type filter hook forward priority filter; policy accept;
+    ${resetShut(context, family)}
     ct state invalid drop
   }`;
 }

@@ -17,7 +17,8 @@ import { type Item, route } from './items.ts';
 import { routerNamespace } from './names.ts';
 import { nextHop, nextHop6, ROUTER_DEVICE } from './node.ts';
 import { isProxied, proxiedElements } from './published/proxied.ts';
-import type { Chain, Family, SetElement } from './table.ts';
+import { shutElements } from './shut.ts';
+import type { Chain, Family } from './table.ts';
 import { translated } from './translator.ts';
 
 /** A service and its tasks, sorted by id. The service is absent if it was removed and tasks of it remain. */
@@ -61,7 +62,11 @@ export function serviceFragment(
     routerPart(context, router, group),
   ]);
   const { mesh } = context;
-  if (mesh !== undefined && group.service !== undefined && ports.length > 0)
+  if (
+    mesh !== undefined &&
+    group.service !== undefined &&
+    ports.length + (group.service.loopbackPorts?.length ?? 0) > 0
+  )
     parts.push([NODE_NAMESPACE, publishedPart(context, mesh, group, ports)]);
   return new Map(parts.filter(([, { items, elements }]) => items.length + elements.length > 0));
 }
@@ -93,7 +98,12 @@ function routerPart(context: PlanContext, router: RouterContext, group: ServiceG
       const family = familyOf(own);
       return { name, to: destinationsOf(family === 'ip' ? targets : targets6, group.service), family };
     }),
-    elements: vips.map((key) => ({ set: 'vips', key, value: `goto ${name}`, family: familyOf(key) })),
+    elements: [
+      ...vips.map((key) => ({ set: 'vips', key, value: `goto ${name}`, family: familyOf(key) })),
+      ...shutElements(
+        bothFamilies(router, group.endpoints.filter(({ isShut }) => isShut).flatMap(addressesOf)),
+      ),
+    ],
   });
 }
 
@@ -126,13 +136,16 @@ function remoteRoutes(context: PlanContext, router: RouterContext, endpoint: End
 }
 
 function publishedPart(
-  { names }: PlanContext,
+  { names, translates }: PlanContext,
   mesh: MeshContext,
   group: ServiceGroup,
   ports: readonly ServicePort[],
 ): FragmentPart {
   const chains: Chain[] = [];
-  const elements: SetElement[] = [];
+  const shut = group.endpoints
+    .flatMap(({ isShut, meshAddr = '' }) => (isShut && addressIn(meshAddr)) || [])
+    .map((base) => meshTarget(mesh, 'tcp', base));
+  const elements = shutElements(translates ? [...shut, ...shut.map(translated)] : shut);
   for (const { port, families, listener } of ports) {
     const name = `p_${group.service?.id}_${port.protocol}_${port.publishedPort}`;
     const key = portKey(port.protocol, port.publishedPort);

@@ -1,12 +1,9 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import { Limiter } from '../../core/image/transfer/limiter.ts';
-import { replaceFile } from '../../core/linux/files/durable.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import { runCommand, type TaskShell } from './command.ts';
 import type { Repositories } from './repositories.ts';
@@ -17,6 +14,8 @@ export interface BackupModules {
   readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
   /** Copies the data to the staging folder, in the steps `copy` and `finish`. */
   readonly localCopy: StepRunner;
+  /** Performs the step `finish` while the tasks run. */
+  readonly pausedCopy: StepRunner;
   /** Returns a running task that is bound to the volume. */
   readonly taskOf: (volume: AssignedVolume) => TaskShell | undefined;
   readonly clock: Clock;
@@ -24,10 +23,7 @@ export interface BackupModules {
 
 /** Each restic takes about 100 MB and all processors, and volumes often share their schedule. */
 const RESTICS_MAX = 2;
-/** Written when the staging folder is a complete copy. */
-const STAGED_MARK = 'staged';
-
-/** Returns the runners of a backup: `copy` and `finish` in mode stop, and `upload` in both modes. */
+/** Returns the runners of a backup: `copy` and `finish` in the modes pause and stop, and `upload` in all. */
 export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' | 'upload', StepRunner> {
   const uploads = new Limiter(RESTICS_MAX);
   return {
@@ -35,11 +31,7 @@ export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' 
       await prepare(job, modules);
       return await modules.localCopy(job);
     },
-    async finish(job) {
-      await modules.localCopy(job);
-      await replaceFile(join(job.workPath, STAGED_MARK), '');
-      return {};
-    },
+    finish: (job) => (job.operation.pausesWith ? modules.pausedCopy : modules.localCopy)(job),
     async upload(job) {
       const { volume, operation, onProgress, signal } = job;
       const { access, source } = await sourceOf(job, modules);
@@ -67,9 +59,9 @@ async function sourceOf(
   job: StepJob,
   modules: BackupModules,
 ): Promise<{ access: RepositoryAccess; source: string }> {
-  if (existsSync(join(job.workPath, STAGED_MARK)))
+  if (job.isStaged)
     return { access: await modules.accessOf(job.volume.id, job.signal), source: job.stagingPath };
-  if (backupModeOf(job.volume.settings) === 'live')
+  if (backupModeOf(job.volume.settings) === 'live' && !job.operation.pausesWith)
     return { access: await prepare(job, modules), source: job.dataPath };
   throw new ShoalError('UNAVAILABLE', 'the mode of the backup has changed while it ran: start it again');
 }

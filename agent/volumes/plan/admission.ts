@@ -17,7 +17,7 @@ export function objectionTo(facts: VolumeFacts, dataPath: string): Objection | u
   const { id: name, data, operation } = volume;
   const wait = (what: string): Objection => ({ isFinal: false, reason: `waiting for ${what}` });
   const isUsable = data.nodeId === self && hasData(local, data.stamp);
-  const mayBringData = !isUsable && ['move', 'restore'].includes(ownOperation(facts)?.kind ?? '');
+  const mayBringData = !isUsable && ['move', 'failover', 'restore'].includes(ownOperation(facts)?.kind ?? '');
   if (holdsTasks(operation) || mayBringData) return wait(`the ${operation?.kind} of volume ${name}`);
   if (local.hasDriver && data.state !== 'ready') return undefined;
   if (isUsable) return data.state === 'new' ? wait(`the managers to record volume ${name}`) : undefined;

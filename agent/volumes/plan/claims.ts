@@ -1,6 +1,7 @@
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { holdsTasks, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { VolumeClaim } from '../../core/files/volume-claims.ts';
 
 /** Returns what the assignments need of this node's volumes, by name. */
@@ -11,13 +12,14 @@ export function claimsOf({
   return new Map([...volumes].map(([name, volume]) => [name, claimOf(volume, self.nodeId)]));
 }
 
-function claimOf({ users, data, operation }: AssignedVolume, self: NodeId): VolumeClaim {
+function claimOf(volume: AssignedVolume, self: NodeId): VolumeClaim {
+  const [{ users, data }, operation] = [volume, majorOperationOf(volume)];
   const isHere = data?.nodeId === self;
   const isInvolved = operation !== undefined && (isHere || operation.nodeId === self);
   return {
     isNamed: users.length > 0,
     ...(isHere && { stamp: data.stamp }),
     ...(isInvolved && { operation: operation.kind }),
-    ...(isHere && operation?.step === 'finish' && !operation.sparesData && { isFrozen: true }),
+    ...(isHere && operation?.step === 'finish' && holdsTasks(operation) && { isFrozen: true }),
   };
 }

@@ -1,9 +1,10 @@
 import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import { isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { AsideFolder, VolumeData, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { LocalFolder, LocalVolume, Staging } from '../disk.ts';
+import { isScratch } from '../disk.ts';
 
 /** One volume as the managers want it and as this node has it. */
 export interface VolumeFacts {
@@ -18,10 +19,11 @@ export type FolderChange =
   /** `isCopied`: a move has copied all of the folder. */
   | { readonly kind: 'setAside'; readonly generation: number; readonly isCopied: boolean }
   | { readonly kind: 'promoteStaging' }
-  | { readonly kind: 'setStagingAside'; readonly generation: number }
+  | { readonly kind: 'promoteStandby'; readonly stamp: VolumeStamp }
+  | { readonly kind: 'setStagingAside' | 'setStandbyAside'; readonly generation: number }
   /** The folder has no files. */
   | { readonly kind: 'remove'; readonly generation: number }
-  | { readonly kind: 'removeStaging' | 'forgetRemoval' };
+  | { readonly kind: 'keepAsStandby' | 'removeStandby' | 'removeStaging' | 'forgetRemoval' };
 
 /** Returns the next change of a volume's folders; undefined if they are as the managers want them. */
 export function nextChange(facts: VolumeFacts): FolderChange | undefined {
@@ -30,7 +32,7 @@ export function nextChange(facts: VolumeFacts): FolderChange | undefined {
     const isPending = isSameStamp(local.removed, volume?.data?.stamp);
     return isPending && !hasData(local, local.removed) ? undefined : { kind: 'forgetRemoval' };
   }
-  const change = stagingChange(facts) ?? folderChange(facts);
+  const change = stagingChange(facts) ?? standbyChange(facts) ?? folderChange(facts);
   const isClearing = change?.kind === 'remove' || change?.kind === 'setAside';
   assert(!isClearing || !hasData(local, volume?.data?.stamp), 'the current data is never cleared away');
   return change;
@@ -60,13 +62,22 @@ export function isStagingOf(staging: Staging, operation: AssignedOperation | und
   );
 }
 
+export function isStagedFor({ staging }: LocalVolume, operation: AssignedOperation): boolean {
+  return staging?.isComplete === true && isStagingOf(staging, operation);
+}
+
 /**
  * Whether the node has a complete staging folder that the assignments do not explain. The operation may have failed, or the
  * manager may not know of the commit.
  */
 export function hasUnexplainedStaging(facts: VolumeFacts): boolean {
   const { staging } = facts.local;
-  return staging?.isComplete === true && !isStagingOf(staging, ownOperation(facts)) && !isCommitted(facts);
+  return (
+    staging?.isComplete === true &&
+    !isScratch(staging) &&
+    !isStagingOf(staging, ownOperation(facts)) &&
+    !isCommitted(facts)
+  );
 }
 
 /** Returns the asides that may be deleted from their `untilMs` on: those that the managers do not take for the data. */
@@ -86,6 +97,7 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   const { volume, local } = facts;
   const { staging, folder } = local;
   if (staging === undefined) return undefined;
+  if (isScratch(staging)) return scratchChange(facts, staging);
   if (isCommitted(facts) && local.hasDriver) return undefined;
   if (isCommitted(facts)) return folder === undefined ? { kind: 'promoteStaging' } : clearing(folder, false);
   const operation = ownOperation(facts);
@@ -95,6 +107,47 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   const isOvertaken = isSameStamp(staging.stamp, current) || isOlder(staging.stamp, current);
   const { generation } = staging.stamp;
   return isOvertaken || operation !== undefined ? { kind: 'setStagingAside', generation } : undefined;
+}
+
+/** A scratch folder stays for the next round of the standby copy, because that then writes only what has changed. */
+function scratchChange(facts: VolumeFacts, staging: Staging): FolderChange | undefined {
+  const { self, volume, local } = facts;
+  const isCopy = staging.kind === 'standby' && staging.isComplete;
+  if (volume === undefined) return isCopy ? undefined : { kind: 'removeStaging' };
+  const { data, standby } = volume;
+  const recordedId =
+    data?.nodeId === self ? data.standbyId : standby?.nodeId === self ? standby.id : undefined;
+  if (isCopy && staging.id === recordedId && local.standby?.id !== recordedId)
+    return { kind: 'keepAsStandby' };
+  const operation = ownOperation(facts);
+  if (operation && (isScratch(operation) || operation.kind === 'move')) return undefined;
+  return operation?.kind !== 'restore' && keepsCopies(facts) ? undefined : { kind: 'removeStaging' };
+}
+
+/** Whether the node needs its folders for the standby copy. A former node of the copy keeps them until another has one. */
+function keepsCopies({ self, volume }: VolumeFacts): boolean {
+  if (volume?.data === undefined) return false;
+  const { data, standby, operation, settings } = volume;
+  if (standby?.nodeId === self || operation?.standby?.nodeId === self) return true;
+  return standbyIntervalOf(settings) !== undefined && (data.nodeId === self || standby === undefined);
+}
+
+/** Where the copy may have what no other folder has, as after a reset or a restore of the managers, it is set aside. */
+function standbyChange(facts: VolumeFacts): FolderChange | undefined {
+  const { self, volume, local } = facts;
+  if (volume === undefined || local.standby === undefined) return undefined;
+  const { data, operation } = volume;
+  const givingUp = (isNeedless: boolean): FolderChange =>
+    isNeedless
+      ? { kind: 'removeStandby' }
+      : { kind: 'setStandbyAside', generation: local.standby?.stamp.generation ?? 0 };
+  if (data === undefined) return givingUp(operation?.kind === 'remove');
+  if (data.nodeId !== self) return keepsCopies(facts) ? undefined : givingUp(true);
+  if (isSameStamp(local.folder?.stamp, data.stamp)) return givingUp(data.movedFrom !== undefined);
+  if (data.standbyId === undefined || local.hasDriver) return undefined;
+  return local.folder === undefined
+    ? { kind: 'promoteStandby', stamp: data.stamp }
+    : clearing(local.folder, false);
 }
 
 function folderChange({ self, volume, local }: VolumeFacts): FolderChange | undefined {

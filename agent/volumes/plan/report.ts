@@ -14,11 +14,13 @@ export function reportOf(
   const folder = folderOf(local, sizeBytes);
   // The folder is still there if the daemon was killed before it could remove it.
   const removed = hasData(local, local.removed) ? undefined : local.removed;
-  if (!folder && !status && !removed && local.asides.length === 0) return undefined;
+  const hasStandby = local.standby !== undefined || (local.staging?.kind === 'standby' && !folder);
+  if (!folder && !status && !removed && !hasStandby && local.asides.length === 0) return undefined;
   return {
     name,
     asides: local.asides,
     ...(folder && { folder }),
+    ...(hasStandby && { hasStandby }),
     ...(status && { status }),
     ...(removed && { removed }),
   };

@@ -8,6 +8,8 @@ export interface PassReport {
   readonly changedBytes: number;
   /** What rsync sent for these files. */
   readonly receivedBytes: number;
+  /** See PassPlan. */
+  readonly isUnchanged?: boolean;
 }
 
 /** After a pass this short, another one would not shorten the stop noticeably. */

@@ -61,6 +61,7 @@ export class PassMonitor implements Disposable {
     this.#report(changedBytes);
     return {
       changedBytes,
+      ...(this.#plan?.isUnchanged && { isUnchanged: true }),
       receivedBytes: this.#receivedBytes,
       sendMs: nowMs - (this.#sendingSinceMs ?? nowMs),
     };

@@ -1,24 +1,37 @@
 import { addAbortListener } from 'node:events';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { unlessLate } from '#proto/base/wake.ts';
 import type { PassReply, PassRequest } from '#proto/gen/shoal.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
+import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { ConfinedEnd, ConfinedProcess } from '../../core/linux/processes/confined/confined-process.ts';
+import type { ConfinedSpec } from '../../core/linux/processes/confined/spec.ts';
 import type { StepJob } from '../step-runner.ts';
-import { BASE, LISTINGS, type TargetInput, TOP } from './helper/protocol.ts';
+import {
+  BASE,
+  LISTINGS,
+  LOCAL_SOURCE,
+  type LocalInput,
+  type Room,
+  type TargetInput,
+  TOP,
+} from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import type { PassReport } from './pacing.ts';
 import { PassMonitor } from './pass-monitor.ts';
-import { failureOf, hasReceivedAll, type PassEnds, receiverArgs, requireRsync } from './rsync.ts';
+import { failureOf, hasReceivedAll, localArgs, type PassEnds, receiverArgs, requireRsync } from './rsync.ts';
+import { SETTLE_MS } from './send.ts';
 import { batchesOf, writeTo } from './streams.ts';
 
 /** A killed process ends at once, unless it waits for a disk. It then starts no further write. */
 const KILL_WAIT_MS_MAX = 5_000;
 const NO_DATA = new Uint8Array();
 
-/** Runs the source's side of a pass: on another node, or in this process. */
+/** Runs the source's side of a pass on another node. */
 export type PassSource = (
   requests: AsyncIterable<PassRequest>,
   signal: AbortSignal,
@@ -26,29 +39,70 @@ export type PassSource = (
 
 export interface TargetPass {
   readonly job: StepJob;
-  readonly source: PassSource;
-  /** An existing folder for the listings. */
-  readonly listingsPath: string;
+  /** Nothing writes to the source. */
   readonly isLast: boolean;
-  readonly bytesPerSecondMax: number | undefined;
+  /** In a copy on one node: the pass calls this when it is ready, and begins when that resolves. */
+  readonly untilStart?: () => Promise<void>;
 }
 
-/** Runs the target's side of a pass. The staging folder is not synced. */
-export async function receivePass(
-  pass: TargetPass,
-  opts: TransferOpts,
-  modules: TransferModules,
-): Promise<Omit<PassReport, 'durationMs'>> {
-  const { job, isLast } = pass;
-  const names = { volume: job.volume.id, hostname: opts.hostname };
-  const helper = await startHelper(pass, opts, modules);
+export type PassFigures = Omit<PassReport, 'durationMs'>;
+
+/** Makes the job's staging folder equal to a source, once. The staging folder is not synced. */
+export type PassRunner = (pass: TargetPass) => Promise<PassFigures>;
+
+export function listingsPathOf({ workPath }: StepJob): string {
+  return join(workPath, 'transfer');
+}
+
+/** Returns the runner of the target's side of passes from another node. */
+export function remotePasses(source: PassSource, opts: TransferOpts, modules: TransferModules): PassRunner {
+  return async (pass) => {
+    const { spec, room } = await targetSideOf(pass, opts, modules);
+    const helper = modules.helpers.take();
+    helper.run({ ...spec, args: receiverArgs() }, { side: 'target', room } satisfies TargetInput);
+    return await supervise(pass, helper, { ...opts, ...modules }, (monitor, signal) =>
+      exchange({ ...pass, source }, helper, monitor, signal, modules),
+    );
+  };
+}
+
+/** Returns the runner of passes from the job's `dataPath`. */
+export function localPasses(opts: TransferOpts, modules: TransferModules): PassRunner {
+  return async (pass) => {
+    const { job, isLast, untilStart } = pass;
+    const { spec, room } = await targetSideOf(pass, opts, modules);
+    const mounts = [...spec.mounts, { source: job.dataPath, target: `${LOCAL_SOURCE}/${TOP}` }];
+    const input: LocalInput = { side: 'local', room, isLast, settleMs: opts.settleMs ?? SETTLE_MS };
+    const helper = modules.helpers.take();
+    helper.run({ ...spec, mounts, args: localArgs(isLast) }, input);
+    return await supervise(pass, helper, { ...opts, ...modules }, async () => {
+      const isReady = new Promise<boolean>((resolve) =>
+        helper.channel.once('data', () => resolve(true)).resume(),
+      );
+      if (await Promise.race([isReady, helper.ended.then(() => false)])) await untilStart?.();
+      helper.stdin.end('\n');
+      return { target: await helper.ended, source: { code: 0, stderr: '' } };
+    });
+  };
+}
+
+/** Watches a helper until `work` has ended, and kills it after any failure. */
+async function supervise(
+  { job, isLast }: TargetPass,
+  helper: ConfinedProcess,
+  modules: TransferOpts & TransferModules,
+  work: (monitor: PassMonitor, signal: AbortSignal) => Promise<PassEnds>,
+): Promise<PassFigures> {
+  const names = { volume: job.volume.id, hostname: modules.hostname };
   const ended = new AbortController();
   try {
     using _endOnAbort = addAbortListener(job.signal, () => ended.abort(job.signal.reason));
     using monitor = new PassMonitor(names, { ...modules, ...job, onStall: (error) => ended.abort(error) });
     helper.stdout.setEncoding('latin1').on('data', (text: string) => monitor.read(text));
-    const ends = await untilAborted(exchange(pass, helper, monitor, ended.signal, modules), ended.signal);
-    const failure = failureOf(ends, { ...names, isLast });
+    const failure = failureOf(await untilAborted(work(monitor, ended.signal), ended.signal), {
+      ...names,
+      isLast,
+    });
     if (failure) throw failure;
     return monitor.complete();
   } finally {
@@ -57,34 +111,35 @@ export async function receivePass(
   }
 }
 
-async function startHelper(
-  { job, listingsPath }: TargetPass,
+async function targetSideOf(
+  { job }: TargetPass,
   opts: TransferOpts,
   modules: TransferModules,
-): Promise<ConfinedProcess> {
+): Promise<{ readonly spec: Omit<ConfinedSpec, 'args'>; readonly room: Room }> {
   const program = requireRsync(opts, modules);
+  await mkdir(listingsPathOf(job), { recursive: true });
   const { bytes, inodes } = await modules.roomAt(job.stagingPath);
   job.signal.throwIfAborted();
-  // JSON has no infinity.
-  const input: TargetInput = { side: 'target', room: { bytes, inodes: Math.min(inodes, Number.MAX_VALUE) } };
   const mounts = [
     { source: job.stagingPath, target: `${BASE}/${TOP}`, isWritable: true },
-    { source: listingsPath, target: LISTINGS, isWritable: true },
+    { source: listingsPathOf(job), target: LISTINGS, isWritable: true },
   ];
-  const helper = modules.helpers.take();
-  helper.run({ program, args: receiverArgs(), mounts }, input);
-  return helper;
+  // JSON has no infinity.
+  return { spec: { program, mounts }, room: { bytes, inodes: Math.min(inodes, Number.MAX_VALUE) } };
 }
 
 /** Connects the helper with the source, until both have ended or the helper has failed. */
 async function exchange(
-  pass: TargetPass,
+  pass: TargetPass & { readonly source: PassSource },
   helper: ConfinedProcess,
   monitor: PassMonitor,
   signal: AbortSignal,
   { clock, helpers }: TransferModules,
 ): Promise<PassEnds> {
-  const limit = new RateLimit(pass.bytesPerSecondMax, { clock, signal });
+  const limit = new RateLimit(
+    holdsTasks(pass.job.operation) ? undefined : pass.job.operation.bytesPerSecondMax,
+    { clock, signal },
+  );
   let source: ConfinedEnd | undefined;
   const relay = async (): Promise<void> => {
     for await (const { data, end } of pass.source(requestsOf(pass, helper.channel, monitor), signal)) {

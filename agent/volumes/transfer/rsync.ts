@@ -1,15 +1,16 @@
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { ConfinedEnd } from '../../core/linux/processes/confined/confined-process.ts';
 import { CHANNEL_FD, LAUNCH_FAILED } from '../../core/linux/processes/confined/spec.ts';
-import { BASE, FILES_FROM, PEER_ENDED } from './helper/protocol.ts';
+import { BASE, FILES_FROM, LOCAL_SOURCE, PEER_ENDED } from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 
-/** Both sides must agree on these. Nodes of different releases copy to each other, so they are part of the protocol. */
-const SHARED_ARGS = [
+const TREE_ARGS = [
   ...['--links', '--perms', '--times', '--owner', '--group', '--numeric-ids', '--devices', '--specials'],
   ...['--hard-links', '--acls', '--xattrs', '--relative', '--dirs', '--from0'],
-  ...['--ignore-times', '--modify-window=-1'],
 ];
+/** Both sides must agree on these. Nodes of different releases copy to each other, so they are part of the protocol. */
+const SHARED_ARGS = [...TREE_ARGS, '--ignore-times', '--modify-window=-1'];
+const PROGRESS_ARGS = ['--info=progress2', '--no-human-readable'];
 /** What rsync 3.2 and later tell their server: the features of the protocol that they have. */
 const CLIENT_FEATURES = '-e.LsfxCIv';
 /** Takes the place of ssh: it ignores the server's command line, and connects the client to the daemon. */
@@ -38,8 +39,14 @@ export function senderArgs(isLast: boolean): string[] {
 
 export function receiverArgs(): string[] {
   const remote = [`--rsh=${REMOTE_SHELL}`, '--blocking-io', `--files-from=:${FILES_FROM}`];
-  const progress = ['--info=progress2', '--no-human-readable'];
-  return [...SHARED_ARGS, ...remote, ...progress, `source:${BASE}/`, `${BASE}/`];
+  return [...SHARED_ARGS, ...remote, ...PROGRESS_ARGS, `source:${BASE}/`, `${BASE}/`];
+}
+
+/** With `--size-only`, the files whose contents the helper has made equal get only their attributes. */
+export function localArgs(isLast: boolean): string[] {
+  const files = [`--files-from=${FILES_FROM}`, ...(isLast ? [] : ['--ignore-missing-args'])];
+  const contents = ['--size-only', '--whole-file', '--sparse', '--modify-window=-1'];
+  return [...TREE_ARGS, ...contents, ...files, ...PROGRESS_ARGS, `${LOCAL_SOURCE}/`, `${BASE}/`];
 }
 
 /** Returns the bytes of files that the receiver has written, if `line` is a line of its progress. */

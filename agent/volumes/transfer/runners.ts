@@ -1,11 +1,15 @@
+import { existsSync } from 'node:fs';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { StepRunner } from '../step-runner.ts';
-import { copyVolume } from './copy.ts';
+import { entryNames } from '../../core/linux/files/maybe-read.ts';
+import { syncFileSystem } from '../../core/linux/sys.ts';
+import type { PausedPasses } from '../pauses.ts';
+import type { StepJob, StepRunner } from '../step-runner.ts';
+import { copyVolume, recordedPass } from './copy.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import type { PassSource } from './receive.ts';
-import { sendPass } from './send.ts';
+import { localPasses, type PassRunner, remotePasses } from './receive.ts';
 
 interface MoveModules extends TransferModules {
   readonly dialer: RpcDialer;
@@ -16,24 +20,50 @@ interface MoveModules extends TransferModules {
 /** Returns the runner of the steps `copy` and `finish` of a move, which reads from the node that has the data. */
 export function moveRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
   return async (job) => {
-    const source: PassSource = (requests, signal) => {
-      const nodeId = job.volume.data?.nodeId;
-      const addr = nodeId && modules.peerAddrOf(nodeId);
-      if (!addr) throw new ShoalError('UNAVAILABLE', 'its address is unknown');
-      return modules.dialer.client('VolumeTransfer', addr, 'node').pass(requests, { signal });
-    };
-    await copyVolume(job, source, opts, modules);
+    await copyVolume(job, { ...opts, ...modules, runPass: passesFromData(job, opts, modules) });
     return {};
   };
+}
+
+/** Returns the runner of the step `upload` of a standby copy, which reads the staging folder of the node that has the data. */
+export function standbyRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
+  return async (job) => {
+    const { standbyPath: dataPath, stagingPath } = job;
+    // The second of the two folders begins as a copy of the first, so that no file crosses the network twice.
+    if (dataPath && existsSync(dataPath) && entryNames(stagingPath).length === 0)
+      await localPasses(opts, modules)({ job: { ...job, dataPath }, isLast: true });
+    await recordedPass(
+      { job, isLast: true },
+      { ...opts, ...modules, runPass: passesFromData(job, opts, modules) },
+    );
+    return {};
+  };
+}
+
+function passesFromData({ volume }: StepJob, opts: TransferOpts, modules: MoveModules): PassRunner {
+  const source: PassSource = (requests, signal) => {
+    const nodeId = volume.data?.nodeId;
+    const addr = nodeId && modules.peerAddrOf(nodeId);
+    if (!addr) throw new ShoalError('UNAVAILABLE', 'its address is unknown');
+    return modules.dialer.client('VolumeTransfer', addr, 'node').pass(requests, { signal });
+  };
+  return remotePasses(source, opts, modules);
 }
 
 /** Returns the runner of the steps `copy` and `finish` for a copy from `dataPath` to `stagingPath` on this node. */
 export function localCopyRunner(opts: TransferOpts, modules: TransferModules): StepRunner {
   return async (job) => {
-    const { dataPath, operation } = job;
-    const source: PassSource = (requests, signal) =>
-      sendPass({ dataPath, isLast: operation.step === 'finish', requests, signal }, opts, modules);
-    await copyVolume(job, source, opts, modules);
+    await copyVolume(job, { ...opts, ...modules, runPass: localPasses(opts, modules) });
     return {};
+  };
+}
+
+/** Returns the passes of a copy on this node for which the tasks are paused. */
+export function pausedPasses(opts: TransferOpts, modules: TransferModules): PausedPasses {
+  const runPass = localPasses(opts, modules);
+  return {
+    catchUp: (job) => recordedPass({ job, isLast: false }, { ...opts, ...modules, runPass }),
+    copyRest: (job, untilStart) => runPass({ job, isLast: true, untilStart }),
+    sync: ({ stagingPath }) => syncFileSystem(stagingPath),
   };
 }

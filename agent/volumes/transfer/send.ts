@@ -6,7 +6,7 @@ import type { TransferModules, TransferOpts } from './modules.ts';
 import { requireRsync, senderArgs } from './rsync.ts';
 import { batchesOf, writeTo } from './streams.ts';
 
-const SETTLE_MS = 2_000;
+export const SETTLE_MS = 2_000;
 const NO_DATA = new Uint8Array();
 
 interface SourcePass {

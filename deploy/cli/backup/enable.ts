@@ -22,7 +22,7 @@ export interface EnableOpts {
 export const PASSWORD_FILE = 'shoal-backup-password';
 export const DEFAULTS = { schedule: '@daily', keep: 'last=3,daily=7,weekly=4,monthly=12' };
 
-const { backupRepository, backupPasswordSecret, backupKeysSecret, backupSchedule, backupKeep } =
+const { backupRepository, backupPasswordSecret, backupKeysSecret, backupSchedule, backupKeep, backupMode } =
   INHERITED_SETTINGS;
 
 /** Tries a repository from every node, and then makes it that of the swarm. It may be repeated. */
@@ -109,6 +109,8 @@ async function setLabels(client: EngineClient, chosen: LabelMap): Promise<LabelM
     [backupSchedule.label]: DEFAULTS.schedule,
     // Without this label, a swarm that has backups keeps all of them.
     [backupKeep.label]: isNew ? DEFAULTS.keep : 'all',
+    // A swarm that has backups keeps their mode.
+    ...(isNew && { [backupMode.label]: 'pause' }),
     ...Spec.Labels,
     ...chosen,
   };

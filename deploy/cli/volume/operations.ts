@@ -9,6 +9,10 @@ import { type Client, readVolume, requestOperation } from './requests.ts';
 import { followTasks } from './tasks.ts';
 import { dataText } from './text.ts';
 
+export interface ForceOpts {
+  readonly force?: boolean;
+}
+
 interface DetachOpts {
   readonly detach: boolean;
 }
@@ -16,9 +20,18 @@ interface DetachOpts {
 export async function move(
   client: Client,
   name: string,
-  { node, rate, detach }: DetachOpts & { readonly node: string | undefined; readonly rate?: string },
+  {
+    node,
+    rate,
+    force,
+    detach,
+  }: DetachOpts & ForceOpts & { readonly node: string | undefined; readonly rate?: string },
 ): Promise<void> {
-  const started = await requestOperation(client, 'move', name, { node, rate });
+  const started = await requestOperation(client, 'move', name, {
+    node,
+    rate,
+    force: force ? '1' : undefined,
+  });
   if (started.Together.length > 0)
     console.log(`These volumes share a task with ${name} and move, too: ${started.Together.join(', ')}`);
   await followToEnd(client, 'move', started, {
@@ -27,11 +40,20 @@ export async function move(
   });
 }
 
-export async function backUp(client: Client, name: string, { detach }: DetachOpts): Promise<void> {
-  await followToEnd(client, 'backup', await requestOperation(client, 'backup', name), {
-    detach,
-    resultOf: backupText,
-  });
+export async function backUp(
+  client: Client,
+  name: string,
+  { force, detach }: DetachOpts & ForceOpts,
+): Promise<void> {
+  await followToEnd(
+    client,
+    'backup',
+    await requestOperation(client, 'backup', name, { force: force ? '1' : undefined }),
+    {
+      detach,
+      resultOf: backupText,
+    },
+  );
 }
 
 export function backupText({ Name, LastBackup }: VolumeView): string {

@@ -38,9 +38,14 @@ export async function restore(client: Client, name: string, opts: RestoreOpts): 
  * Restores the newest backup of every lost volume, and continues after a failure. One after the other, so that the leader
  * can put volumes that share a task on one node. Such a task starts only after the last of them.
  */
-export async function restoreLost(client: Client, { node, yes }: RestoreOpts): Promise<void> {
-  await untilNodesAreKnown(client);
-  const lost = (await readVolumes(client)).filter(isLost).map(({ Name }) => Name);
+export async function restoreLost(
+  client: Client,
+  { node, yes }: RestoreOpts,
+  except: readonly string[] = [],
+): Promise<void> {
+  const lost = (await readLostVolumes(client))
+    .map(({ Name }) => Name)
+    .filter((name) => !except.includes(name));
   if (lost.length === 0) return console.log('No volume is lost.');
   const chosen = await mapSuccesses(lost, async (name) => ({
     name,
@@ -65,8 +70,8 @@ export async function restoreLost(client: Client, { node, yes }: RestoreOpts): P
     );
 }
 
-/** After a restore of the managers, the old nodes count as down only when they have missed their heartbeats. */
-async function untilNodesAreKnown(client: Client): Promise<void> {
+/** Waits for nodes of unknown state: after a restore of the managers, the old nodes count as down only when they have missed their heartbeats. */
+export async function readLostVolumes(client: Client): Promise<VolumeView[]> {
   using display = new ProgressDisplay();
   for (let polls = 0; polls < KNOWN_POLLS_MAX; polls++, await sleep(POLL_MS)) {
     const [nodes, volumes] = await Promise.all([callApi(client, 'GET /nodes'), readVolumes(client)]);
@@ -74,7 +79,7 @@ async function untilNodesAreKnown(client: Client): Promise<void> {
       ({ ID, Status }) =>
         !['ready', 'down'].includes(Status.State) && volumes.some(({ NodeID }) => NodeID === ID),
     );
-    if (unknown.length === 0) return;
+    if (unknown.length === 0) return volumes.filter(isLost);
     display.show([
       `waiting until ${unknown.map(({ Description }) => Description.Hostname).join(', ')} is ready or down`,
     ]);
@@ -114,8 +119,11 @@ async function announceBackup(client: Client, name: string, wantedId?: string): 
   return ID;
 }
 
-/** The folder that a move has left on its source may have more than the backup. */
-function newerCopyLines({ Copies }: VolumeView, backupAt: string): string[] {
+/** The standby copy, and the folder that a move has left on its source, may have more than the backup. */
+function newerCopyLines(volume: VolumeView, backupAt: string): string[] {
+  const { Name, Copies, Recovery } = volume;
+  if (Recovery === 'failover' && isLost(volume))
+    return [`Its standby copy is newer: "shoal volume failover ${Name}" takes that.`];
   return Copies.filter(({ Until, Since }) => Until && Since && Date.parse(Since) > Date.parse(backupAt)).map(
     ({ Node, Path, Since = '' }) =>
       `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,

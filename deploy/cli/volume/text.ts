@@ -1,4 +1,4 @@
-import type { VolumeView } from '#proto/api/volumes.ts';
+import type { StandbyView, VolumeView } from '#proto/api/volumes.ts';
 import { humanAge } from '#proto/text/age.ts';
 import { isLost, operationText } from '#proto/text/volumes.ts';
 import { humanSize } from '../output.ts';
@@ -12,6 +12,7 @@ export const VOLUME_HEADINGS = [
   'USED BY',
   'LAST BACKUP',
   'OTHER COPIES',
+  'STANDBY',
 ];
 
 /** Returns the row of `shoal volume ls`. The nodes of a volume that is not followed are all that have a folder. */
@@ -29,7 +30,12 @@ export function volumeRow(volume: VolumeView, nowMs: number): string[] {
     shortList(Users.map(({ Service }) => Service)),
     LastBackup === undefined ? '' : `${ageOf(LastBackup.At, nowMs)} ago`,
     shortList([...new Set(others.map((copy) => `${copy.Node} (${copy.Kind})`))]),
+    volume.Standby === undefined ? '' : standbyText(volume.Standby, nowMs),
   ];
+}
+
+function standbyText({ Node, At, Error: error }: StandbyView, nowMs: number): string {
+  return `${At === undefined ? 'none yet' : `${Node}, ${ageOf(At, nowMs)} old`}${error === undefined ? '' : ' (failing)'}`;
 }
 
 const LISTED_MAX = 3;

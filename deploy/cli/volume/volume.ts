@@ -9,6 +9,7 @@ import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { patient, unlessNotFound } from '../stack/retry.ts';
+import { type FailoverOpts, failOver, failOverLost } from './failover.ts';
 import { POLL_MS } from './follow.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
@@ -25,6 +26,7 @@ export function volumeCommand(): Command {
   addReads(volume);
   addMove(volume);
   addBackups(volume);
+  addFailover(volume);
   addRestore(volume);
   addDeletions(volume);
   return volume;
@@ -32,7 +34,7 @@ export function volumeCommand(): Command {
 
 function addReads(volume: Command): void {
   addList(volume, 'ls', 'names')
-    .description('List volumes, with their node, users, last backup and other copies')
+    .description('List volumes, with their node, users, last backup, other copies and standby copy')
     .action((opts: ListOpts, command: Command) => listVolumes(clientFor(command), opts));
   volume
     .command('inspect <volume...>')
@@ -47,6 +49,7 @@ function addMove(volume: Command): void {
     .command('move <volume> [node]')
     .description('Move a volume and its tasks to another node; without a node, the managers choose one')
     .option('--rate <bytes>', 'copy at most this much per second while the tasks run, such as 50M')
+    .addOption(forceOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
     .action(
@@ -67,6 +70,7 @@ function addBackups(volume: Command): void {
   volume
     .command('backup <volume>')
     .description('Write a backup of a volume to its repository now')
+    .addOption(forceOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
     .action((name: string, opts: { detach: boolean }, command: Command) =>
@@ -75,6 +79,33 @@ function addBackups(volume: Command): void {
   addList(volume, 'backups <volume>', 'ids')
     .description('List the backups of a volume, the oldest first')
     .action((name: string, opts: ListOpts, command: Command) => listBackups(clientFor(command), name, opts));
+}
+
+function addFailover(volume: Command): void {
+  volume
+    .command('failover [volume]')
+    .description('Continue a lost volume from its standby copy')
+    .addOption(
+      new Option(
+        '--lost',
+        'continue every lost volume from its standby copy, or else from its last backup',
+      ).conflicts('detach'),
+    )
+    .option('-f, --force', 'even if the copy had not been renewed for long', false)
+    .addOption(yesOption())
+    .addOption(detachOption())
+    .addHelpText('after', WAITS)
+    .action((name: string | undefined, opts: FailoverOpts & { lost?: true }, command: Command) => {
+      requireOneOrLost(name, opts);
+      return name === undefined
+        ? failOverLost(clientFor(command), opts)
+        : failOver(clientFor(command), name, opts);
+    });
+}
+
+function requireOneOrLost(name: string | undefined, { lost }: { readonly lost?: true }): void {
+  if ((name === undefined) !== (lost === true))
+    throw invalid('name one volume, or use --lost without a name');
 }
 
 function addRestore(volume: Command): void {
@@ -95,8 +126,7 @@ function addRestore(volume: Command): void {
     .addOption(detachOption())
     .addHelpText('after', WAITS)
     .action((name: string | undefined, opts: RestoreOpts & { lost?: true }, command: Command) => {
-      if ((name === undefined) !== (opts.lost === true))
-        throw invalid('name one volume, or use --lost without a name');
+      requireOneOrLost(name, opts);
       return name === undefined
         ? restoreLost(clientFor(command), opts)
         : restore(clientFor(command), name, opts);
@@ -128,6 +158,12 @@ function addDeletions(volume: Command): void {
     );
 }
 
+function forceOption(): Option {
+  return new Option('-f, --force', 'stop the task even while other replicas of its service are down').default(
+    false,
+  );
+}
+
 function detachOption(): Option {
   return new Option('-d, --detach', 'do not wait for the result').default(false);
 }
@@ -153,6 +189,8 @@ async function listVolumes(client: Client, opts: ListOpts): Promise<void> {
   });
   if (opts.quiet) return;
   for (const volume of volumes.filter(isLost)) console.error(`WARNING: ${statusText(volume)}`);
+  for (const { Name, Standby } of volumes)
+    if (Standby?.Error) console.error(`WARNING: volume ${Name} gets no new standby copy: ${Standby.Error}`);
 }
 
 async function listBackups(client: Client, name: string, opts: ListOpts): Promise<void> {

@@ -2,7 +2,10 @@ import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
 import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
-import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
+import {
+  ContainerExecutor,
+  type ContainerExecutorModules,
+} from '#agent/exec/container/container-executor.ts';
 import type { Executor } from '#agent/exec/executor.ts';
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import { removeIngress } from '#agent/ingress/remove.ts';
@@ -16,6 +19,7 @@ import { openClockWatch } from '#agent/session/open-clock-watch.ts';
 import { socketManagers } from '#agent/task-api/managers.ts';
 import { TaskSockets } from '#agent/task-api/sockets.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
+import type { Leases } from '#agent/volumes/leases.ts';
 import { leaveVolumes } from '#agent/volumes/leave.ts';
 import { LoadMeter } from '#agent/worker/load-meter.ts';
 import { type TaskRecord, type TaskRecords, Worker } from '#agent/worker/worker.ts';
@@ -35,6 +39,7 @@ import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
 import { runtimeProgram } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
+import { LEASE_TERMS, openLeases } from './volumes/leases.ts';
 import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
 export interface AgentOpts {
@@ -70,6 +75,7 @@ export interface RunningAgent extends AsyncDisposable {
   readonly membership: Membership;
   readonly executor: Executor;
   readonly attachments: Pick<ContainerAttachments, 'find' | 'releaseAll'>;
+  readonly leases: Pick<Leases, 'grantedTo'>;
   /** Asks the managers, for callers that are tasks of this node. */
   readonly ownership: Ownership;
   /** Returns the newest assignments. */
@@ -93,11 +99,14 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const managers = socketManagers({ ...modules, manager });
   const sockets = stack.use(new TaskSockets({ ...modules, managers, engine: modules.machine.engine }));
   await sockets.resume();
-  const executor = executorOf(opts, modules, sockets);
+  const leases = openLeases({ ...modules, manager }, stack);
+  const executor = executorOf(opts, modules, { sockets, leases });
   const isConnected = (): boolean => membership?.session.status().manager !== undefined;
   const peerAddrOf = (id: NodeId): string | undefined =>
     membership?.session.assigned().peers.get(id)?.peerAddr;
-  const { volumes, gate } = stack.use(openVolumes(opts, { ...modules, manager, isConnected, peerAddrOf }));
+  const { volumes, gate } = stack.use(
+    openVolumes(opts, { ...modules, manager, leases, isConnected, peerAddrOf }),
+  );
   const worker = stack.use(
     new Worker({
       ...{ clock, executor, gate },
@@ -115,6 +124,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const onAssigned = (assigned: NodeAssignments): void => {
     dataPlane.update(assigned, (version) => membership?.session.setAppliedVersion(version));
     attachments.update(assigned);
+    leases.assign(assigned);
     volumes.assign(assigned);
     worker.assign(assigned);
   };
@@ -131,7 +141,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   stack.use(keepDescribing(() => session.describe(describe()), modules));
   const running = stack.move();
   return {
-    ...{ membership, executor, attachments, ownership: managers },
+    ...{ membership, executor, attachments, leases, ownership: managers },
     assigned: () => session.assigned(),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
@@ -260,7 +270,7 @@ function watchPlugins({ machine, clock }: AgentModules, onFound: () => void): Di
 export function executorOf(
   opts: Pick<AgentOpts, 'executor'>,
   { machine, clock, describe }: Pick<AgentModules, 'machine' | 'clock' | 'describe'>,
-  sockets?: TaskSockets,
+  ofTasks: Pick<ContainerExecutorModules, 'sockets' | 'leases'> = {},
 ): Executor {
   if (opts.executor === 'mock') return new MockExecutor(describe(), { clock });
   const { engine, images, network } = machine;
@@ -271,7 +281,7 @@ export function executorOf(
     folders: new FolderFills(engine.modules),
     images,
     network,
-    sockets,
+    ...ofTasks,
     describe: async () => describe(),
   });
 }
@@ -303,7 +313,7 @@ export async function clearTasks(
   }
   machine.engine.modules.keptEvents.forgetCluster();
   await machine.images.kept.releaseAll();
-  machine.engine.modules.state.facts.delete(IN_SWARM);
+  for (const fact of [LEASE_TERMS, IN_SWARM]) machine.engine.modules.state.facts.delete(fact);
   await disconnectContainers({ machine, log });
   await machine.network.applyCluster(undefined);
 }

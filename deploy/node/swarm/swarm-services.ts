@@ -85,8 +85,9 @@ export async function startSwarmServices(
   const { identity, folder, machine, log, clock } = modules;
   const listen = { host: settings.listen.host, port: settings.peerPort };
   let agent: RunningAgent | undefined;
-  const accepts = ({ nodeId }: PeerIdentity): Promise<boolean> =>
-    isPeer(nodeId, () => agent?.assigned(), clock);
+  // Leases are renewed also by a node that has restarted without managers, and so knows no peers.
+  const accepts = async ({ nodeId }: PeerIdentity): Promise<boolean> =>
+    Boolean(agent?.leases.grantedTo(nodeId).length) || (await isPeer(nodeId, () => agent?.assigned(), clock));
   const peers = stack.use(await listenRpc(listen, { identity, clock, log: log.child('peers'), accepts }));
   const leases = new FetchLeases({ clock });
   peers.add('Content', 'node', contentService({ hostname }, { images: machine.images, leases }));

@@ -11,6 +11,7 @@ import { joinPlans } from '../../orchestrator/plans.ts';
 import { scheduledJobController } from '../../orchestrator/schedules/controller.ts';
 import { updateConfigOf } from '../../orchestrator/service-state.ts';
 import { backupScheduleController } from '../../orchestrator/volumes/operations/backup-schedule.ts';
+import { standbyController } from '../../orchestrator/volumes/operations/standby.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { CONTROLLERS, RECONCILE_OPTS } from '../controllers.ts';
@@ -70,7 +71,7 @@ function largerBatches(before: StoreView, { services, tasks }: StoreView): Chang
 }
 
 /** Left out, because a run that becomes due during a forecast is not an effect of the change. */
-const SCHEDULING = [scheduledJobController, backupScheduleController];
+const SCHEDULING = [scheduledJobController, backupScheduleController, standbyController];
 
 /** Returns the options of a forecast's passes. Only the deployments of these stacks are carried out. */
 function reconcileOpts(stacks: ReadonlySet<string>): ReconcileOpts {

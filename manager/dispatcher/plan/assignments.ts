@@ -20,6 +20,7 @@ import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
+import { predecessorOf } from './predecessor.ts';
 import {
   assignedSecretOrConfig,
   assignedTask,
@@ -154,6 +155,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...routePortsOf(view, task),
         ...ownerOf(view, task),
         ...preStopOf(view, task),
+        ...predecessorOf(view, task),
       }
     : undefined;
 }

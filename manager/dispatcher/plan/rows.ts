@@ -33,6 +33,7 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
@@ -248,7 +249,7 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 
 /**
  * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down,
- * gets them only if its service has no active task. Only services that need `startPhase` get it, because it costs a message
+ * gets them only if its service has no active task, and never with a traffic check, whose result may be outdated. Only services that need `startPhase` get it, because it costs a message
  * to each node.
  */
 export function balancedAs(
@@ -256,11 +257,29 @@ export function balancedAs(
   node: Node | undefined,
   service?: Service,
 ): Pick<EndpointInfo, 'active' | 'standby' | 'startPhase'> {
-  const { state } = task.status;
+  const { state, passesTraffic } = task.status;
   if (state > TaskState.Running || isAskedToStop(task)) return { active: false };
+  if (state === TaskState.Running && passesTraffic !== undefined)
+    return { active: passesTraffic && isUp(node) };
   if (state === TaskState.Running) return isUp(node) ? { active: true } : { active: false, standby: true };
   if (!hasComposeNames(service)) return { active: false };
-  return { active: false, startPhase: state === TaskState.Starting && isUp(node) ? 'starting' : 'preparing' };
+  const mayAnswer = state === TaskState.Starting && isUp(node) && !hasTrafficCheck(service);
+  return { active: false, startPhase: mayAnswer ? 'starting' : 'preparing' };
+}
+
+export function hasTrafficCheck(service: Service | undefined): boolean {
+  return settingsOf(service?.spec).trafficCheck !== undefined;
+}
+
+/**
+ * Whether the clients of a task must connect anew: it fails its traffic check, or it is lost and another has its role or its
+ * data. A pool would keep its connections to a former primary, or wait a quarter of an hour for a dead one.
+ */
+export function isShut(view: StoreView, task: Task): boolean {
+  const { passesTraffic } = task.status;
+  if (passesTraffic === false) return true;
+  if (task.nodeId === undefined || isUp(view.nodes.get(task.nodeId))) return false;
+  return passesTraffic || (isAskedToStop(task) && mountsOf(view, task).length > 0);
 }
 
 /** Returns the addresses and names under which a task is reached; undefined if it accepts no connections. */
@@ -274,6 +293,7 @@ export function endpointInfo(view: StoreView, task: Task): EndpointInfo | undefi
     serviceId: task.serviceId,
     nodeId: task.nodeId,
     ...balancedAs(task, view.nodes.get(task.nodeId), service),
+    ...(isShut(view, task) && { isShut: true }),
     networks: task.networks.filter(({ addresses }) => addresses.length > 0),
     names: taskNames(view, task),
     slot: task.slot,

@@ -20,9 +20,11 @@ import {
   attachedEndpoint,
   balancedAs,
   hasComposeNames,
+  hasTrafficCheck,
   isAssigned,
   isEndpoint,
   isPublished,
+  isShut,
   isUp,
   networkInfo,
   networkPeerOf,
@@ -195,7 +197,16 @@ function endpointFields(task: Task | undefined, view: StoreView): object | undef
   const balanced = balancedAs(task, view.nodes.get(nodeId), view.services.get(task.serviceId));
   const container = shortContainerId(task);
   const { meshAddr, imagePorts } = status;
-  return { nodeId, networks, specVersion, ...balanced, container, meshAddr, imagePorts };
+  return {
+    nodeId,
+    networks,
+    specVersion,
+    ...balanced,
+    isShut: isShut(view, task),
+    container,
+    meshAddr,
+    imagePorts,
+  };
 }
 
 function endpointScopes(tasks: readonly (Task | undefined)[], view: StoreView): NodeScope[] {
@@ -233,7 +244,10 @@ function balancingTouches(
 ): ChangedRow[] {
   if (sameValue(serviceFields(previous), serviceFields(row))) return [];
   const scopes = serviceScopes([previous, row]);
-  const moved = !sameValue(reach(previous), reach(row)) || hasComposeNames(previous) !== hasComposeNames(row);
+  const moved =
+    !sameValue(reach(previous), reach(row)) ||
+    hasComposeNames(previous) !== hasComposeNames(row) ||
+    hasTrafficCheck(previous) !== hasTrafficCheck(row);
   const tasks = moved ? view.tasks.byService(id as ServiceId) : [];
   return [
     ...scopes.map((scope) => ({ scope, topic: 'services', id }) as const),
@@ -246,7 +260,7 @@ function balancingTouches(
 }
 
 function serviceFields(service: Service | undefined): object | undefined {
-  return service && { ...serviceInfo(service), ...reach(service) };
+  return service && { ...serviceInfo(service), ...reach(service), hasCheck: hasTrafficCheck(service) };
 }
 
 /** Returns the fields of a service that decide which nodes need it. */

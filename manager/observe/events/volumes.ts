@@ -1,4 +1,5 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, VolumeOutcome } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import type { RowEvent, StoreView } from '../../store/view.ts';
@@ -30,11 +31,13 @@ export function volumeEvents({ id, row, previous }: RowEvent<'volume'>, view: St
   if (row === undefined) return last?.kind === 'remove' ? [event('remove: completed', last.nodeId, {})] : [];
   const isNew = (outcome: VolumeOutcome): boolean =>
     !previous?.outcomes.some((each) => each.id === outcome.id);
-  const events = row.outcomes.filter(isNew).map((outcome) => {
-    const { kind, nodeId, error } = outcome;
-    return event(`${kind}: ${resultOf(outcome)}`, nodeId, error === undefined ? {} : { error });
-  });
-  const { operation } = row;
+  const events = row.outcomes
+    .filter((each) => isNew(each) && (each.kind !== 'standby' || each.failures > 0))
+    .map((outcome) => {
+      const { kind, nodeId, error } = outcome;
+      return event(`${kind}: ${resultOf(outcome)}`, nodeId, error === undefined ? {} : { error });
+    });
+  const operation = majorOperationOf(row);
   if (operation === undefined || operation.id === last?.id) return events;
   return [...events, event(`${operation.kind}: started`, operation.nodeId, { reason: operation.reason })];
 }

@@ -96,22 +96,34 @@ export function observeVolumes({ store, clock, metrics }: VolumeMetricsModules):
     'Time since the last successful backup of a volume; absent before the first',
     ['volume'],
   );
+  const standbyAge = metrics.gauge(
+    'shoal_volume_standby_age_seconds',
+    'Age of the standby copy of a volume; absent without one',
+    ['volume'],
+  );
+  const pause = metrics.gauge(
+    'shoal_volume_standby_pause_seconds',
+    'How long the last standby copy of a volume has paused its tasks',
+    ['volume'],
+  );
   const failures = metrics.gauge(
     'shoal_volume_operation_failures',
-    'Moves, backups, restores, resets or removals of a volume that have failed in a row',
+    'Operations of one kind on a volume, such as backups, that have failed in a row',
     ['volume', 'kind'],
   );
   const reset = (): void => {
-    for (const gauge of [size, backupAge, failures]) gauge.reset?.();
+    for (const gauge of [size, backupAge, standbyAge, pause, failures]) gauge.reset?.();
   };
   const end = metrics.onScrape(() => {
     reset();
     for (const row of store.view().volumes.all()) {
-      const { id: volume, data, lastBackup, outcomes } = row;
+      const { id: volume, data, lastBackup, standby, outcomes } = row;
       if (data === undefined) continue;
       const sizeBytes = dataFolderOf(row)?.sizeBytes;
       if (sizeBytes !== undefined) size.set(sizeBytes, { volume });
       if (lastBackup) backupAge.set(Math.max(0, clock.wallMs() - lastBackup.atMs) / 1_000, { volume });
+      if (standby) standbyAge.set(Math.max(0, clock.wallMs() - standby.atMs) / 1_000, { volume });
+      if (standby) pause.set((standby.pauseMs ?? 0) / 1_000, { volume });
       for (const outcome of outcomes) failures.set(outcome.failures, { volume, kind: outcome.kind });
     }
   });

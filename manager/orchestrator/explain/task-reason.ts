@@ -77,6 +77,7 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   if (status.state < TaskState.Running) return startReason(slot, task);
   const misfit = isJob(state.service.spec.mode) ? undefined : misfitReason(state, task);
   if (misfit !== undefined) return misfit;
+  if (status.passesTraffic === false) return status.message;
   if (task.joinedTaskId !== undefined) return `it shares the namespaces of task ${task.joinedTaskId}`;
   if (state.isGlobal) return 'a global service has a task on each node that fits';
   return pin ?? placementReason(state.service, load, found.fitting);

@@ -1,7 +1,7 @@
 import type { VolumeExplanation } from '#proto/api/services.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { dataFolderOf } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodeNameOf } from '../slots.ts';
@@ -42,7 +42,8 @@ function boundReason(
   { slot }: VolumeUser,
   context: OperationContext,
 ): string {
-  if (volume.operation !== undefined) return operationText(view, volume.id, volume.operation);
+  const operation = majorOperationOf(volume);
+  if (operation !== undefined) return operationText(view, volume.id, operation);
   if (volume.data?.nodeId === undefined) return 'has no node yet';
   const problem = obstacleOf(view, volume, context)?.reason ?? whyUnreachable(view, volume);
   const who = slot === undefined ? 'its tasks run' : `of several replicas, only slot ${slot} runs`;

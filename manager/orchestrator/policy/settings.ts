@@ -17,6 +17,9 @@ const hooks = rule<string>('no privileged hook; else `privileged`', (text) =>
 
 /** The scheduler checks the rights of the joined service (manager/orchestrator/dependencies/join-pins.ts). */
 const TASK_RULES: Readonly<Record<keyof typeof TASK_SETTINGS, Rule<string>>> = {
+  // In the host's network, which needs a right of its own, it asks the ports of the node.
+  trafficCheck: allowed,
+  trafficCheckEveryMs: allowed,
   postStart: hooks,
   preStop: hooks,
   joins: owned('a service'),
@@ -124,6 +127,8 @@ const VOLUME: SettingRules<typeof VOLUME_SETTINGS> = {
   backupExcludes: allowed,
   onNodeLoss: allowed,
   nodeLossDelayMs: allowed,
+  standbyEveryMs: allowed,
+  pauseMsMax: allowed,
   moveBytesPerSecondMax: allowed,
   backupRepository: rule('needs `backup-repository`', (text) => [
     needs('a repository of its own', 'backup-repository', text),

@@ -6,6 +6,7 @@ import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, watchedSinceMs } from '#scheduler/slots.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
@@ -16,6 +17,7 @@ import {
   isUnplaced,
   newestOf,
   type Slot,
+  taskNameOf,
   tasksStillStopping,
 } from '../slots.ts';
 import { decideRestart } from '../succession.ts';
@@ -24,7 +26,7 @@ import { causeOfDelay, causeOfFailure } from './causes.ts';
 import { isMeantToEnd } from './done.ts';
 import { faultOf } from './old-state.ts';
 import { type Limit, limitOf, type RolloutPolicy } from './policies.ts';
-import { desiredOf, missingPortOf, readinessOf } from './readiness.ts';
+import { desiredOf, missingPortOf, readinessOf, refusingTasksOf } from './readiness.ts';
 
 /* The one answer to "does this version run?". All times are the leader's; of a node's clock, only durations are used. */
 
@@ -61,13 +63,28 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, nowMs: 
   if (areTooMany && (!policy.continues || settledMs <= nowMs)) return ended('failed', first);
   const obstacle = policy.obstacles?.find(({ atMs }) => atMs <= nowMs);
   if (obstacle !== undefined) return ended('failed', obstacle.cause());
-  if (settledMs <= nowMs)
-    return policy.unproven ? ended('failed', policy.unproven) : ended('succeeded', first);
+  if (settledMs <= nowMs) {
+    const closed = trafficLimitOf(state);
+    if (closed && closed.atMs > nowMs) return { ...counts, dueAtMs: closed.atMs };
+    const failure = policy.unproven ?? closed?.cause();
+    return ended(failure ? 'failed' : 'succeeded', failure ?? first);
+  }
   const limits = policy.followsSwarm ? [] : limitsOf(state, policy, nowMs);
   const missed = limits.find(({ atMs }) => atMs <= nowMs);
   if (missed !== undefined) return ended('failed', missed.cause());
   const deadlines = [...limits, ...(policy.obstacles ?? [])].map(({ atMs }) => atMs);
   return { ...counts, dueAtMs: deadlines.reduce((a, b) => Math.min(a, b), settledMs) };
+}
+
+/** A database needs some time to elect its primary. */
+const TRAFFIC_WAIT_MS_MAX = 60_000;
+
+/** Returns when a rollout fails whose tasks run, but get no traffic. */
+function trafficLimitOf(state: ServiceState): Limit | undefined {
+  const [task] = refusingTasksOf(state);
+  if (task === undefined) return undefined;
+  const message = `no task passes the traffic check: task ${taskNameOf(state.service, task)} has ${task.status.message}`;
+  return limitOf(lastStartMs(state) + TRAFFIC_WAIT_MS_MAX, { kind: 'not-ready', message });
 }
 
 /** Whether a task counts against a rollout. */
@@ -160,7 +177,7 @@ function startsByMs(state: ServiceState, slot: Slot, task: Task): number {
   const { service } = state;
   const overdueMs = overdueAtMs(state, task);
   const volumes = state.volumesOf(slot.key, task.specVersion);
-  if (volumes.some(({ operation }) => operation !== undefined)) return overdueMs;
+  if (volumes.some(majorOperationOf)) return overdueMs;
   if (!Number.isFinite(overdueMs))
     return Math.max(task.updatedAtMs, task.startAfterMs ?? 0) + heldMsMax(service);
   const mayGetNode = volumes.length > 0 || tasksStillStopping(slot.tasks, state.view.nodes).length > 0;

@@ -14,6 +14,7 @@ import {
   hasSucceeded,
   isAccepting,
   isLost,
+  isRunning,
   isUnconfirmed,
   newestOf,
 } from '../slots.ts';
@@ -113,4 +114,11 @@ export function missingPortOf({ spec, endpoint }: Service): PortConfig | undefin
 /** Whether two ports are published under the same number. */
 export function isSamePort(a: PortConfig, b: PortConfig): boolean {
   return Boolean(a.publishedPort) && a.publishedPort === b.publishedPort && a.protocol === b.protocol;
+}
+
+/** Returns the running tasks of a service if all fail their traffic check; otherwise none. */
+export function refusingTasksOf(state: ServiceState): Task[] {
+  if (settingsOf(state.service.spec).trafficCheck === undefined) return [];
+  const running = state.slots.flatMap(({ tasks }) => tasks.filter(isRunning));
+  return running.every(({ status }) => status.passesTraffic === false) ? running : [];
 }

@@ -18,7 +18,9 @@ export function volumeDifferences(
     const [old, now] = [before.volumes.get(name), after.volumes.get(name)];
     const [from, to] = [old?.data?.nodeId, now?.data?.nodeId];
     const isLost = to !== undefined && isGone(after.nodes.get(to)) && !isGone(before.nodes.get(to));
-    const reason = obstacles.get(name) ?? (isLost && old ? recoveryText(before, old, nowMs) : undefined);
+    const isReplaced = dataAction(old, now) === 'failover';
+    const reason =
+      obstacles.get(name) ?? ((isLost || isReplaced) && old ? recoveryText(before, old, nowMs) : undefined);
     const action = dataAction(old, now) ?? (isLost ? 'lose' : reason ? 'stay' : userAction(old, now));
     if (action === undefined) return [];
     const sizeBytes = sizeOf(old, from ?? to);
@@ -46,7 +48,7 @@ function dataAction(old: Volume | undefined, now: Volume | undefined): VolumePla
   const kinds = now?.outcomes
     .filter(({ id, error }) => error === undefined && !old?.outcomes.some((known) => known.id === id))
     .map(({ kind }) => kind);
-  return (['reset', 'restore'] as const).find((kind) => kinds?.includes(kind)) ?? 'move';
+  return (['reset', 'restore', 'failover'] as const).find((kind) => kinds?.includes(kind)) ?? 'move';
 }
 
 function userAction(old: Volume | undefined, now: Volume | undefined): 'keep' | undefined {

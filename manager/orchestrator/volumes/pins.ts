@@ -94,6 +94,8 @@ function whyNotAvailable(
 const PARTICIPLES: Readonly<Record<VolumeOperation['kind'], string>> = {
   move: 'moved',
   backup: 'backed up',
+  standby: 'copied',
+  failover: 'taken over from its standby copy',
   restore: 'restored',
   reset: 'reset',
   remove: 'removed',
@@ -127,6 +129,8 @@ function whyAmbiguous({ nodes }: StoreView, volume: Volume): string | undefined 
 /** Returns why the data of a volume cannot be used, if its node is not up. */
 export function whyUnreachable(view: StoreView, volume: Volume): string | undefined {
   const [{ nodes }, { id, data, copies }] = [view, volume];
+  if (volume.operation?.kind === 'failover')
+    return `volume ${id} ${operationText(view, id, volume.operation)}`;
   const nodeId = data?.nodeId as NodeId;
   const state = nodes.get(nodeId)?.status.state;
   if (state === 'ready') return undefined;

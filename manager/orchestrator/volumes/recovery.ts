@@ -1,9 +1,11 @@
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { humanAge } from '#proto/text/age.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { StoreView } from '../../store/view.ts';
-import { settingsOfVolume, type VolumeRow } from './operations/operation.ts';
+import { isGone, nodeNameOf } from '../slots.ts';
+import { replacesData, settingsOfVolume, type VolumeRow } from './operations/operation.ts';
 
 /* What is left of a volume if its node is lost, and how its tasks continue. */
 
@@ -17,14 +19,28 @@ export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBa
 /** The newest copy of a volume's data outside its node. */
 export interface Recovery {
   /** The command of `shoal volume` that continues from it. */
-  readonly verb: 'restore';
-  /** Such as `backup`. */
+  readonly verb: 'failover' | 'restore';
+  /** Such as `backup`, or `standby copy on w2`. */
   readonly what: string;
   readonly atMs: number;
 }
 
+/** A backup carries the time at which its upload began, and needs a download. So it must be clearly newer to win. */
+const FRESHER_MS_MIN = MINUTE_MS;
+
 export function recoveryOf(view: StoreView, volume: VolumeRow): Recovery | undefined {
   const backup = restorableBackupOf(view, volume);
+  const { standby } = volume;
+  if (
+    standby &&
+    !isGone(view.nodes.get(standby.nodeId)) &&
+    standby.atMs >= (backup?.atMs ?? 0) - FRESHER_MS_MIN
+  )
+    return {
+      verb: 'failover',
+      what: `standby copy on ${nodeNameOf(view.nodes, standby.nodeId)}`,
+      atMs: standby.atMs,
+    };
   return backup && { verb: 'restore', what: 'backup', atMs: backup.atMs };
 }
 
@@ -49,6 +65,7 @@ export function waysOutOf(view: StoreView, volume: VolumeRow): string {
 
 /** Returns the one command that continues these lost volumes; undefined if nothing is left of any. */
 export function recoveryCommandOf(view: StoreView, volumes: readonly VolumeRow[]): string | undefined {
+  if (volumes.every(({ operation }) => replacesData(operation?.kind))) return 'shoal volume ls';
   const [verb] = volumes.flatMap((volume) => recoveryOf(view, volume)?.verb ?? []).sort();
   return verb && `shoal volume ${verb} ${volumes.length === 1 ? volumes[0]?.id : '--lost'}`;
 }

@@ -62,16 +62,23 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     startedAtMs: shift(outcome.startedAtMs),
     endedAtMs: shift(outcome.endedAtMs),
   }));
-  const { operation } = volume;
-  return { ...volume, outcomes, ...(operation && { operation: shiftedOperation(operation, shift) }) };
+  const { operation, standby } = volume;
+  const copy = standby && { standby: { ...standby, atMs: shift(standby.atMs) } };
+  return {
+    ...volume,
+    outcomes,
+    ...copy,
+    ...(operation && { operation: shiftedOperation(operation, shift) }),
+  };
 }
 
 function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {
-  const { startedAtMs, stepAtMs, progressAtMs } = operation;
+  const { startedAtMs, stepAtMs, progressAtMs, standby } = operation;
   return {
     ...operation,
     startedAtMs: shift(startedAtMs),
     stepAtMs: shift(stepAtMs),
+    ...(standby && { standby: { ...standby, atMs: shift(standby.atMs) } }),
     ...(progressAtMs !== undefined && { progressAtMs: shift(progressAtMs) }),
   };
 }

@@ -45,6 +45,7 @@ const ALL_PLACED: AllPlaced<
     | 'ports'
     | 'imagePorts'
     | 'fault'
+    | 'passesTraffic'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -69,6 +70,8 @@ const FLAGS = {
   imagePorts: 8192,
   joinedTask: 16_384,
   fault: 32_768,
+  passesTraffic: 65_536,
+  failsTraffic: 131_072,
 } as const;
 
 const CONTAINER_ID_BYTES = 32;
@@ -113,6 +116,9 @@ function flagsOf({ status, attempt, startAfterMs, leavingVersion, released, join
     (ports === undefined ? 0 : FLAGS.ports) +
     (imagePorts === undefined ? 0 : FLAGS.imagePorts) +
     (status.fault === undefined ? 0 : FLAGS.fault) +
+    (status.passesTraffic === undefined
+      ? 0
+      : FLAGS[status.passesTraffic ? 'passesTraffic' : 'failsTraffic']) +
     (attempt === undefined ? 0 : FLAGS.attempt) +
     (startAfterMs === undefined ? 0 : FLAGS.startAfter) +
     (leavingVersion === undefined ? 0 : FLAGS.leavingVersion) +
@@ -219,6 +225,7 @@ export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: S
   if (flags & FLAGS.imagePorts) status.imagePorts = readCounts();
   if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
   if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
+  if (flags >= FLAGS.passesTraffic) status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
   Object.freeze(status);
   return Object.freeze(task);
 }

@@ -41,6 +41,7 @@ export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: Volume
     adopt: `use the folder on ${To}`,
     unfollow: `tasks no longer follow it; its folder stays on ${From}`,
     move: `move from ${From} to ${To}`,
+    failover: `continue from the standby copy on ${To}; newer data stays on ${From}`,
     restore: `restore a backup on ${To}; newer data stays on ${From}`,
     reset: `start empty on ${To}; the data stays on ${From}`,
     keep: `no service uses it; the data stays on ${To}`,

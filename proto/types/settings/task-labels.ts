@@ -9,6 +9,12 @@ export function startSameTasks(a: LabelMap | undefined, b: LabelMap | undefined)
 }
 
 function startSettingsOf(labels: LabelMap | undefined): unknown[] {
-  const { postStart = [], joins, joinedNamespaces } = settingsOf({ labels });
-  return [postStart, joins?.fullNames ?? [], joinedNamespaces];
+  const {
+    postStart = [],
+    joins,
+    joinedNamespaces,
+    trafficCheck,
+    trafficCheckEveryMs,
+  } = settingsOf({ labels });
+  return [postStart, joins?.fullNames ?? [], joinedNamespaces, trafficCheck ?? {}, trafficCheckEveryMs];
 }

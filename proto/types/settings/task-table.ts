@@ -1,9 +1,9 @@
 import { isJsonObject } from '../../base/json.ts';
 import { fullNamesOf } from '../stacks.ts';
 import type { Setting } from './setting.ts';
-import type { ValueType } from './value-types.ts';
+import { duration, type ValueType } from './value-types.ts';
 
-/* The settings that run commands in the tasks of a service, or put them into the namespaces of another service. */
+/* The settings that run commands or checks in the tasks of a service, or put them into the namespaces of another service. */
 
 /** A command that runs in a task's container. The keys are those of Compose files. */
 export interface Hook {
@@ -65,7 +65,33 @@ const SERVICE: ValueType<{ readonly service: string; readonly fullNames: readonl
     /^[a-zA-Z0-9][\w.-]*$/.test(service) ? { service, fullNames: fullNamesOf(service, labels) } : undefined,
 };
 
+export type TrafficCheck = { readonly port: number; readonly path: string } | { readonly command: string };
+
+const TRAFFIC_CHECK: ValueType<TrafficCheck> = {
+  expected: 'a port and a path for HTTP, such as :8008/primary, or a command for /bin/sh',
+  parse(text) {
+    if (!/^(:|https?:)/.test(text)) return text.trim() === '' ? undefined : { command: text };
+    const [, port, path = '/'] = /^:(\d{1,5})(\/[!-~]*)?$/.exec(text) ?? [];
+    return Number(port) >= 1 && Number(port) <= 65_535 ? { port: Number(port), path } : undefined;
+  },
+};
+
 export const TASK_SETTINGS = {
+  trafficCheck: {
+    label: 'shoal.traffic.check',
+    type: TRAFFIC_CHECK,
+    help: "Only tasks that pass this check get the connections to the service's name, ports and routes. It restarts no task.",
+    since: '0.5.0',
+    modes: ['replicated', 'global'],
+  },
+  trafficCheckEveryMs: {
+    label: 'shoal.traffic.interval',
+    type: duration('100ms', '1h', '5s'),
+    fallback: '2s',
+    help: 'The pause between two traffic checks.',
+    since: '0.5.0',
+    needs: 'shoal.traffic.check',
+  },
   postStart: {
     label: 'shoal.hook.post-start',
     type: HOOKS,

@@ -6,25 +6,44 @@ import * as types from './value-types.ts';
 
 const VOLUME = { since: '0.4.0' } as const;
 
+const INTERVAL = types.duration('1s', '168h', '1m');
+const STANDBY_INTERVAL: types.ValueType<number | false> = {
+  expected: `${INTERVAL.expected}, or never`,
+  parse: (text) => text !== 'never' && INTERVAL.parse(text),
+};
+
 /** Settings of a volume that may also be labels of the swarm, where they are the defaults for all volumes. */
 export const INHERITED_SETTINGS = {
   onNodeLoss: {
     label: 'shoal.volume.on-node-loss',
-    type: types.oneOf('wait', 'restore', 'empty'),
-    help: 'If its node is lost, tasks wait for the operator (default), or start elsewhere with the last backup or empty.',
+    type: types.oneOf('wait', 'standby', 'restore', 'empty'),
+    help: 'If its node is lost, tasks wait for the operator (default), or start elsewhere with the standby copy, the last backup or empty.',
     ...VOLUME,
   },
   nodeLossDelayMs: {
     label: 'shoal.volume.on-node-loss.after',
     type: types.duration('0s', '720h', '10m'),
     fallback: '10m',
-    help: 'A node that has been down for this time is lost.',
+    help: 'A node that has been down for this time is lost. With `standby`, the default is 0s.',
     ...VOLUME,
+  },
+  standbyEveryMs: {
+    label: 'shoal.volume.standby',
+    type: STANDBY_INTERVAL,
+    help: 'Another node keeps a copy, which is renewed at this interval. With `on-node-loss=standby`, the default is 1m.',
+    since: '0.5.0',
+  },
+  pauseMsMax: {
+    label: 'shoal.volume.pause-limit',
+    type: types.duration('100ms', '2m', '2s'),
+    fallback: '10s',
+    help: 'A standby copy or backup fails if it would pause the tasks for longer.',
+    since: '0.5.0',
   },
   moveBytesPerSecondMax: {
     label: 'shoal.volume.move-rate',
     type: types.BYTE_RATE,
-    help: 'A move copies at most this much while the task runs.',
+    help: 'A move or standby copy sends at most this much while the task runs.',
     ...VOLUME,
   },
   backupRepository: {
@@ -60,8 +79,8 @@ export const INHERITED_SETTINGS = {
   },
   backupMode: {
     label: 'shoal.backup.mode',
-    type: types.oneOf('stop', 'live'),
-    help: 'A backup stops the tasks briefly, or reads the files while they run. Default: stop, or live with a command.',
+    type: types.oneOf('pause', 'stop', 'live'),
+    help: 'A backup pauses or stops the tasks briefly, or reads the files while they run. Default: stop, or live with a command.',
     ...VOLUME,
   },
 } as const satisfies Record<string, Setting>;

@@ -4,13 +4,14 @@ import type { OperationStatus, Volume, VolumeCopy, VolumeOperation, VolumeStamp 
 /* What managers and nodes tell each other about volumes. */
 
 /** A volume as a node gets it, if the node has its data or a copy, or works on its operation. */
-export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' | 'data'> {
+export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'standby'> {
   /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
   readonly settings: LabelMap;
   readonly operation?: AssignedOperation;
 }
 
-export interface AssignedOperation extends Omit<VolumeOperation, 'status' | 'isAutomatic' | 'progressAtMs'> {
+export interface AssignedOperation
+  extends Omit<VolumeOperation, 'status' | 'isAutomatic' | 'isForced' | 'progressAtMs'> {
   /** The images of the bound tasks. The node fetches them during `copy`, so that the stop does not wait for them. */
   readonly images: readonly TaskImage[];
 }

@@ -34,8 +34,8 @@ const MANAGERS = '';
 
 const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
 
-/** Returns whether a backup stops the tasks. `settings` are those of `withSwarmDefaults`. */
-export function backupModeOf(settings: LabelMap): 'stop' | 'live' {
+/** Returns what a backup does with the tasks. `settings` are those of `withSwarmDefaults`. */
+export function backupModeOf(settings: LabelMap): 'pause' | 'stop' | 'live' {
   const { backupMode, backupCommand } = volumeSettingsOf({ labels: settings });
   return backupMode ?? (backupCommand ? 'live' : 'stop');
 }

@@ -1,6 +1,8 @@
+import { MINUTE_MS } from '../../base/duration.ts';
 import type { NodeId, ServiceId } from '../ids.ts';
 import type { Revision } from '../objects.ts';
-import type { Mount } from '../specs.ts';
+import { volumeSettingsOf } from '../settings/read.ts';
+import type { LabelMap, Mount } from '../specs.ts';
 import { expandTemplates } from '../task-template.ts';
 import type { Volume, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
@@ -65,16 +67,50 @@ export function overlapsOn(
 /** Returns the nodes that have the volume's data or a copy, or work on its operation. */
 export function nodesOf({
   data,
+  standby,
   operation,
   copies,
-}: Pick<Volume, 'data' | 'operation' | 'copies'>): NodeId[] {
-  return [...new Set([data, operation, ...copies].flatMap((each) => each?.nodeId ?? []))];
+}: Pick<Volume, 'data' | 'standby' | 'operation' | 'copies'>): NodeId[] {
+  return [
+    ...new Set(
+      [data, standby, operation, operation?.standby, ...copies].flatMap((each) => each?.nodeId ?? []),
+    ),
+  ];
 }
 
 /** Whether an operation needs the volume's tasks stopped. */
-export function holdsTasks(operation: Pick<VolumeOperation, 'step' | 'sparesData'> | undefined): boolean {
-  return (operation?.step === 'stop' || operation?.step === 'finish') && !operation.sparesData;
+export function holdsTasks(
+  operation: Pick<VolumeOperation, 'step' | 'sparesData' | 'pausesWith'> | undefined,
+): boolean {
+  return (
+    (operation?.step === 'stop' || operation?.step === 'finish') &&
+    !operation.sparesData &&
+    !operation.pausesWith
+  );
 }
+
+/** Returns a volume's operation, unless that only renews the standby copy: that is routine, and yields to all others. */
+export function majorOperationOf<Operation extends Pick<VolumeOperation, 'kind'>>(
+  volume: { readonly operation?: Operation } | undefined,
+): Operation | undefined {
+  return volume?.operation?.kind === 'standby' ? undefined : volume?.operation;
+}
+
+/** Returns how often the standby copy is renewed; undefined for a volume without one. `settings` are those of `withSwarmDefaults`. */
+export function standbyIntervalOf(settings: LabelMap): number | undefined {
+  const { standbyEveryMs, onNodeLoss } = volumeSettingsOf({ labels: settings });
+  return (standbyEveryMs ?? (onNodeLoss === 'standby' && MINUTE_MS)) || undefined;
+}
+
+/** Returns the node that may renew the lease of a volume; undefined from the start of a failover on. */
+export function leaseHolderOf(
+  volume: (Pick<Volume, 'data'> & { readonly operation?: Pick<VolumeOperation, 'kind'> }) | undefined,
+): NodeId | undefined {
+  return volume?.operation?.kind === 'failover' ? undefined : volume?.data?.nodeId;
+}
+
+/** The first release that pauses tasks, and knows standby copies. */
+export const PAUSES = { release: '0.5.0', what: 'paused backups and standby copies' };
 
 export function isSameStamp(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {
   return a !== undefined && a.uid === b?.uid && a.generation === b.generation;

@@ -23,8 +23,23 @@ export interface Volume extends Stored {
   /** The last backup that succeeded. */
   readonly lastBackup?: VolumeBackup;
   readonly backupSchedule?: BackupSchedule;
+  /** The last standby copy that is complete. */
+  readonly standby?: StandbyCopy;
   /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */
   readonly wasRemoved?: boolean;
+}
+
+/** A copy of the data on another node, as a loss of power would have left it. */
+export interface StandbyCopy {
+  /** The id of the operation that has made it. Copies with one id show the same moment. */
+  readonly id: number;
+  readonly nodeId: NodeId;
+  /** It has all writes from before this time. */
+  readonly atMs: number;
+  /** How long the tasks were paused for it. */
+  readonly pauseMs?: number;
+  /** The data's node lets the packets of the volume's tasks pass only while it has a lease (agent/volumes/leases.ts). */
+  readonly isFenced?: boolean;
 }
 
 export interface BackupSchedule {
@@ -48,7 +63,7 @@ export interface VolumeUser {
 export interface VolumeStamp {
   /** Differs between volumes that had the same name one after the other, also in different clusters. */
   readonly uid: string;
-  /** From 1. Grows with each move, restore and empty start, and when an unused volume changes its node. */
+  /** From 1. Grows with each move, failover, restore and empty start, and when an unused volume changes its node. */
   readonly generation: number;
 }
 
@@ -68,6 +83,8 @@ export interface VolumeData {
   readonly isAdopted?: boolean;
   /** This generation is a complete copy of the one before, which that node may therefore delete after a day. */
   readonly movedFrom?: NodeId;
+  /** This generation is the standby copy with this id. */
+  readonly standbyId?: number;
   /** No task has started since the volume was created empty. If its node rejects the task, the leader may choose another. */
   readonly isUnused?: boolean;
 }
@@ -78,6 +95,8 @@ export interface VolumeCopy {
   /** Absent if the node has only folders that were set aside. */
   readonly folder?: VolumeFolder;
   readonly asides: readonly AsideFolder[];
+  /** The node has a standby copy, or a part of one. */
+  readonly hasStandby?: boolean;
 }
 
 /** The folder that containers on the node get. */
@@ -101,14 +120,18 @@ export interface AsideFolder {
   readonly untilMs?: number;
 }
 
-/** `reset` replaces the data by an empty folder. `remove` deletes the data, and then the row. */
-export type OperationKind = 'move' | 'backup' | 'restore' | 'reset' | 'remove';
+/**
+ * `standby` renews the standby copy, and `failover` makes that the data. `reset` replaces the data by an empty folder. `remove`
+ * deletes the data, and then the row.
+ */
+export type OperationKind = 'move' | 'backup' | 'standby' | 'failover' | 'restore' | 'reset' | 'remove';
 
 /**
- * - copy: while tasks run, the operation's node fills a staging folder.
+ * - copy: while tasks run, the operation's node fills a staging folder. In a failover it waits until their lease has ended.
  * - stop: the leader stops the volume's tasks. From here until `upload` or the operation's end, no bound task starts.
- * - finish: the node sends the rest to the staging folder and syncs it, or deletes the data of a removed volume.
- * - upload: while tasks run, the node writes a backup to the repository.
+ * - finish: the node sends the rest to the staging folder and syncs it, or deletes the data of a removed volume. With
+ *   `pausesWith`, it pauses the tasks for that, and there is no step `stop`.
+ * - upload: while tasks run, the staging folder is written to the repository, or fetched by the node of the standby copy.
  */
 export type OperationStep = 'copy' | 'stop' | 'finish' | 'upload';
 
@@ -131,6 +154,12 @@ export interface VolumeOperation {
   readonly restoreFrom?: BackupChoice;
   /** A removal leaves the folder with the volume's data, and deletes the node's other folders. Tasks keep running. */
   readonly sparesData?: boolean;
+  /** Present if the tasks are paused instead of stopped: the volumes that share the pause, including this one. */
+  readonly pausesWith?: readonly string[];
+  /** The copy that is being made, or that a failover takes. */
+  readonly standby?: StandbyCopy;
+  /** A user lets the operation stop a task although other replicas of its service are down. */
+  readonly isForced?: boolean;
   readonly status?: OperationStatus;
   /** The leader began the operation by itself, and withdraws it when its cause is gone. */
   readonly isAutomatic?: boolean;
@@ -157,6 +186,8 @@ export interface OperationStatus {
   readonly error?: string;
   /** The backup that was written or restored. */
   readonly backup?: VolumeBackup;
+  /** How long the step has paused the tasks. */
+  readonly pauseMs?: number;
 }
 
 export interface VolumeOutcome

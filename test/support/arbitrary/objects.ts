@@ -155,6 +155,7 @@ export const anyTaskStatus = object<TaskStatus>(
     container: object({ id: text }, { pid: uint32, exitCode: fc.integer() }),
     meshAddr: text,
     imagePorts: shortList(uint32),
+    passesTraffic: fc.boolean(),
     ports: shortList(port),
   },
 );
@@ -364,6 +365,7 @@ const assignedTask = object<AssignedTask>(
     leavingVersion: count,
     joinedTaskId: anyId<'task'>(),
     preStop: fc.string(),
+    replacesHealthy: fc.boolean(),
     drainMs: uint32,
     project: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
@@ -442,6 +444,7 @@ const endpointInfo = object<EndpointInfo>(
     slot: count,
     standby: flag,
     routeTarget,
+    isShut: fc.boolean(),
     startPhase: fc.constantFrom('preparing', 'starting'),
   },
 );

@@ -7,7 +7,7 @@ import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uin
 /* Random volumes: as they are stored, as nodes get them, and as nodes report them. */
 
 const nodeId = anyId<'node'>();
-const kind = fc.constantFrom('move', 'backup', 'restore', 'reset', 'remove');
+const kind = fc.constantFrom('move', 'backup', 'standby', 'failover', 'restore', 'reset', 'remove');
 const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
 const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
 const backup = object<types.VolumeBackup>(
@@ -22,7 +22,7 @@ const users = shortList(
 );
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },
-  { nodeId, isAdopted: flag, movedFrom: nodeId, isUnused: flag },
+  { nodeId, isAdopted: flag, movedFrom: nodeId, standbyId: count, isUnused: flag },
 );
 const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(
@@ -30,12 +30,18 @@ const asides = shortList(
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
-  { error: text, backup },
+  { error: text, backup, pauseMs: count },
+);
+const standby = object<types.StandbyCopy>(
+  { id: count, nodeId, atMs: count },
+  { pauseMs: count, isFenced: flag },
 );
 const operation = { id: count, kind, step, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count };
 const operationOptions = {
   bytesPerSecondMax: count,
   sparesData: flag,
+  pausesWith: fc.array(text, { minLength: 1, maxLength: 3 }),
+  standby,
   restoreFrom: object<types.BackupChoice>({ volume: text }, { backupId: text }),
 };
 const outcome = object<types.VolumeOutcome>(
@@ -50,7 +56,7 @@ export const anyVolume = object<types.Volume>(
     createdAtMs: count,
     updatedAtMs: count,
     users,
-    copies: shortList(object<types.VolumeCopy>({ nodeId, asides }, { folder })),
+    copies: shortList(object<types.VolumeCopy>({ nodeId, asides }, { folder, hasStandby: flag })),
     outcomes: shortList(outcome),
   },
   {
@@ -60,10 +66,12 @@ export const anyVolume = object<types.Volume>(
       ...operationOptions,
       status,
       isAutomatic: flag,
+      isForced: flag,
       progressAtMs: count,
     }),
     lastBackup: backup,
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
+    standby,
     wasRemoved: flag,
   },
 );
@@ -76,12 +84,13 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
     labels: textMap,
     data,
     operation: object<assigned.AssignedOperation>({ ...operation, images }, operationOptions),
+    standby,
   },
 );
 
 export const anyReportedVolume = object<assigned.ReportedVolume>(
   { name: text, asides },
-  { folder, status, removed: stamp },
+  { folder, status, removed: stamp, hasStandby: flag },
 );
 
 export const anyManagersBackup = object<ManagersBackup>(

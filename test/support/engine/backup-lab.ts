@@ -61,6 +61,7 @@ export class BackupLab implements AsyncDisposable {
       repositories: this.repositories,
       accessOf: () => Promise.resolve(this.access),
       localCopy: () => Promise.resolve({}),
+      pausedCopy: () => Promise.resolve({}),
       taskOf: () => undefined,
       clock: systemClock,
       ...modules,

@@ -7,6 +7,7 @@ import type {
   VolumeContainer,
   VolumeDisk,
 } from '#agent/volumes/disk.ts';
+import { isScratch } from '#agent/volumes/disk.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
@@ -21,6 +22,7 @@ interface Folder extends Omit<LocalFolder, 'content'> {
 interface Entry {
   folder?: Folder | undefined;
   staging?: Staging | undefined;
+  standby?: Staging | undefined;
   removed?: VolumeStamp | undefined;
   hasDriver?: boolean;
   asides: AsideFolder[];
@@ -81,11 +83,12 @@ export class MemoryDisk implements VolumeDisk {
   }
 
   async read(name: string): Promise<LocalVolume> {
-    const { folder, staging, removed, hasDriver, asides = [] } = this.#entries.get(name) ?? {};
+    const { folder, staging, standby, removed, hasDriver, asides = [] } = this.#entries.get(name) ?? {};
     return {
       ...(folder && { folder: this.#stateOf(name, folder) }),
       ...(hasDriver && { hasDriver }),
       ...(staging && { staging }),
+      ...(standby && { standby }),
       ...(removed && { removed }),
       asides,
     };
@@ -137,10 +140,20 @@ export class MemoryDisk implements VolumeDisk {
     this.#files.delete(path);
   }
 
+  stagingPaths(name: string): StagingPaths {
+    return {
+      stagingPath: stagingPathOf(name),
+      workPath: `/staging/${name}/work`,
+      standbyPath: standbyPathOf(name),
+    };
+  }
+
   async openStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<StagingPaths> {
-    this.#entry(name).staging ??= { ...staging, isComplete: false };
+    const entry = this.#entry(name);
+    if (entry.staging === undefined || isScratch(entry.staging))
+      entry.staging = { ...staging, isComplete: false };
     this.#filesAt(stagingPathOf(name));
-    return { stagingPath: stagingPathOf(name), workPath: `/staging/${name}/work` };
+    return this.stagingPaths(name);
   }
 
   async completeStaging(name: string, staging: Omit<Staging, 'isComplete'>): Promise<void> {
@@ -163,6 +176,31 @@ export class MemoryDisk implements VolumeDisk {
   async removeStaging(name: string): Promise<void> {
     this.#files.delete(stagingPathOf(name));
     this.#entry(name).staging = undefined;
+  }
+
+  async keepAsStandby(name: string): Promise<void> {
+    const [entry, before] = [this.#entry(name), this.#files.get(standbyPathOf(name))];
+    this.#rename(stagingPathOf(name), standbyPathOf(name));
+    if (before) this.#files.set(stagingPathOf(name), before);
+    [entry.standby, entry.staging] = [entry.staging, entry.standby];
+  }
+
+  async promoteStandby(name: string, stamp: VolumeStamp, labels: LabelMap | undefined): Promise<void> {
+    const entry = this.#entry(name);
+    assert(entry.standby !== undefined && entry.folder === undefined, `${name} cannot be promoted`);
+    this.#rename(standbyPathOf(name), this.dataPath(name));
+    entry.folder = { stamp, ...(labels && { labels }) };
+    entry.standby = undefined;
+  }
+
+  async setStandbyAside(name: string, aside: Omit<AsideFolder, 'path'>): Promise<void> {
+    this.#moveAside(name, standbyPathOf(name), aside);
+    this.#entry(name).standby = undefined;
+  }
+
+  async removeStandby(name: string): Promise<void> {
+    this.#files.delete(standbyPathOf(name));
+    this.#entry(name).standby = undefined;
   }
 
   #stateOf(name: string, { isLost, ...folder }: Folder): LocalFolder {
@@ -207,4 +245,8 @@ export class MemoryDisk implements VolumeDisk {
 
 function stagingPathOf(name: string): string {
   return `/staging/${name}/_data`;
+}
+
+function standbyPathOf(name: string): string {
+  return `/standby/${name}/_data`;
 }

@@ -69,7 +69,7 @@ export class Cgroup {
   async freeze(): Promise<boolean> {
     const deadline = this.#clock.monotonicMs() + FREEZE_WAIT_MS_MAX;
     while (this.#setFrozen(true)) {
-      if (this.#isFrozen()) return true;
+      if (this.isFrozen()) return true;
       if (this.#clock.monotonicMs() > deadline) throw new Error(`${this.path}: its processes won't freeze`);
       await this.#clock.sleep(1);
     }
@@ -81,11 +81,17 @@ export class Cgroup {
     this.#setFrozen(false);
   }
 
+  /** Returns what to write where, to suspend or continue the processes. */
+  freezerSetting(frozen: boolean): Readonly<Record<'file' | 'value', string>> {
+    if (this.layout.version === 2) return { file: this.file('', 'cgroup.freeze'), value: frozen ? '1' : '0' };
+    return { file: this.file('freezer', 'freezer.state'), value: frozen ? 'FROZEN' : 'THAWED' };
+  }
+
   /** Returns false if the group no longer exists. */
   #setFrozen(frozen: boolean): boolean {
+    const { file, value } = this.freezerSetting(frozen);
     try {
-      if (this.layout.version === 2) this.write('', 'cgroup.freeze', frozen ? '1' : '0');
-      else this.write('freezer', 'freezer.state', frozen ? 'FROZEN' : 'THAWED');
+      writeFileSync(file, value);
       return true;
     } catch (error) {
       if (GROUP_GONE.has((error as NodeJS.ErrnoException).code ?? '')) return false;
@@ -93,7 +99,7 @@ export class Cgroup {
     }
   }
 
-  #isFrozen(): boolean {
+  isFrozen(): boolean {
     if (this.layout.version === 2) return /^frozen 1$/m.test(this.read('', 'cgroup.events') ?? '');
     return this.read('freezer', 'freezer.state') === 'FROZEN';
   }

@@ -6,6 +6,8 @@
  *    what the source no longer has, and answers with the positions of the entries that have changed.
  * 3. Both helpers replace themselves by rsync, which sends these entries whatever their times and sizes are.
  *
+ * A copy on one node has a single helper (local.ts), which sees both folders.
+ *
  * rsync's own comparison by size and time of modification would miss a rewrite within a second, a rewrite that restores the
  * time, and folders that exchange their names. A file's `version` reveals all of these. The source keeps no state and
  * compares no times of different passes by order, so neither a restart nor a step of its clock hides a change.
@@ -14,6 +16,8 @@
 /** rsync runs relative to this folder. With the volume as a subfolder, the volume's top folder is an entry like any other. */
 export const BASE = '/volume';
 export const TOP = 'data';
+/** In a copy on one node: the source's BASE. */
+export const LOCAL_SOURCE = '/source';
 /** On the source: the paths that rsync sends. */
 export const FILES_FROM = '/tmp/files';
 /** On the target: the folder of the listings. */
@@ -59,8 +63,14 @@ export interface TargetInput {
   readonly room: Room;
 }
 
+export interface LocalInput extends Omit<SourceInput, 'side'>, Omit<TargetInput, 'side'> {
+  readonly side: 'local';
+}
+
 /** The first line of the target helper's standard output; rsync's progress follows. Sizes are those of regular files. */
 export interface PassPlan {
   readonly totalBytes: number;
   readonly changedBytes: number;
+  /** Only in a copy on one node: the source has provably not changed since the last complete pass began. */
+  readonly isUnchanged?: boolean;
 }

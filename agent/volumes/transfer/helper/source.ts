@@ -5,7 +5,6 @@ import { BASE, type Entry, FILES_FROM, type SourceInput, TOP } from './protocol.
 import { entryOf, walk } from './walk.ts';
 
 const [STDIN, STDOUT] = [0, 1];
-const VOLUME = `${BASE}/${TOP}`;
 const PATHS_PER_WRITE = 10_000;
 
 /**
@@ -15,7 +14,7 @@ const PATHS_PER_WRITE = 10_000;
 const TRACK_MAPPED_WRITES: readonly number[] = [0xef53, 0x58465342, 0x9123683e, 0xf2f52010];
 
 /** What the source remembers of an entry until the target has answered. */
-interface Listed {
+export interface Listed {
   readonly path: string;
   /** Only of a file with several hard links. */
   readonly inode: number | undefined;
@@ -23,28 +22,49 @@ interface Listed {
 
 /** Sends the listing, and writes the paths that the target asks for to FILES_FROM. */
 export function prepareSource(input: SourceInput): void {
-  const listed = sendListing(input);
-  // A write to a mapped page that is dirty already changes no time. After the sync all pages are clean, so rsync sees each
-  // earlier write, and each later one gives its file a new version.
-  if (!input.isLast) syncFileSystemNow(VOLUME);
-  const isWanted = new Uint8Array(listed.length);
-  for (const position of readList<number>(STDIN)) isWanted[position] = 1;
-  writePaths(withAllLinks(listed, isWanted));
+  const listed: Listed[] = [];
+  const listing = new ListWriter<Entry>(STDOUT);
+  for (const entry of listSource(BASE, input, listed)) listing.add(entry);
+  listing.end();
+  settle(BASE, input);
+  chooseFiles(listed, readList<number>(STDIN));
 }
 
-function sendListing({ isLast, settleMs }: SourceInput): Listed[] {
-  const comparesAllFiles = isLast && !TRACK_MAPPED_WRITES.includes(statfsSync(VOLUME).type);
-  const listing = new ListWriter<Entry>(STDOUT);
-  const listed: Listed[] = [];
-  for (const found of walk()) {
+/** Yields the source's entries, and adds each to `listed`. */
+export function* listSource(
+  base: string,
+  { isLast, settleMs }: Omit<SourceInput, 'side'>,
+  listed: Listed[],
+): Generator<Entry, void, undefined> {
+  const comparesAllFiles = isLast && !tracksMappedWrites(base);
+  for (const found of walk(base)) {
     const { path, stats } = found;
     const hasVersion = !(comparesAllFiles && stats.isFile()) && isSettled(stats, settleMs);
     const entry = entryOf(found, hasVersion ? `${stats.ino} ${stats.ctimeMs}` : '');
-    listing.add(entry);
     listed.push({ path, inode: entry.links > 1 ? stats.ino : undefined });
+    yield entry;
   }
-  listing.end();
-  return listed;
+}
+
+export function tracksMappedWrites(base: string): boolean {
+  return TRACK_MAPPED_WRITES.includes(statfsSync(`${base}/${TOP}`).type);
+}
+
+/**
+ * Call it between listing and reading. A write to a mapped page that is dirty already changes no time. After the sync all pages
+ * are clean, so the pass sees each earlier write, and each later one gives its file a new version.
+ */
+export function settle(base: string, { isLast }: Pick<SourceInput, 'isLast'>): void {
+  if (!isLast) syncFileSystemNow(`${base}/${TOP}`);
+}
+
+/** Writes the paths at these positions of the listing to FILES_FROM, and returns them. */
+export function chooseFiles(listed: readonly Listed[], positions: Iterable<number>): Listed[] {
+  const isWanted = new Uint8Array(listed.length);
+  for (const position of positions) isWanted[position] = 1;
+  const chosen = withAllLinks(listed, isWanted);
+  writePaths(chosen);
+  return chosen;
 }
 
 /** Whether the next change of the file will give it another ctime. After a step of the clock, a ctime may be in the future. */

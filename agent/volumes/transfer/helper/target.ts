@@ -20,13 +20,7 @@ const MB = 1_000_000;
  * Returns the arguments of rsync that depend on them. Paths from the source are only compared, never opened.
  */
 export function prepareTarget({ room }: TargetInput): string[] {
-  const comparison = compareWithSource();
-  checkRoom(comparison.need(), room);
-  for (const { path, type } of comparison.obsolete.toReversed())
-    (type === constants.S_IFDIR ? rmdirSync : unlinkSync)(fileAt(path));
-  // The source may have split a hard link, and a write in place would change all its paths. The last path of an inode stays,
-  // so that rsync sends only the differences.
-  for (const path of comparison.changedLinks) if (lstatSync(fileAt(path)).nlink > 1) unlinkSync(fileAt(path));
+  const comparison = clearFor(readList<Entry>(CHANNEL_FD), room);
   writeFileSync(STDOUT, `${JSON.stringify(comparison.plan())}\n`);
   const wanted = new ListWriter<number>(CHANNEL_FD);
   for (const position of comparison.changed) wanted.add(position);
@@ -35,14 +29,26 @@ export function prepareTarget({ room }: TargetInput): string[] {
   return [comparison.hasHoles ? '--sparse' : '--inplace'];
 }
 
-function compareWithSource(): Comparison {
+/** Compares the staging folder with the source's listing, checks the room, and deletes what is obsolete. */
+export function clearFor(listing: Iterable<Entry>, room: Room): Comparison {
+  const comparison = compareWith(listing);
+  checkRoom(comparison.need(), room);
+  for (const { path, type } of comparison.obsolete.toReversed())
+    (type === constants.S_IFDIR ? rmdirSync : unlinkSync)(fileAt(path));
+  // The source may have split a hard link, and a write in place would change all its paths. The last path of an inode stays,
+  // so that only the differences are written.
+  for (const path of comparison.changedLinks) if (lstatSync(fileAt(path)).nlink > 1) unlinkSync(fileAt(path));
+  return comparison;
+}
+
+function compareWith(listing: Iterable<Entry>): Comparison {
   const comparison = new Comparison();
   const stagedEntries = walk().map((found) => entryOf(found, ''));
   const staged = new Cursor(stagedEntries, (entry) => comparison.addRemoved(entry));
   const copied = new Cursor(copiedEntries());
   const fd = openSync(`${LISTINGS}/${NEXT_LISTING}`, 'w');
   const next = new ListWriter<Entry>(fd);
-  for (const entry of readList<Entry>(CHANNEL_FD)) {
+  for (const entry of listing) {
     next.add(entry);
     comparison.add(entry, staged.take(entry.path), copied.take(entry.path));
   }

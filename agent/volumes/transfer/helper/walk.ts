@@ -11,10 +11,10 @@ interface Found {
 const STAT_BLOCK_BYTES = 512;
 
 /** Yields the volume's files: each folder before its contents, and names sorted. Skips files that vanish meanwhile. */
-export function* walk(): Generator<Found, void, undefined> {
+export function* walk(base = BASE): Generator<Found, void, undefined> {
   const pending = [TOP];
   for (let path = pending.pop(); path !== undefined; path = pending.pop()) {
-    const file = fileAt(path);
+    const file = fileAt(path, base);
     const stats = unlessMissing(() => lstatSync(file));
     if (stats === undefined) continue;
     const names = stats.isDirectory() ? unlessMissing(() => readdirSync(file, 'latin1')) : undefined;
@@ -24,8 +24,8 @@ export function* walk(): Generator<Found, void, undefined> {
 }
 
 /** Returns the absolute path of an entry, for system calls. */
-export function fileAt(path: string): Buffer {
-  return Buffer.from(`${BASE}/${path}`, 'latin1');
+export function fileAt(path: string, base = BASE): Buffer {
+  return Buffer.from(`${base}/${path}`, 'latin1');
 }
 
 export function entryOf({ path, stats }: Found, version: string): Entry {

@@ -14,6 +14,7 @@ const TONES: Readonly<Record<VolumeStateWord, Tone>> = {
   'node down': 'error',
   moving: 'busy',
   'backing up': 'busy',
+  'failing over': 'busy',
   restoring: 'busy',
   resetting: 'busy',
   removing: 'busy',
@@ -63,6 +64,7 @@ export function outcomeState(outcome: OutcomeView): State {
 
 export const ON_NODE_LOSS = {
   wait: 'tasks wait for the node',
+  standby: 'tasks continue from the standby copy',
   restore: 'the last backup is restored on another node',
   empty: 'tasks start empty on another node',
 };

@@ -133,6 +133,8 @@ export function cancelAction({ Name }: VolumeView, kind: string): Action {
 const DONE = {
   move: 'has moved to',
   backup: 'was backed up on',
+  standby: 'was copied to',
+  failover: 'continues on',
   restore: 'is restored on',
   reset: 'is empty on',
   remove: 'is removed from',

@@ -24,6 +24,7 @@ import { Empty, loaded, Notice } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { backupAction, cancelAction, moveAction, Progress, restoreAction, useVolume } from './actions.ts';
+import { standbyCopy } from './volumes.ts';
 
 const COPY_KINDS = { local: 'the node’s own folder', stray: 'stray: no task gets it', aside: 'set aside' };
 
@@ -99,6 +100,7 @@ function notices(volume: VolumeView): Content {
   const { Message, Operation, CannotMove, Users, LastBackup } = volume;
   const warnings = [
     CannotMove && `The data cannot leave its node: ${CannotMove}`,
+    volume.Standby?.Error && `The standby copy is not renewed: ${volume.Standby.Error}`,
     LastBackup?.Warning,
     volume.RepositoryCheck?.Damage && `Its repository is damaged: ${volume.RepositoryCheck.Damage}`,
     ...Users.map(({ Warning }) => Warning),
@@ -131,6 +133,7 @@ function safetyCard(volume: VolumeView): Content {
   const facts = {
     Tasks: Followed ? 'run where the data is' : 'get the folder of their own node',
     'If its node is lost': OnNodeLoss && ON_NODE_LOSS[OnNodeLoss],
+    'Standby copy': Followed ? standbyCopy(volume) : undefined,
     'Last backup': LastBackup ? h(Time, { at: LastBackup.At }) : muted('never'),
     'Next backup': NextBackupAt ? h(Time, { at: NextBackupAt }) : muted('not scheduled'),
     'Backups last checked': RepositoryCheck?.CheckedAt && h(Time, { at: RepositoryCheck.CheckedAt }),

@@ -27,6 +27,7 @@ const COLUMNS: readonly Column<VolumeView>[] = [
     sortBy: ({ Node = '' }) => Node,
   },
   { heading: 'Used by', cell: (volume) => objectLinks('service', servicesOf(volume)) },
+  { heading: 'Standby copy', cell: standbyCopy, sortBy: ({ Standby }) => Standby?.At ?? '' },
   { heading: 'Last backup', cell: lastBackup, sortBy: ({ LastBackup }) => LastBackup?.At ?? '' },
   {
     heading: 'Size',
@@ -35,6 +36,13 @@ const COLUMNS: readonly Column<VolumeView>[] = [
     sortBy: (volume) => placeOf(volume).bytes ?? -1,
   },
 ];
+
+export function standbyCopy({ Standby }: VolumeView): Content {
+  if (Standby === undefined) return muted('none');
+  const { At, Node, Error: error } = Standby;
+  const copy = At ? html`${h(Time, { at: At })} on ${Node}` : muted('not complete yet');
+  return html`${copy} ${error && h(Badge, { tone: 'error', text: 'not renewed' })}`;
+}
 
 function lastBackup(volume: VolumeView): Content {
   const time = volume.LastBackup ? h(Time, { at: volume.LastBackup.At }) : muted('never');

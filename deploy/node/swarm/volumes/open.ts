@@ -1,3 +1,5 @@
+import { suspendAll } from '#agent/core/containers/suspension.ts';
+import { cgroupOf } from '#agent/core/execs/usage.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { askForRepository } from '#agent/volumes/backup/access.ts';
@@ -7,7 +9,9 @@ import type { TaskShell } from '#agent/volumes/backup/command.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
 import { restoreCompleter, restoreRunner } from '#agent/volumes/backup/restore.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
+import type { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
 import { boundContainersOf, commandContainerOf } from '#agent/volumes/plan/command-task.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
@@ -29,6 +33,7 @@ export interface VolumesOpts {
 export interface VolumesModules extends ManagerCallsModules {
   readonly machine: Machine;
   readonly repositories: Repositories;
+  readonly leases: Leases;
   /** The server that other nodes call. */
   readonly peerServer: Pick<RpcServer, 'add' | 'remove'>;
   /** Returns host:port of another node's server. */
@@ -48,20 +53,29 @@ export interface RunningVolumes extends AsyncDisposable {
 /** Opens this node's side of the volumes that tasks follow. Also with the mock executor, the folders are real. */
 export function openVolumes(opts: VolumesOpts, modules: VolumesModules): RunningVolumes {
   const stack = new AsyncDisposableStack();
-  const { machine, repositories, clock, random } = modules;
+  const { machine, repositories, leases, clock, random } = modules;
   const log = modules.log.child('volumes');
   const disk = new EngineDisk(machine.engine.modules);
   const callManager = managerCalls('Volumes', modules);
   const authorise: NodeVolumes['source'] = (request, signal) => volumes.source(request, signal);
   const transfer = stack.use(openTransfer(opts, { ...modules, log, authorise }));
+  const pauses: Pauses = new Pauses({
+    disk,
+    clock,
+    passes: transfer.passes,
+    volumes: () => volumes,
+    freeze: freezerOf(machine.engine),
+  });
   const backups: BackupModules = {
-    ...{ repositories, clock, localCopy: transfer.localCopy },
+    ...{ repositories, clock, localCopy: transfer.localCopy, pausedCopy: pauses.finish },
     accessOf: (volume, signal) => askForRepository(volume, { callManager, clock }, signal),
     taskOf: (volume) => taskOf(volume, volumes, machine.engine),
   };
   const runners: StepRunners = {
     move: { copy: transfer.move, finish: transfer.move },
     backup: backupRunners(backups),
+    standby: { copy: transfer.localCopy, finish: leases.confirming(pauses.finish), upload: transfer.standby },
+    failover: { copy: leases.waitOut },
     restore: { copy: restoreRunner({ ...backups, repositories, hostname: opts.hostname }) },
   };
   stack.use(offerRepositories(modules));
@@ -86,6 +100,15 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     }),
   );
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+function freezerOf({ modules }: Pick<Engine, 'modules'>): PausesModules['freeze'] {
+  return (ids, msMax) =>
+    suspendAll(
+      ids.flatMap((id) => modules.containers.get(id) ?? []),
+      (container) => cgroupOf(modules, container),
+      msMax,
+    );
 }
 
 /** Lets managers try a repository from this node, until the result is disposed of. */

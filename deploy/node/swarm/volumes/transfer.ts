@@ -1,9 +1,10 @@
 import { statfs } from 'node:fs/promises';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import type { PausedPasses } from '#agent/volumes/pauses.ts';
 import type { StepRunner } from '#agent/volumes/step-runner.ts';
 import type { TransferModules, TransferOpts } from '#agent/volumes/transfer/modules.ts';
 import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
-import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
+import { localCopyRunner, moveRunner, pausedPasses, standbyRunner } from '#agent/volumes/transfer/runners.ts';
 import { transferService } from '#agent/volumes/transfer/service.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import type { RpcDialer, RpcServer } from '#proto/rpc/types.ts';
@@ -17,10 +18,12 @@ interface Modules extends Pick<TransferModules, 'clock' | 'log'> {
   readonly authorise: NodeVolumes['source'];
 }
 
-/** The runners that copy volumes. Each performs the steps `copy` and `finish`. */
+/** The runners that copy volumes. */
 interface Transfer extends Disposable {
   readonly move: StepRunner;
+  readonly standby: StepRunner;
   readonly localCopy: StepRunner;
+  readonly passes: PausedPasses;
 }
 
 /** Lets the targets of moves read this node's volumes until the result is disposed of. */
@@ -35,7 +38,9 @@ export function openTransfer(opts: TransferOpts, given: Modules): Transfer {
   given.peerServer.add('VolumeTransfer', 'node', transferService(opts, modules));
   return {
     move: moveRunner(opts, modules),
+    standby: standbyRunner(opts, modules),
     localCopy: localCopyRunner(opts, modules),
+    passes: pausedPasses(opts, modules),
     [Symbol.dispose]() {
       given.peerServer.remove('VolumeTransfer');
       helpers[Symbol.dispose]();

@@ -3,9 +3,10 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
-import { nodesOf } from '#proto/types/volumes/rules.ts';
+import { nodesOf, PAUSES } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
+import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /*
@@ -31,12 +32,17 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   if (volume === undefined) return undefined;
   // `receiversOf` reads all tasks of the volume's services.
   if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
-  const { id, users, labels, data, operation } = volume;
+  const { id, users, labels, data, standby } = volume;
+  // An older node could not read such a kind. It takes no part in these operations.
+  const isKnown =
+    volume.operation?.standby === undefined || runsRelease(view.nodes.get(nodeId), PAUSES.release);
+  const operation = isKnown ? volume.operation : undefined;
   return {
     id,
     users,
     ...(labels && { labels }),
     ...(data && { data }),
+    ...(standby && { standby }),
     settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
     ...(operation && {
       operation: {
@@ -49,7 +55,13 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
 }
 
 export function withoutProgress(operation: VolumeOperation): Omit<AssignedOperation, 'images'> {
-  const { status: _status, progressAtMs: _progressAtMs, isAutomatic: _isAutomatic, ...rest } = operation;
+  const {
+    status: _status,
+    progressAtMs: _progressAtMs,
+    isAutomatic: _isAutomatic,
+    isForced: _isForced,
+    ...rest
+  } = operation;
   return rest;
 }
 

@@ -1,8 +1,9 @@
 import type { Problem } from '#proto/types/problem.ts';
 import { endedAtMs } from '#scheduler/slots.ts';
 import { taskCounts } from '../../../orchestrator/explain/task-counts.ts';
+import { refusingTasksOf } from '../../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
-import { endedByItself, isLost } from '../../../orchestrator/slots.ts';
+import { endedByItself, isLost, taskNameOf } from '../../../orchestrator/slots.ts';
 import { nodeKey, type ProblemContext, serviceSubject } from './context.ts';
 import {
   type CrashLoop,
@@ -20,12 +21,19 @@ const ERROR_SHARE_MIN = 0.05;
 /** The errors of a lost node's tasks leave the counts of the last minute within this time. */
 const ERRORS_OF_LOSS_MS = 2 * 60_000;
 
+/** While a database changes its primary, no task passes. */
+const ELECTION_MS_MAX = 15_000;
+
 /** Returns the problems of a service that is no job. */
 export function serviceProblems(state: ServiceState, context: ProblemContext): Problem[] {
   const ofTasks = state.service.asleep ? undefined : taskProblemOf(state, context.nowMs);
   const errors = serverErrorsOf(state, context);
   const causedBy = errors && (ofTasks?.causedBy ?? ofTasks?.key ?? recentLossOf(state, context.nowMs));
-  return [ofTasks ?? [], errors ? { ...errors, ...(causedBy && { causedBy }) } : []].flat();
+  return [
+    ofTasks ?? [],
+    trafficProblemOf(state, context.nowMs) ?? [],
+    errors ? { ...errors, ...(causedBy && { causedBy }) } : [],
+  ].flat();
 }
 
 function taskProblemOf(state: ServiceState, nowMs: number): Problem | undefined {
@@ -35,6 +43,20 @@ function taskProblemOf(state: ServiceState, nowMs: number): Problem | undefined 
   const vacancies = slots.flatMap((slot) => vacancyOf(state, slot, nowMs) ?? []);
   const vacancy = vacancies.find(({ causedBy }) => causedBy === undefined) ?? vacancies[0];
   return vacancy && vacancyProblem(state, vacancy);
+}
+
+function trafficProblemOf(state: ServiceState, nowMs: number): Problem | undefined {
+  const { view, service } = state;
+  const refusing = refusingTasksOf(state);
+  const sinceMs = Math.max(...refusing.map(({ updatedAtMs }) => updatedAtMs));
+  if (refusing[0] === undefined || nowMs - sinceMs < ELECTION_MS_MAX) return undefined;
+  return {
+    ...{ key: `traffic/${service.id}`, kind: 'no-traffic', level: 'error' },
+    subject: serviceSubject(view, service),
+    summary: `service ${service.spec.name} refuses connections: no task passes its traffic check`,
+    cause: `task ${taskNameOf(service, refusing[0])}: ${refusing[0].status.message}`,
+    next: `shoal logs --since 5m ${service.spec.name}`,
+  };
 }
 
 function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: CrashLoop): Problem {

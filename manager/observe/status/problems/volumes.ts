@@ -4,7 +4,11 @@ import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
-import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
+import { hasLiveData } from '../../../orchestrator/volumes/operations/begin.ts';
+import { isStandbyOld, whyUnfenceable } from '../../../orchestrator/volumes/operations/failover.ts';
+import { outcomeOf, settingsOfVolume } from '../../../orchestrator/volumes/operations/operation.ts';
+import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
+import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
 import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import { isSplit } from '../../../orchestrator/volumes/sharing.ts';
 import { stateOf } from '../../../volumes/state.ts';
@@ -13,6 +17,8 @@ import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './cont
 /** A scheduled backup may wait for another operation. */
 const BACKUP_DELAY_MS_MAX = 3_600_000;
 
+/** A single failure, as by a restart of a daemon, is made up for within seconds. */
+const STANDBY_FAILURES_MIN = 2;
 const FOLDERS_NAMED_MAX = 10;
 
 type Fault = Omit<Problem, 'subject'>;
@@ -27,6 +33,8 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
     lossOf(context, volume),
     splitOf(context, volume),
     moveFailureOf(context, volume),
+    stuckOperationOf(context, volume),
+    standbyFaultOf(context, volume),
     backupFaultOf(context, volume),
   ];
   return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
@@ -35,7 +43,9 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
 function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
   const { State, Message = '' } = stateOf(view, volume, nowMs);
   const { id, data, users } = volume;
-  if ((State !== 'node down' && State !== 'missing') || data?.nodeId === undefined) return undefined;
+  const isFailingOver = volume.operation?.kind === 'failover' && !hasLiveData(view, volume);
+  if ((State !== 'node down' && State !== 'missing' && !isFailingOver) || data?.nodeId === undefined)
+    return undefined;
   const node = nodeNameOf(view.nodes, data.nodeId);
   const waiting = users.flatMap(
     ({ isBound, serviceId }) => (isBound && view.services.get(serviceId)?.spec.name) || [],
@@ -45,7 +55,9 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
   return {
     ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
     summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,
-    cause: Message,
+    cause: isFailingOver
+      ? `it is failing over to ${nodeNameOf(view.nodes, volume.operation.nodeId)}`
+      : Message,
     next: recoveryCommandOf(view, [volume]) ?? `shoal volume inspect ${id}`,
   };
 }
@@ -78,6 +90,49 @@ function moveFailureOf({ view, nowMs }: ProblemContext, volume: Volume): Fault |
     ...(last.nodeId &&
       view.nodes.get(last.nodeId)?.status.state === 'down' && { causedBy: nodeKey(last.nodeId) }),
   };
+}
+
+function stuckOperationOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  const [wait, { id, operation }] = [whyStopWaits(view, volume, nowMs), volume];
+  if (!wait?.isStuck || operation === undefined) return undefined;
+  const { kind, stepAtMs, progressAtMs = stepAtMs } = operation;
+  return {
+    ...{ key: `waits/${id}`, kind: 'stop-waits', level: 'warning', sinceMs: progressAtMs },
+    summary: `volume ${id}: its ${kind} waits for another replica`,
+    cause: `${wait.reason}. Repair that one, or stop this one all the same with "shoal volume ${kind} --force ${id}"`,
+    next: `shoal volume inspect ${id}`,
+  };
+}
+
+function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+  if (!getsStandby(view, volume) || !hasLiveData(view, volume)) return undefined;
+  const { id, standby, operation } = volume;
+  const fault = {
+    key: `standby/${id}`,
+    kind: 'standby-failing',
+    level: 'warning',
+    next: `shoal volume inspect ${id}`,
+  } as const;
+  const last = outcomeOf(volume, 'standby');
+  const waits = isStandbyOld(view, volume, nowMs)
+    ? `it waits for ${operation ? `a ${operation.kind}` : 'the volumes that share its tasks'}`
+    : undefined;
+  const cause =
+    standbyObstacleOf(view, volume) ?? (last && last.failures >= STANDBY_FAILURES_MIN ? last.error : waits);
+  if (cause !== undefined) {
+    const summary = `volume ${id}: ${standby ? `its standby copy of ${timeText(standby.atMs)} is not renewed` : 'it gets no standby copy'}`;
+    const isDown = standby && view.nodes.get(standby.nodeId)?.status.state === 'down';
+    return { ...fault, summary, cause, ...(isDown && { causedBy: nodeKey(standby.nodeId) }) };
+  }
+  const open =
+    settingsOfVolume(view, volume).onNodeLoss === 'standby' ? whyUnfenceable(view, volume) : undefined;
+  return open === undefined
+    ? undefined
+    : {
+        ...fault,
+        summary: `volume ${id} cannot fail over by itself`,
+        cause: `${open}, so its old task could not be silenced`,
+      };
 }
 
 function backupFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {

@@ -17,7 +17,9 @@ import {
   type Operating,
   type OperationContext,
   put,
+  replacesData,
   succeeded,
+  unfenced,
   type VolumeRow,
 } from './operation.ts';
 import { afterRemoval } from './remove.ts';
@@ -27,7 +29,9 @@ import { assignedTasksOf, mayStopAtMs, writersOf } from './stop.ts';
  * Takes operations on volumes from step to step, and ends them. Every step is stored, so a new leader continues.
  *
  *     move     copy, stop, finish, commit
- *     backup   copy, stop, finish, upload; in mode live only upload
+ *     backup   copy, stop, finish, upload; in mode pause without stop; in mode live only upload
+ *     standby  copy, finish, upload
+ *     failover copy, stop, commit
  *     restore  copy, stop, commit
  *     reset    stop, commit
  *     remove   stop, finish
@@ -60,19 +64,20 @@ interface Pass extends OperationContext {
 type Peers = readonly Operating[];
 
 function peersInStep(view: StoreView, volume: Operating): Peers {
-  const { step } = volume.operation;
-  if (step === 'upload') return [volume];
+  const { kind, step } = volume.operation;
+  if (step === 'upload' && kind === 'backup') return [volume];
   return peersOf(view, volume).filter(({ operation }) => operation.step === step);
 }
 
 function planOperation(pass: Pass, peers: Peers): Plan {
   const ended = endingOf(pass.view, peers, pass);
   if (ended.length > 0) return indivisible(ended.map(put));
-  const { step } = (peers[0] as Operating).operation;
+  const { step, pausesWith } = (peers[0] as Operating).operation;
   const deadline = waitUntil(Math.min(...peers.map((volume) => deadlineOf(pass.view, volume))));
   if (step === 'stop') return joinPlans([planStop(pass, peers), deadline]);
   if (!peers.every(isDone)) return deadline;
-  return step === 'copy' ? maybeStop(pass, peers) : indivisible(afterWork(pass, peers));
+  if (step !== 'copy') return indivisible(afterWork(pass, peers));
+  return pausesWith ? indivisible(toStep(peers, 'finish', pass.nowMs)) : maybeStop(pass, peers);
 }
 
 /** Enters the step `stop` when the services can spare the tasks. */
@@ -92,7 +97,7 @@ function planStop(pass: Pass, peers: Peers): Plan {
   const stops = stopTasks(view, peers);
   if (writersOf(view, peers).length > 0) return { changes: stops };
   const { kind } = (peers[0] as Operating).operation;
-  const isLast = kind === 'restore' || kind === 'reset';
+  const isLast = replacesData(kind);
   const next = isLast ? peers.map((volume) => put(committed(volume, nowMs))) : toStep(peers, 'finish', nowMs);
   return indivisible([...stops, ...next]);
 }
@@ -120,12 +125,32 @@ function afterWork({ view, nowMs }: Pass, peers: Peers): Change[] {
   if (kind === 'remove') return peers.map((volume) => put(afterRemoval(view, volume, nowMs)));
   if (kind === 'move')
     return [...peers.map((each) => committed(each, nowMs)), ...unusedOf(view, peers)].map(put);
+  if (kind === 'standby')
+    return peers.map((volume) =>
+      put(step === 'finish' ? toStandbyNode(volume, nowMs) : withNewCopy(volume, nowMs)),
+    );
   if (step === 'finish') return toStep(peers, 'upload', nowMs);
   return [put(succeeded({ ...first, ...(status?.backup && { lastBackup: status.backup }) }, nowMs))];
 }
 
+/** The pause has begun after the step `finish`, so the copy has all writes from before that step. */
+function toStandbyNode(volume: Operating, nowMs: number): VolumeRow {
+  const { standby, stepAtMs: atMs, status } = volume.operation;
+  assert(standby !== undefined, 'the operation standby names its copy');
+  const copy = { ...standby, atMs, pauseMs: status?.pauseMs ?? 0 };
+  return {
+    ...volume,
+    operation: { ...atStep(volume.operation, 'upload', nowMs), nodeId: copy.nodeId, standby: copy },
+  };
+}
+
+function withNewCopy(volume: Operating, nowMs: number): VolumeRow {
+  const { standby } = volume.operation;
+  return succeeded({ ...volume, ...(standby && { standby }) }, nowMs);
+}
+
 /** Returns the row with the operation's node and stamp as its data. */
-function committed({ wasRemoved: _, ...volume }: Operating, nowMs: number): VolumeRow {
+function committed({ wasRemoved: _, standby, ...volume }: Operating, nowMs: number): VolumeRow {
   const { kind, nodeId, stamp, status, restoreFrom } = volume.operation;
   const { isAdopted, nodeId: source, stamp: before = stamp } = volume.data ?? {};
   assert(
@@ -139,9 +164,12 @@ function committed({ wasRemoved: _, ...volume }: Operating, nowMs: number): Volu
     state: kind === 'reset' ? 'new' : 'ready',
     ...(isAdopted && { isAdopted }),
     ...(kind === 'move' && source !== undefined && { movedFrom: source }),
+    ...(volume.operation.standby && { standbyId: volume.operation.standby.id }),
   } as const;
   const lastBackup = volume.lastBackup ?? (restoreFrom?.volume === volume.id ? status?.backup : undefined);
-  return succeeded({ ...volume, data, ...(lastBackup && { lastBackup }) }, nowMs);
+  // After a move, the standby copy is still an earlier state of the data. Its new node has no lease yet.
+  const kept = kind === 'move' && standby && standby.nodeId !== nodeId && { standby: unfenced(standby) };
+  return succeeded({ ...volume, data, ...kept, ...(lastBackup && { lastBackup }) }, nowMs);
 }
 
 /** Returns the rows of the group's volumes that have no data yet, with the target of the move as their node. */

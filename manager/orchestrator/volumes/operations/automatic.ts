@@ -1,3 +1,4 @@
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
@@ -33,7 +34,7 @@ export const volumeRelocationController: Controller = {
 };
 
 function decide(view: StoreView, volume: Volume, context: DecisionContext): Decision | undefined {
-  if (!hasData(volume) || volume.operation !== undefined) return undefined;
+  if (!hasData(volume) || majorOperationOf(volume) !== undefined) return undefined;
   return decideLoss(view, volume, context) ?? decideMove(view, volume, context);
 }
 
@@ -56,7 +57,7 @@ export function obstacleOf(view: StoreView, volume: Volume, context: OperationCo
 
 /** Whether a change anywhere in the cluster, such as freed memory, may let an operation on this volume begin. */
 export function awaitsRelocation(view: StoreView, volume: Volume): boolean {
-  if (!hasData(volume) || volume.operation !== undefined) return false;
+  if (!hasData(volume) || majorOperationOf(volume) !== undefined) return false;
   if (hasLiveData(view, volume)) return reasonToMove(view, [volume]) !== undefined;
   return nodeLossPolicyOf(view, volume).action !== 'wait';
 }

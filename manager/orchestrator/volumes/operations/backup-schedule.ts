@@ -1,7 +1,9 @@
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
@@ -9,9 +11,7 @@ import { volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { type CronExpression, parseCron } from '../../schedules/cron.ts';
 import { nextTime } from '../../schedules/next-time.ts';
-import { hasData, type Placed, startBackup, stopsForBackup, whyNoRepository } from './begin.ts';
-import { groupOf } from './group.ts';
-import { whyUnreadable } from './nodes.ts';
+import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup } from './begin.ts';
 import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
 
 const { label: LABEL } = INHERITED_SETTINGS.backupSchedule;
@@ -19,6 +19,8 @@ const { label: LABEL } = INHERITED_SETTINGS.backupSchedule;
 /** A failed backup is retried this often; after that only the scheduled times count, because each attempt may stop tasks. */
 const RETRIES_MAX = 3;
 const FIRST_RETRY_MS = 60_000;
+/** New data does not wait for the schedule if its backup stops no task. A database has set itself up by then. */
+const FIRST_PAUSED_MS = 5 * MINUTE_MS;
 /** A node begins no scheduled backup while this many of its volumes are being backed up. */
 const BACKUPS_PER_NODE_MAX = 2;
 /** If `sinceMs` is further in the future than this, it was written with a wrong clock. */
@@ -44,6 +46,8 @@ export function nextBackupAtMs(view: StoreView, volume: Volume): number | undefi
   const cron = cronOf(schedule.rule);
   const scheduledMs = typeof cron === 'object' ? nextTime(cron, 'UTC', schedule.sinceMs) : undefined;
   const last = outcomeOf(volume, 'backup');
+  const isFirst = last === undefined && backupModeOf(settingLabelsOf(view, volume)) === 'pause';
+  if (isFirst && scheduledMs !== undefined) return Math.min(scheduledMs, schedule.sinceMs + FIRST_PAUSED_MS);
   const isRetried = last?.isAutomatic && last.failures > 0 && last.failures <= RETRIES_MAX;
   return scheduledMs !== undefined && isRetried
     ? Math.min(scheduledMs, retryAtMs(last, FIRST_RETRY_MS))
@@ -110,27 +114,20 @@ function planVolume(pass: Pass, volume: Volume): Plan {
 
 function planDue(pass: Pass, volume: Placed): Plan {
   const { view, nowMs, planned } = pass;
-  const refusal = refusalOf(view, volume);
+  const refusal = whyNoBackup(view, volume);
   if (refusal !== undefined) return { changes: [put(refused(pass, handled(volume, nowMs), refusal))] };
   if (backupsOn(pass, volume.data.nodeId) >= BACKUPS_PER_NODE_MAX) return EMPTY_PLAN;
   const joins = (other: Placed): boolean =>
     other.operation === undefined &&
     !planned.has(other.id) &&
-    other.data.nodeId === volume.data.nodeId &&
-    stopsForBackup(view, other) &&
-    (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs &&
-    refusalOf(view, other) === undefined;
-  const due = stopsForBackup(view, volume) ? groupOf(view, volume).filter(hasData).filter(joins) : [volume];
+    (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs;
+  const due = backupGroupOf(view, volume).filter(joins);
   const rows = due.map((each) => handled(each, nowMs));
   return indivisible(startBackup(view, rows, scheduled(nowMs)));
 }
 
 function scheduled(nowMs: number): Parameters<typeof startBackup>[2] {
   return { reason: 'scheduled', isAutomatic: true, nowMs };
-}
-
-function refusalOf(view: StoreView, volume: Volume): string | undefined {
-  return whyUnreadable(view, volume) ?? whyNoRepository(view, volume);
 }
 
 function handled(volume: Placed, nowMs: number): Placed {

@@ -1,11 +1,13 @@
+import { assert } from '#proto/base/assert.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
-import { lossOf, whyUnreadable } from './nodes.ts';
+import { lossOf, whyNoPause, whyUnreadable } from './nodes.ts';
 import {
   begun,
   isOperating,
@@ -24,7 +26,9 @@ import {
 /** A volume whose data is on a node. */
 export type Placed = Volume & { readonly data: VolumeData & { readonly nodeId: NodeId } };
 
-export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic'> & { readonly nowMs: number };
+export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic' | 'isForced'> & {
+  readonly nowMs: number;
+};
 
 export function hasData(volume: Volume): volume is Placed {
   return volume.data?.nodeId !== undefined && volume.data.state !== 'new';
@@ -47,7 +51,7 @@ export function peersOf(view: StoreView, volume: Operating): Operating[] {
 
 /** Returns the operation that keeps these volumes from beginning another, with the remedy; undefined if there is none. */
 export function whyBusy(view: StoreView, volumes: readonly Volume[]): string | undefined {
-  const busy = volumes.find(isOperating);
+  const busy = volumes.filter(isOperating).find(majorOperationOf);
   if (busy === undefined) return undefined;
   const { kind, nodeId } = busy.operation;
   const cancel = kind === 'remove' ? '' : `, or run "shoal volume cancel ${busy.id}"`;
@@ -69,8 +73,25 @@ export function whyNoRepository(view: StoreView, { labels }: VolumeRow): string 
   }
 }
 
-export function stopsForBackup(view: StoreView, volume: Volume): boolean {
-  return backupModeOf(settingLabelsOf(view, volume)) === 'stop';
+/** Returns why a volume cannot be backed up now, apart from another operation; undefined if it can. */
+export function whyNoBackup(view: StoreView, volume: Placed): string | undefined {
+  const pauses = backupModeOf(settingLabelsOf(view, volume)) === 'pause';
+  return (
+    whyUnreadable(view, volume) ??
+    whyNoRepository(view, volume) ??
+    (pauses ? whyNoPause(view, volume.data.nodeId) : undefined)
+  );
+}
+
+/** Returns the volumes whose backups share the stop or pause of this one's, so that all show the same moment; and itself. */
+export function backupGroupOf(view: StoreView, volume: Placed): Placed[] {
+  const modeOf = (each: Volume): string => backupModeOf(settingLabelsOf(view, each));
+  const joins = (other: Placed): boolean =>
+    other.id !== volume.id &&
+    other.data.nodeId === volume.data.nodeId &&
+    modeOf(other) === modeOf(volume) &&
+    (whyBusy(view, [other]) ?? whyNoBackup(view, other)) === undefined;
+  return [volume, ...(modeOf(volume) === 'live' ? [] : groupOf(view, volume).filter(hasData).filter(joins))];
 }
 
 /** Without `rate`, each volume is copied at the rate of its label. */
@@ -103,8 +124,10 @@ export function startBackup(
   const id = nextOperationId(view, volumes);
   return volumes.map((volume) => {
     const { nodeId, stamp } = volume.data;
-    const step = stopsForBackup(view, volume) ? 'copy' : 'upload';
-    return put(begun(volume, { id, kind: 'backup', step, nodeId, stamp, ...origin }, nowMs));
+    const mode = backupModeOf(settingLabelsOf(view, volume));
+    const step = mode === 'live' ? 'upload' : 'copy';
+    const pause = mode === 'pause' && { pausesWith: volumes.map((each) => each.id) };
+    return put(begun(volume, { id, kind: 'backup', step, nodeId, stamp, ...pause, ...origin }, nowMs));
   });
 }
 
@@ -122,5 +145,21 @@ export function startReplacement(
         ? ({ step: 'stop' } as const)
         : ({ step: 'copy', restoreFrom: { volume: volume.id } } as const);
     return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
+  });
+}
+
+/** Begins to make the standby copy of each volume its data. */
+export function startFailover(
+  view: StoreView,
+  volumes: readonly Placed[],
+  { nowMs, ...origin }: Origin,
+): PutVolume[] {
+  const common = { id: nextOperationId(view, volumes), kind: 'failover', step: 'copy', ...origin } as const;
+  return volumes.map((volume) => {
+    const { standby, data } = volume;
+    assert(standby !== undefined, 'a failover has a standby copy');
+    return put(
+      begun(volume, { ...common, nodeId: standby.nodeId, standby, stamp: nextGeneration(data.stamp) }, nowMs),
+    );
   });
 }

@@ -13,6 +13,7 @@ import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
 import { boundVolumesOf } from '../bindings.ts';
 import { hasLiveData, type Placed } from './begin.ts';
 import { groupOf, nextTasksOf } from './group.ts';
+import { replacesData } from './operation.ts';
 import { whyUnsuitable } from './target.ts';
 
 /* Decides whether the data of a volume has to leave its node. */
@@ -74,7 +75,7 @@ function reasonToJoin(view: StoreView, volume: Placed): string | undefined {
 
 /** Restored or emptied data may not match the other volumes of its task. Only the operator can tell. */
 function wasReplaced({ data, outcomes }: Volume): boolean {
-  return data?.movedFrom === undefined && outcomes.some(({ kind }) => kind === 'restore' || kind === 'reset');
+  return data?.movedFrom === undefined && outcomes.some(({ kind }) => replacesData(kind));
 }
 
 /** Among the nodes of these volumes that suit all their tasks, returns the one with most of the data. */

@@ -1,6 +1,8 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { OperationContext, PutVolume, VolumeRow } from './operation.ts';
+import { isDone, isOperating, type Operating } from './operation.ts';
 
 /** What the leader does by itself about a volume that cannot stay where it is. */
 export type Decision =
@@ -17,12 +19,15 @@ export interface DecisionContext extends OperationContext {
 /** Moves that leave a node at a time. More would share its disk and network, and each would take longer. */
 const MOVES_FROM_NODE_MAX = 2;
 
+const COUNTED: readonly OperationKind[] = ['move', 'restore', 'reset'];
+
 /**
  * Counts the moves and restores that the leader has begun by itself. A node receives one at a time, so that the choice of the
  * next target sees the tasks that the last one has brought.
  */
 export class Transfers {
   readonly #view: StoreView;
+  readonly #added = new Set<NodeId | undefined>();
   #sources: Map<NodeId, Set<NodeId>> | undefined;
 
   constructor(view: StoreView) {
@@ -38,9 +43,21 @@ export class Transfers {
     return moves.length >= MOVES_FROM_NODE_MAX;
   }
 
+  /** A move that waits for a lost replica must not keep that from being restored. */
+  isReceiving(id: NodeId): boolean {
+    const isCopying = (volume: Operating): boolean =>
+      volume.operation.kind !== 'move' || volume.operation.step !== 'copy' || !isDone(volume);
+    const moves = this.#view.volumes
+      .byNode(id)
+      .filter(isOperating)
+      .filter(({ operation }) => operation.nodeId === id);
+    return this.#added.has(id) || (this.#sourcesByTarget.has(id) && moves.some(isCopying));
+  }
+
   /** Counts an operation that the view does not have yet. */
   add(volume: VolumeRow): void {
     count(this.#sourcesByTarget, volume);
+    this.#added.add(volume.operation?.nodeId);
   }
 
   /** Reads all rows, so it is computed only when a volume has to leave its node. */
@@ -53,7 +70,7 @@ export class Transfers {
 }
 
 function count(sourcesByTarget: Map<NodeId, Set<NodeId>>, { operation, data }: VolumeRow): void {
-  if (!operation?.isAutomatic || operation.kind === 'backup' || data?.nodeId === undefined) return;
+  if (!operation?.isAutomatic || !COUNTED.includes(operation.kind) || data?.nodeId === undefined) return;
   const sources = sourcesByTarget.get(operation.nodeId) ?? new Set();
   sourcesByTarget.set(operation.nodeId, sources.add(data.nodeId));
 }

@@ -7,7 +7,7 @@ import { meetingNodeOf, reasonToLeave, reasonToMove } from './causes.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { groupOf, nextTasksOf } from './group.ts';
 import { failedNodesOf, outcomeOf, retryAtMs } from './operation.ts';
-import { chooseTarget } from './target.ts';
+import { chooseTarget, standbyNodeOf } from './target.ts';
 
 /* Moves data off nodes that are drained or no longer meet the placement of its tasks, and to the other volumes of its tasks. */
 
@@ -60,10 +60,11 @@ function targetToLeave(
   { usage, transfers }: DecisionContext,
 ): Target {
   const avoided = failedNodesOf(group, 'move');
-  const possible = chooseTarget(view, usage, group, { excluded: [source], avoided });
+  const opts = { avoided, preferred: standbyNodeOf(group) };
+  const possible = chooseTarget(view, usage, group, { ...opts, excluded: [source] });
   if ('reason' in possible) return possible;
   if (transfers.isBusySource(source)) return undefined;
-  const free = chooseTarget(view, usage, group, { excluded: [source, ...transfers.busyTargets], avoided });
+  const free = chooseTarget(view, usage, group, { ...opts, excluded: [source, ...transfers.busyTargets] });
   const isWorse = 'reason' in free || (avoided.includes(free.nodeId) && !avoided.includes(possible.nodeId));
   return isWorse ? undefined : free.nodeId;
 }

@@ -1,7 +1,7 @@
 import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
-import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import { holdsTasks, isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -15,6 +15,8 @@ import {
   nextGeneration,
   type Operating,
   type OperationContext,
+  replacesData,
+  settingLabelsOf,
   type VolumeRow,
   withdrawn,
 } from './operation.ts';
@@ -30,7 +32,7 @@ import { whyUnsuitable } from './target.ts';
  */
 function silenceMsMax({ kind, step }: VolumeOperation): number {
   if (step === 'finish') return 5 * MINUTE_MS;
-  return (kind === 'move' ? 10 : 240) * MINUTE_MS;
+  return (kind === 'move' || kind === 'standby' || kind === 'failover' ? 10 : 240) * MINUTE_MS;
 }
 
 /** How long a task may take to stop, apart from its grace period. */
@@ -62,12 +64,25 @@ export function endingOf(
 
 /** Returns why the leader's own operation is no longer needed. A move that has stopped tasks goes on. */
 function whyNeedless(view: StoreView, peers: readonly Operating[]): string | undefined {
-  const { kind, step, reason } = (peers[0] as Operating).operation;
+  const { kind, step, reason, pausesWith } = (peers[0] as Operating).operation;
+  if (kind === 'standby') return whyRoundIsNeedless(view, peers, pausesWith);
   if (kind === 'move' && step === 'copy' && reasonToMove(view, peers) === undefined)
     return `its cause is gone (${reason})`;
-  const returned =
-    kind === 'restore' || kind === 'reset' ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
+  const returned = replacesData(kind) ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
   return returned?.data?.nodeId && `node ${nodeNameOf(view.nodes, returned.data.nodeId)} has returned`;
+}
+
+/** The copies of a group must show one moment, so they are renewed all or not at all. */
+function whyRoundIsNeedless(
+  view: StoreView,
+  peers: readonly Operating[],
+  names: readonly string[] = [],
+): string | undefined {
+  const missing = names.find((name) => !peers.some(({ id }) => id === name));
+  if (missing !== undefined) return `volume ${missing} no longer takes part`;
+  return peers.every((volume) => standbyIntervalOf(settingLabelsOf(view, volume)))
+    ? undefined
+    : 'its label was removed';
 }
 
 /** Returns why the tasks could not run on the target after the commit. */
@@ -110,13 +125,13 @@ function conflictOf(view: StoreView, volume: Operating): string | undefined {
   const { kind, step, stamp } = operation;
   if (kind === 'remove')
     return step === 'stop' ? whyNeeded(view, volume, false, volume.operation.nodeId) : undefined;
-  if (step === 'upload') return undefined;
+  if (step === 'upload') return kind === 'standby' && data?.nodeId ? lossOf(view, data.nodeId) : undefined;
   const replaced = 'its data was removed or replaced in the meantime';
-  if (kind === 'restore' || kind === 'reset')
+  if (replacesData(kind))
     return data?.stamp.uid === stamp.uid && data.stamp.generation >= stamp.generation ? replaced : undefined;
   if (data?.nodeId === undefined) return replaced;
   if (!isSameStamp(stamp, kind === 'move' ? nextGeneration(data.stamp) : data.stamp)) return replaced;
-  if (step !== 'finish') return lossOf(view, data.nodeId);
+  if (!holdsTasks(operation) || step === 'stop') return lossOf(view, data.nodeId);
   if (writersOf(view, [volume]).length > 0) return 'a task has started to use it during the last copy';
   // The target has everything, so the source is no longer needed.
   return isDone(volume) ? undefined : lossOf(view, data.nodeId);

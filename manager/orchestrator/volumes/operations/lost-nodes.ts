@@ -5,8 +5,17 @@ import type { NodeChoice } from '#scheduler/choose-node.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { waysOutOf } from '../recovery.ts';
-import { hasData, hasLiveData, type Placed, startReplacement, whyBusy, whyNoRepository } from './begin.ts';
+import {
+  hasData,
+  hasLiveData,
+  type Placed,
+  startFailover,
+  startReplacement,
+  whyBusy,
+  whyNoRepository,
+} from './begin.ts';
 import type { Decision, DecisionContext } from './decision.ts';
+import { whyNoFailover, whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
 import { lossOf } from './nodes.ts';
 import { failedNodesOf, outcomeOf, retryAtMs, settingLabelsOf, settingsOfVolume } from './operation.ts';
@@ -17,7 +26,7 @@ import { chooseTarget } from './target.ts';
 const FIRST_RETRY_MS = 30_000;
 
 interface NodeLossPolicy {
-  readonly action: 'wait' | 'restore' | 'empty';
+  readonly action: 'wait' | 'standby' | 'restore' | 'empty';
   readonly delayMs: number;
 }
 
@@ -27,10 +36,14 @@ interface NodeLossPolicy {
  */
 export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolicy {
   const { onNodeLoss, nodeLossDelayMs: delayMs } = settingsOfVolume(view, volume);
-  if (onNodeLoss !== undefined) return { action: onNodeLoss, delayMs };
-  if (!volume.data?.isAdopted || volume.lastBackup !== undefined) return { action: 'wait', delayMs };
-  const hasDelay = INHERITED_SETTINGS.nodeLossDelayMs.label in settingLabelsOf(view, volume);
-  return { action: 'empty', delayMs: hasDelay ? delayMs : 0 };
+  const ownDelayMs = INHERITED_SETTINGS.nodeLossDelayMs.label in settingLabelsOf(view, volume) ? delayMs : 0;
+  // A failover waits out the lease, and is withdrawn if the node returns meanwhile.
+  if (onNodeLoss !== undefined)
+    return { action: onNodeLoss, delayMs: onNodeLoss === 'standby' ? ownDelayMs : delayMs };
+  const hasCopy = (volume.lastBackup ?? volume.standby) !== undefined;
+  return !volume.data?.isAdopted || hasCopy
+    ? { action: 'wait', delayMs }
+    : { action: 'empty', delayMs: ownDelayMs };
 }
 
 /** Returns undefined if the volume's node is not lost, no task needs the volume, or the operator decides. */
@@ -60,10 +73,10 @@ function hindranceOf(
   const { label } = INHERITED_SETTINGS.nodeLossDelayMs;
   if (dueMs > nowMs) return { kind: 'wait', reason: `the node may still return (${label})`, untilMs: dueMs };
   const failure = lost
-    .flatMap((volume) => outcomeOf(volume, 'restore') ?? [])
+    .flatMap((volume) => [outcomeOf(volume, 'failover') ?? [], outcomeOf(volume, 'restore') ?? []].flat())
     .find((outcome) => retryAtMs(outcome, FIRST_RETRY_MS) > nowMs);
   if (failure === undefined) return undefined;
-  const reason = `the last restore failed and will be tried again: ${failure.error}`;
+  const reason = `the last ${failure.kind} failed and will be tried again: ${failure.error}`;
   return { kind: 'wait', reason, untilMs: retryAtMs(failure, FIRST_RETRY_MS) };
 }
 
@@ -71,6 +84,8 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   const { id, lastBackup } = volume;
   const { action } = nodeLossPolicyOf(view, volume);
   if (action === 'empty') return undefined;
+  if (action === 'standby')
+    return volume.standby && !volume.standby.isFenced ? whyUnfenced(view, volume) : undefined;
   if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
   // The repository may have backups of an earlier volume with this name.
   if (lastBackup === undefined)
@@ -86,7 +101,12 @@ function lostAtMs(view: StoreView, volume: Placed): number {
   return delayMs === 0 ? 0 : (node.status.sinceMs ?? node.updatedAtMs) + delayMs;
 }
 
-/** Restores come first: they can fail or be withdrawn, and then no volume of the group should have been emptied. */
+function whyUnfenced(view: StoreView, volume: Volume): string {
+  const cause = whyUnfenceable(view, volume) ?? 'its node had no lease yet';
+  return `its old task may still run, because ${cause}. Make sure that it does not, and ${waysOutOf(view, volume)}`;
+}
+
+/** Failovers and restores come first: they can fail or be withdrawn, and then no volume of the group should have been emptied. */
 function replace(
   view: StoreView,
   group: readonly Volume[],
@@ -94,13 +114,20 @@ function replace(
   reason: string,
   context: DecisionContext,
 ): Decision {
+  const origin = { reason, isAutomatic: true, nowMs: context.nowMs };
+  const copied = lost.filter((volume) => nodeLossPolicyOf(view, volume).action === 'standby');
+  if (copied.length > 0) {
+    const refusal = whyNoFailover(view, copied, context);
+    return refusal
+      ? { kind: 'blocked', reason: refusal }
+      : { kind: 'begin', changes: startFailover(view, copied, origin) };
+  }
   const restored = lost.filter((volume) => nodeLossPolicyOf(view, volume).action === 'restore');
   const kind = restored.length > 0 ? 'restore' : 'reset';
   const choice = targetOf(view, group, kind, context);
   if ('reason' in choice) return { kind: 'blocked', ...choice };
-  if (kind === 'restore' && context.transfers.busyTargets.includes(choice.nodeId))
+  if (kind === 'restore' && context.transfers.isReceiving(choice.nodeId))
     return { kind: 'wait', reason: 'other volumes are copied first' };
-  const origin = { reason, isAutomatic: true, nowMs: context.nowMs };
   const volumes = kind === 'restore' ? restored : lost;
   return { kind: 'begin', changes: startReplacement(view, volumes, { kind, ...choice }, origin) };
 }

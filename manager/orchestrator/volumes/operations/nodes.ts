@@ -1,6 +1,8 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import { releaseOf } from '#proto/types/version.ts';
+import { PAUSES } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { runsRelease } from '../../../store/releases.ts';
 import { SCHEMA } from '../../../store/schema.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -42,4 +44,12 @@ export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
   const availability = view.nodes.get(id)?.spec.availability;
   if (availability === 'active') return upgradeNeededBy(view, id);
   return `node ${name} is ${availability === 'drain' ? 'drained' : 'paused'}: choose another node, or run "docker node update --availability active ${name}"`;
+}
+
+/** Returns the remedy if the managers or the data's node cannot pause tasks for a copy; undefined if all can. */
+export function whyNoPause(view: StoreView, id: NodeId): string | undefined {
+  const old = [view.nodes.get(id) ?? [], ...view.nodes.managers.all()]
+    .flat()
+    .find((node) => !runsRelease(node, PAUSES.release));
+  return old && `${PAUSES.what} need Shoal ${PAUSES.release}: upgrade ${nodeNameOf(view.nodes, old.id)}`;
 }

@@ -7,6 +7,7 @@ import type {
   OperationKind,
   OperationStatus,
   OperationStep,
+  StandbyCopy,
   Volume,
   VolumeOperation,
   VolumeOutcome,
@@ -35,6 +36,20 @@ export function isOperating(volume: Volume): volume is Operating {
   return volume.operation !== undefined;
 }
 
+/** Whether an operation puts other files in the place of the data, and so does not need the data's node. */
+export function replacesData(kind: OperationKind | undefined): boolean {
+  return kind === 'failover' || kind === 'restore' || kind === 'reset';
+}
+
+export function unfenced({ isFenced: _, ...copy }: StandbyCopy): StandbyCopy {
+  return copy;
+}
+
+/** Returns the outcomes of a volume without that of its standby copy, which is renewed all the time. */
+export function majorOutcomesOf({ outcomes }: Pick<Volume, 'outcomes'>): VolumeOutcome[] {
+  return outcomes.filter(({ kind }) => kind !== 'standby');
+}
+
 export function put(volume: VolumeRow): PutVolume {
   return { kind: 'putVolume', volume: rowOf(volume as Volume) };
 }
@@ -44,7 +59,13 @@ export function put(volume: VolumeRow): PutVolume {
  * row; the outcomes matter if another operation has ended in the same pass.
  */
 export function nextOperationId(view: StoreView, volumes: readonly VolumeRow[]): number {
-  return 1 + Math.max(view.version, ...volumes.flatMap(({ outcomes }) => outcomes.map(({ id }) => id)));
+  return (
+    1 +
+    Math.max(
+      view.version,
+      ...volumes.flatMap(({ outcomes, operation }) => [...outcomes, operation].map((each) => each?.id ?? 0)),
+    )
+  );
 }
 
 export function nextGeneration({ uid, generation }: VolumeStamp): VolumeStamp {

@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume, VolumeCopy, VolumeOperation } from '#proto/types/volumes/volume.ts';
@@ -114,6 +115,10 @@ function nodeToClear(
   }
   const copy = copies.find((each) => each.nodeId === nodeId);
   if (copy === undefined) check(`node ${nodeNameOf(view.nodes, nodeId)} has no copy of it`);
+  if (data !== undefined && copy?.folder === undefined && copy?.asides.length === 0)
+    check(
+      `node ${nodeNameOf(view.nodes, nodeId)} has only its standby copy: remove the label ${VOLUME_SETTINGS.standbyEveryMs.label} to delete that`,
+    );
   if (data?.nodeId === nodeId && copy?.asides.length === 0)
     check(
       `node ${nodeNameOf(view.nodes, nodeId)} has its data, and no other copy: omit --node to delete the data`,
@@ -125,6 +130,7 @@ export function withoutData({
   data,
   lastBackup: _,
   backupSchedule: _schedule,
+  standby: _standby,
   ...volume
 }: VolumeRow): VolumeRow {
   return data === undefined ? volume : { ...volume, wasRemoved: true };

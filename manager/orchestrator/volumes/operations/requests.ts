@@ -4,22 +4,28 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
+import { dataFolderOf } from '#proto/types/volumes/rules.ts';
+import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
 import {
+  backupGroupOf,
   hasData,
+  hasLiveData,
+  type Origin,
   type Placed,
   peersOf,
   startBackup,
+  startFailover,
   startMove,
   startReplacement,
-  stopsForBackup,
   whyAnyUnreadable,
   whyBusy,
+  whyNoBackup,
   whyNoRepository,
 } from './begin.ts';
+import { whyNoFailover } from './failover.ts';
 import { groupOf } from './group.ts';
 import { upgradeNeededBy, whyUnreadable } from './nodes.ts';
 import {
@@ -29,12 +35,14 @@ import {
   isOperating,
   nextGeneration,
   nextOperationId,
+  type Operating,
   type OperationContext,
   type PutVolume,
   put,
+  replacesData,
   type VolumeRow,
 } from './operation.ts';
-import { chooseTarget, whyUnsuitable } from './target.ts';
+import { chooseTarget, standbyNodeOf, whyUnsuitable } from './target.ts';
 
 /*
  * Turns users' requests into changes of rows. The caller writes them in one transaction that expects the versions of these
@@ -54,7 +62,12 @@ interface TargetRequest {
   readonly nodeId?: NodeId | undefined;
 }
 
-interface MoveRequest extends TargetRequest {
+export interface ForceRequest {
+  /** For a move or backup: stops a task although other replicas are down. For a failover: takes a copy of any age. */
+  readonly force?: boolean | undefined;
+}
+
+interface MoveRequest extends TargetRequest, ForceRequest {
   readonly bytesPerSecondMax?: number | undefined;
 }
 
@@ -107,13 +120,28 @@ export function beginMove(
   const check = checkFor('move', name);
   const volume = findFollowed(view, name, check);
   const group = groupOf(view, volume);
+  if (request.force && isUnderWay(volume, 'move', request.nodeId)) return forced(view, volume);
   check(whyBusy(view, group) ?? whyUnreadable(view, volume));
   const source = volume.data.nodeId as NodeId;
   const nodeId = request.nodeId ?? chosenNode(view, usage, group, [source], check);
   const moving = group.filter(hasData).filter(({ data }) => data.nodeId !== nodeId);
   check(moving.length === 0 ? `its data is on node ${nodeNameOf(view.nodes, nodeId)} already` : undefined);
   check(whyAnyUnreadable(view, moving) ?? whyUnsuitable(view, usage, group, nodeId));
-  return started(startMove(view, moving, nodeId, { reason: REQUESTED, nowMs }, request.bytesPerSecondMax));
+  return started(startMove(view, moving, nodeId, originOf(request, nowMs), request.bytesPerSecondMax));
+}
+
+function originOf({ force }: ForceRequest, nowMs: number): Origin {
+  return { reason: REQUESTED, nowMs, ...(force && { isForced: true }) };
+}
+
+function isUnderWay(volume: Volume, kind: OperationKind, nodeId?: NodeId): volume is Operating {
+  return volume.operation?.kind === kind && (nodeId ?? volume.operation.nodeId) === volume.operation.nodeId;
+}
+
+function forced(view: StoreView, volume: Operating): Started {
+  return started(
+    peersOf(view, volume).map((peer) => put({ ...peer, operation: { ...peer.operation, isForced: true } })),
+  );
 }
 
 function chosenNode(
@@ -124,27 +152,45 @@ function chosenNode(
   check: Check,
 ): NodeId {
   const avoided = [...failedNodesOf(group, 'move'), ...failedNodesOf(group, 'restore')];
-  const choice = chooseTarget(view, usage, group, { excluded, avoided });
+  const choice = chooseTarget(view, usage, group, { excluded, avoided, preferred: standbyNodeOf(group) });
   check('reason' in choice ? choice.reason : undefined);
   return (choice as { readonly nodeId: NodeId }).nodeId;
 }
 
-/** If the backup stops tasks, it includes their other volumes that are backed up this way, so that all show the same moment. */
+/** Backs up a volume with its `backupGroupOf`. */
 export function beginBackup(
   view: StoreView,
   name: string,
   { nowMs }: Pick<OperationContext, 'nowMs'>,
+  request: ForceRequest = {},
 ): Started {
   const check = checkFor('back up', name);
   const volume = findFollowed(view, name, check) as Placed;
-  check(whyBusy(view, [volume]) ?? whyUnreadable(view, volume) ?? whyNoRepository(view, volume));
-  const joins = (other: Placed): boolean =>
-    other.id !== name &&
-    other.data.nodeId === volume.data.nodeId &&
-    stopsForBackup(view, other) &&
-    (whyBusy(view, [other]) ?? whyUnreadable(view, other) ?? whyNoRepository(view, other)) === undefined;
-  const others = stopsForBackup(view, volume) ? groupOf(view, volume).filter(hasData).filter(joins) : [];
-  return started(startBackup(view, [volume, ...others], { reason: REQUESTED, nowMs }));
+  if (request.force && isUnderWay(volume, 'backup')) return forced(view, volume);
+  check(whyBusy(view, [volume]) ?? whyNoBackup(view, volume));
+  return started(startBackup(view, backupGroupOf(view, volume), originOf(request, nowMs)));
+}
+
+/** Continues a lost volume from its standby copy, with the lost volumes that share tasks with it and have one. */
+export function beginFailover(
+  view: StoreView,
+  name: string,
+  { force }: ForceRequest,
+  context: OperationContext,
+): Started {
+  const check = checkFor('fail over', name);
+  const volume = findFollowed(view, name, check) as Placed;
+  const isLost = (each: Placed): boolean => !hasLiveData(view, each) || dataFolderOf(each) === undefined;
+  const group = groupOf(view, volume);
+  check(whyBusy(view, group));
+  check(
+    isLost(volume)
+      ? undefined
+      : `its node is up and has newer data: run "shoal volume move ${name}", which loses none`,
+  );
+  const lost = group.filter(hasData).filter((each) => each.id !== name && isLost(each) && each.standby);
+  check(whyNoFailover(view, [volume, ...lost], { ...context, takesAnyAge: force }));
+  return started(startFailover(view, [volume, ...lost], { reason: REQUESTED, nowMs: context.nowMs }));
 }
 
 /** Replaces the data of this volume alone by an empty folder. */
@@ -256,8 +302,7 @@ function nodeForNewData(
 
 /** Returns the node that has a volume's data, or will have it after the operation; undefined unless that node is ready. */
 function liveNodeOf(view: StoreView, { operation, data }: Volume): NodeId | undefined {
-  const nodeId =
-    operation?.kind === 'restore' || operation?.kind === 'reset' ? operation.nodeId : data?.nodeId;
+  const nodeId = replacesData(operation?.kind) ? operation?.nodeId : data?.nodeId;
   return nodeId !== undefined && view.nodes.get(nodeId)?.status.state === 'ready' ? nodeId : undefined;
 }
 

@@ -6,10 +6,13 @@ import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../in-scope.ts';
 import { type ServiceState, updateConfigOf } from '../../service-state.ts';
+import type { Slot } from '../../slots.ts';
 import { isLost } from '../../slots.ts';
-import { downUntilMs } from '../../update-progress.ts';
+import { brokenMembers, downText, downUntilMs } from '../../update-progress.ts';
 import { boundTasksOf } from '../bindings.ts';
+import { peersOf } from './begin.ts';
 import type { Operating } from './operation.ts';
+import { isDone, isOperating, replacesData } from './operation.ts';
 
 /* Decides when an operation may stop the tasks of its volumes, and when they have stopped. */
 
@@ -43,35 +46,71 @@ function leavingTasksOf(view: StoreView, { users, operation }: Operating): LazyT
 
 /** Returns when the running tasks of these volumes may stop: 0 for now, Infinity until other tasks have changed. */
 export function mayStopAtMs(view: StoreView, volumes: readonly Operating[], nowMs: number): number {
-  const { kind, stepAtMs, progressAtMs = stepAtMs } = (volumes[0] as Operating).operation;
-  if (kind === 'restore') return 0;
+  return Math.max(0, ...holdsOf(view, volumes, nowMs).map(({ untilMs }) => untilMs));
+}
+
+interface StopWait {
+  readonly reason: string;
+  /** It waits for a replica that may never return. */
+  readonly isStuck: boolean;
+}
+
+/** Returns why an operation that has made its first copy does not stop the tasks. */
+export function whyStopWaits(view: StoreView, volume: Volume, nowMs: number): StopWait | undefined {
+  if (
+    !isOperating(volume) ||
+    volume.operation.step !== 'copy' ||
+    volume.operation.pausesWith ||
+    !isDone(volume)
+  )
+    return undefined;
+  const [hold] = holdsOf(view, peersOf(view, volume), nowMs);
+  if (hold === undefined) return undefined;
+  const { state, down } = hold;
+  if (down.length === 0) return { reason: `job ${state.service.spec.name} is running`, isStuck: false };
+  return {
+    reason: downText(state, down),
+    isStuck: brokenMembers(state, nowMs).some((slot) => down.includes(slot)),
+  };
+}
+
+/** A service that cannot spare its tasks yet. */
+interface Hold {
+  readonly state: ServiceState;
+  readonly untilMs: number;
+  /** Its other slots that are down; none for a job. */
+  readonly down: readonly Slot[];
+}
+
+function holdsOf(view: StoreView, volumes: readonly Operating[], nowMs: number): Hold[] {
+  const { kind, isForced, stepAtMs, progressAtMs = stepAtMs } = (volumes[0] as Operating).operation;
+  if (isForced || replacesData(kind)) return [];
   const running = assignedTasksOf(view, volumes).filter(
     (task) => task.state === TaskState.Running && !isAskedToStop(task) && !isLost(task, view.nodes),
   );
-  const times = [...Map.groupBy(running, ({ serviceId }) => serviceId)].map(([id, tasks]) => {
+  const holds = [...Map.groupBy(running, ({ serviceId }) => serviceId)].flatMap(([id, tasks]) => {
     const service = view.services.get(id);
-    if (service === undefined) return 0;
-    if (isJob(service.spec.mode)) return progressAtMs + JOB_WAIT_MS;
-    return maySpareAtMs(stateOf(view, service), tasks, volumes, nowMs);
+    if (service === undefined) return [];
+    const state = stateOf(view, service);
+    return isJob(service.spec.mode)
+      ? { state, untilMs: progressAtMs + JOB_WAIT_MS, down: [] }
+      : holdOfReplicas(state, tasks, volumes, nowMs);
   });
-  return Math.max(0, ...times);
+  return holds.filter(({ untilMs }) => untilMs > nowMs);
 }
 
-/**
- * Replicas with a volume each are often the members of one database. As in an update, no more of them are down at a time than
- * the parallelism allows. Replicas that share the volumes stop together.
- */
-function maySpareAtMs(
+/** As in an update, no more replicas are down at a time than the parallelism allows. Those that share the volumes stop together. */
+function holdOfReplicas(
   state: ServiceState,
   tasks: readonly LazyTask[],
   volumes: readonly Volume[],
   nowMs: number,
-): number {
+): Hold {
   const { parallelism } = updateConfigOf(state.service);
   const down = state.slots
     .filter(({ key }) => !tasks.some(({ slot }) => slot === key))
     .filter(({ key }) => !state.volumesOf(key).some(({ id }) => volumes.some((each) => each.id === id)))
-    .map((slot) => downUntilMs(state, slot))
-    .filter((untilMs) => untilMs > nowMs);
-  return parallelism === 0 || down.length < parallelism ? 0 : Math.min(...down);
+    .filter((slot) => downUntilMs(state, slot) > nowMs);
+  const isFree = parallelism === 0 || down.length < parallelism;
+  return { state, down, untilMs: isFree ? 0 : Math.min(...down.map((slot) => downUntilMs(state, slot))) };
 }

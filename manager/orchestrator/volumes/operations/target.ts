@@ -16,6 +16,8 @@ interface TargetOpts {
   readonly excluded?: readonly NodeId[];
   /** Chosen only if no other node fits, and then in this order. */
   readonly avoided?: readonly NodeId[];
+  /** Chosen if it fits and is not avoided. */
+  readonly preferred?: NodeId | undefined;
   /** A node whose release ignores volumes may be chosen if no other node fits. */
   readonly allowsOldRelease?: boolean;
 }
@@ -25,7 +27,7 @@ export function chooseTarget(
   view: StoreView,
   usage: CountedNodes,
   group: readonly Volume[],
-  { excluded = [], avoided = [], allowsOldRelease = false }: TargetOpts,
+  { excluded = [], avoided = [], preferred, allowsOldRelease = false }: TargetOpts,
 ): NodeChoice {
   const tasks = nextTasksOf(view, group);
   const taken = group.flatMap((volume) => ownFoldersOf(view, volume)).map(({ nodeId }) => nodeId);
@@ -33,6 +35,8 @@ export function chooseTarget(
   const chooseAmong = (isCandidate: (id: NodeId) => boolean): NodeChoice =>
     chooseNode(view, usage, tasks, (id) => !barred.has(id) && isCandidate(id));
   const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
+  const first = preferred && !avoided.includes(preferred) ? chooseAmong((id) => id === preferred) : undefined;
+  if (first && 'nodeId' in first) return first;
   for (let from = 0; from <= avoided.length; from++) {
     const choice = chooseAmong((id) => isCurrent(id) && !avoided.includes(id, from));
     if ('nodeId' in choice) return choice;
@@ -40,6 +44,11 @@ export function chooseTarget(
   const any = chooseAmong(() => true);
   if ('reason' in any) return view.nodes.size > barred.size ? any : { reason: NO_OTHER_NODE };
   return allowsOldRelease ? any : { reason: `no other node fits, and ${upgradeNeededBy(view, any.nodeId)}` };
+}
+
+/** Returns the node that has most of the group's files already, so that a move sends little. */
+export function standbyNodeOf(group: readonly Volume[]): NodeId | undefined {
+  return group.find(({ standby }) => standby)?.standby?.nodeId;
 }
 
 const NO_OTHER_NODE = 'no suitable node (the swarm has no other node). Possible changes: add a node';

@@ -1,4 +1,5 @@
 import type { UpdateStatus } from '#proto/types/objects.ts';
+import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { ServiceState } from '../../service-state.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -37,7 +38,7 @@ function moveOf(
   context: OperationContext,
 ): AwaitedMove | undefined {
   const { view } = state;
-  const { id, operation, data } = volume;
+  const [{ id, data }, operation] = [volume, majorOperationOf(volume)];
   const never = Number.POSITIVE_INFINITY;
   if (operation?.kind === 'move')
     return {

@@ -31,6 +31,11 @@ export function diskFor(
     completeStaging: (...args) => later(() => disk.completeStaging(...args)),
     promoteStaging: (...args) => later(() => disk.promoteStaging(...args)),
     setStagingAside: (...args) => later(() => disk.setStagingAside(...args)),
+    stagingPaths: (name) => disk.stagingPaths(name),
+    keepAsStandby: (...args) => later(() => disk.keepAsStandby(...args)),
+    promoteStandby: (...args) => later(() => disk.promoteStandby(...args)),
+    setStandbyAside: (...args) => later(() => disk.setStandbyAside(...args)),
+    removeStandby: (...args) => later(() => disk.removeStandby(...args)),
     removeStaging: (...args) => later(() => disk.removeStaging(...args)),
   };
 }

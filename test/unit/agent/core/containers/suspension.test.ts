@@ -7,7 +7,11 @@ function world(status: 'running' | 'paused') {
     freeze: async () => calls.push('freeze') > 0,
     thaw: () => void calls.push('thaw'),
   };
-  return { calls, group, container: { suspensions: 0, run: { status } as never } };
+  return {
+    calls,
+    group,
+    container: { suspensions: 0, timesSuspended: 0, run: { status } as never, setRun: () => undefined },
+  };
 }
 
 test('suspend: the processes continue when the last of several operations ends', async (t) => {

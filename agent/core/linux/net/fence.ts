@@ -1,0 +1,56 @@
+import { readFileSync } from 'node:fs';
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { runNftScript } from './net-program.ts';
+
+/* A rule in a container's network namespace that lets its packets pass until a time. The kernel enforces it, whatever the daemon does. */
+
+const TABLE = 'inet shoal_lease';
+const HOOKS = { input: 'iif', output: 'oif' };
+
+/**
+ * Lets the packets of a namespace pass for `leftMs()` from now, and afterwards only those on its loopback device.
+ *
+ * Two limits apply. The elements of the set expire whatever happens to the wall clock. The rule has the wall time, which also
+ * holds if the daemon hangs between computing and applying it, or if the machine is suspended.
+ */
+export async function setFence(
+  netns: string,
+  leftMs: () => number,
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  // In this order, so that a delay in between shortens the lease.
+  const [nowMs, timeoutMs] = [kernelWallMs(), Math.floor(leftMs())];
+  const chains = Object.entries(HOOKS).flatMap(([hook, device]) => [
+    `add chain ${TABLE} ${hook} { type filter hook ${hook} priority raw; policy drop; }`,
+    `flush chain ${TABLE} ${hook}`,
+    `add rule ${TABLE} ${hook} ${device} lo accept`,
+    `add rule ${TABLE} ${hook} meta nfproto @lease meta time < ${Math.floor((nowMs + Math.max(0, timeoutMs)) / 1_000)} accept`,
+  ]);
+  const elements = ['ipv4', 'ipv6'].map((family) => `${family} timeout ${timeoutMs}ms`);
+  const set = [`add set ${TABLE} lease { type nf_proto; flags timeout; }`, `flush set ${TABLE} lease`];
+  await run(
+    netns,
+    [...set, ...(timeoutMs > 0 ? [`add element ${TABLE} lease { ${elements.join(', ')} }`] : []), ...chains],
+    modules,
+  );
+}
+
+export function removeFence(netns: string, modules: { readonly clock: Pick<Clock, 'timer'> }): Promise<void> {
+  return run(netns, [`delete table ${TABLE}`], modules);
+}
+
+async function run(
+  netns: string,
+  commands: readonly string[],
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  const error = await runNftScript(netns, [`add table ${TABLE}`, ...commands, ''].join('\n'), [], modules);
+  if (error !== undefined) throw new ShoalError('INTERNAL', `nft: ${error}`);
+}
+
+/** The time that the rule is compared with, up to a second early. A library may give a process another one. */
+function kernelWallMs(): number {
+  const [, bootSeconds] = /^btime (\d+)$/m.exec(readFileSync('/proc/stat', 'latin1')) ?? [];
+  return (Number(bootSeconds) + Number.parseFloat(readFileSync('/proc/uptime', 'latin1'))) * 1_000;
+}

@@ -1,0 +1,88 @@
+import { closeSync, constants, fstatSync, ftruncateSync, openSync, readSync, writeSync } from 'node:fs';
+import { CHANNEL_FD } from '../../../core/linux/processes/confined/spec.ts';
+import { LOCAL_SOURCE, type LocalInput, type PassPlan, PEER_ENDED } from './protocol.ts';
+import { chooseFiles, type Listed, listSource, settle, tracksMappedWrites } from './source.ts';
+import { clearFor } from './target.ts';
+import { fileAt } from './walk.ts';
+
+/*
+ * A pass between two folders of one node. Tasks may be paused meanwhile, and a database changes a few pages of large files. So
+ * the helper compares the files that the copy has already, and writes only the differing pages: several times faster than
+ * rsync's delta, and without rewriting the files. rsync then adds new files, links and attributes.
+ */
+
+const [STDIN, STDOUT] = [0, 1];
+/** Both blocks stay in the processor's cache. */
+const BLOCK_BYTES = 256 * 1024;
+const PAGE_BYTES = 4_096;
+const PROGRESS_EVERY_BYTES = 256 * 1024 ** 2;
+/** A file that running tasks have removed or replaced since the listing. The next pass has it. */
+const VANISHED = ['ENOENT', 'ENOTDIR', 'EISDIR', 'ELOOP', 'ENXIO', 'EACCES'];
+
+const [wanted, present] = [Buffer.allocUnsafeSlow(BLOCK_BYTES), Buffer.allocUnsafeSlow(BLOCK_BYTES)];
+let comparedBytes = 0;
+
+/** Tells the daemon that it is ready, and waits for its word, so that its own start is no part of a pause. */
+export function prepareLocal(input: LocalInput): string[] {
+  writeSync(CHANNEL_FD, 'r');
+  if (readSync(STDIN, Buffer.alloc(1)) === 0) throw new Error(PEER_ENDED);
+  const listed: Listed[] = [];
+  const comparison = clearFor(listSource(LOCAL_SOURCE, input, listed), input.room);
+  const isUnchanged =
+    comparison.changed.length + comparison.obsolete.length === 0 && tracksMappedWrites(LOCAL_SOURCE);
+  writeSync(STDOUT, `${JSON.stringify({ ...comparison.plan(), isUnchanged } satisfies PassPlan)}\n`);
+  // Without a change, the sync of the pass before still holds.
+  if (!isUnchanged) settle(LOCAL_SOURCE, input);
+  for (const { path } of chooseFiles(listed, comparison.changed)) patchFile(path);
+  return [];
+}
+
+function patchFile(path: string): void {
+  using stack = new DisposableStack();
+  const target = openRegular(fileAt(path), constants.O_RDWR, stack);
+  const source =
+    target === undefined ? undefined : openRegular(fileAt(path, LOCAL_SOURCE), constants.O_RDONLY, stack);
+  if (source === undefined || target === undefined) return;
+  const { size } = fstatSync(source);
+  if (size !== fstatSync(target).size) ftruncateSync(target, size);
+  for (let at = 0; at < size; at += BLOCK_BYTES) {
+    const length = readSync(source, wanted, 0, Math.min(BLOCK_BYTES, size - at), at);
+    readSync(target, present, 0, length, at);
+    if (wanted.compare(present, 0, length, 0, length) !== 0) writeDifferences(target, at, length);
+    noteProgress(length);
+  }
+}
+
+/** Opens no pipe or device, which could wait for ever. */
+function openRegular(file: Buffer, access: number, stack: DisposableStack): number | undefined {
+  try {
+    const fd = stack.adopt(openSync(file, access | constants.O_NOFOLLOW | constants.O_NONBLOCK), closeSync);
+    return fstatSync(fd).isFile() ? fd : undefined;
+  } catch (error) {
+    if (VANISHED.includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
+  }
+}
+
+/** Writes each run of differing pages of the block at `position`. */
+function writeDifferences(fd: number, position: number, length: number): void {
+  const differs = (at: number): boolean => {
+    const end = Math.min(at + PAGE_BYTES, length);
+    return at < length && wanted.compare(present, at, end, at, end) !== 0;
+  };
+  for (let at = 0; at < length; at += PAGE_BYTES) {
+    if (!differs(at)) continue;
+    let from = at;
+    while (differs(at + PAGE_BYTES)) at += PAGE_BYTES;
+    const end = Math.min(at + PAGE_BYTES, length);
+    while (from < end) from += writeSync(fd, wanted, from, end - from, position + from);
+  }
+}
+
+/** In the form of rsync's progress. */
+function noteProgress(bytes: number): void {
+  const stepBefore = Math.floor(comparedBytes / PROGRESS_EVERY_BYTES);
+  comparedBytes += bytes;
+  if (Math.floor(comparedBytes / PROGRESS_EVERY_BYTES) > stepBefore)
+    writeSync(STDOUT, `${comparedBytes} 0%\r`);
+}

@@ -1,0 +1,74 @@
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { askToConfirm } from '../confirm.ts';
+import { followOperation } from './follow.ts';
+import { type ForceOpts, followToEnd } from './operations.ts';
+import { type Client, readVolume, requestOperation } from './requests.ts';
+import { mapSuccesses, readLostVolumes, restoreLost } from './restore.ts';
+import { followTasks } from './tasks.ts';
+import { ageOf, dataText } from './text.ts';
+
+export interface FailoverOpts extends ForceOpts {
+  readonly yes: boolean;
+  readonly detach: boolean;
+}
+
+export async function failOver(client: Client, name: string, opts: FailoverOpts): Promise<void> {
+  const volume = await readVolume(client, name);
+  const question = `Replace ${dataText(volume)} by it?`;
+  if (announceCopy(volume) && !(await askToConfirm(question, opts.yes)))
+    throw new ShoalError('CANCELLED', `volume ${name} has not failed over`);
+  await followToEnd(client, 'failover', await request(client, name, opts), {
+    ...opts,
+    resultOf: failedOverText,
+  });
+}
+
+/** Continues every lost volume from its newest copy: a standby copy, or else a backup. */
+export async function failOverLost(client: Client, opts: FailoverOpts): Promise<void> {
+  const lost = await readLostVolumes(client);
+  const copied = lost.filter(({ Recovery }) => Recovery === 'failover');
+  for (const volume of copied) announceCopy(volume);
+  if (
+    copied.length > 0 &&
+    !(await askToConfirm('Replace the data of these volumes by these copies?', opts.yes))
+  )
+    throw new ShoalError('CANCELLED', 'no volume has failed over');
+  const begun: StartedView[] = [];
+  await mapSuccesses(copied, async ({ Name }) => {
+    if (!begun.some(({ Together }) => Together.includes(Name))) begun.push(await request(client, Name, opts));
+  });
+  const all = begun.flatMap((started) =>
+    [started.Volume, ...started.Together].map((Volume) => ({ ...started, Volume })),
+  );
+  const continued = await mapSuccesses(all, (started) => followOperation(client, 'failover', started));
+  for (const volume of continued) console.log(failedOverText(volume));
+  if (copied.length < lost.length || lost.length === 0)
+    await restoreLost(
+      client,
+      opts,
+      copied.map(({ Name }) => Name),
+    );
+  await followTasks(client, continued);
+}
+
+/** Returns false if there is no copy; the managers then name the other ways out. */
+function announceCopy({ Name, Standby }: VolumeView): boolean {
+  if (Standby?.At === undefined) return false;
+  console.log(
+    `The standby copy of volume ${Name} on ${Standby.Node} is ${ageOf(Standby.At, Date.now())} old.`,
+  );
+  if (!Standby.Automatic)
+    console.error(
+      'WARNING: if the lost node is only cut off, its task runs on until the node reaches a manager.',
+    );
+  return true;
+}
+
+function request(client: Client, name: string, { force }: FailoverOpts): Promise<StartedView> {
+  return requestOperation(client, 'failover', name, { force: force ? '1' : undefined });
+}
+
+function failedOverText({ Name, Node }: VolumeView): string {
+  return `Volume ${Name} continues on ${Node}.`;
+}

@@ -1,0 +1,67 @@
+import { isoTime, MINUTE_MS } from '#proto/base/duration.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
+import { standbyIntervalOf } from '#proto/types/volumes/rules.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
+import { waysOutOf } from '../recovery.ts';
+import type { Placed } from './begin.ts';
+import { groupOf } from './group.ts';
+import { type OperationContext, settingLabelsOf, type VolumeRow } from './operation.ts';
+import { whyUnsuitable } from './target.ts';
+
+/* Decides whether the tasks of a volume can continue from its standby copy. */
+
+/** A copy may be this much older than its interval: rounds wait for backups, and for other rounds. */
+const LATE_MS_MAX = 15 * MINUTE_MS;
+
+/** Whether a volume's standby copy lacks more than its owner expects, at a time when the data was still written. */
+export function isStandbyOld(view: StoreView, volume: VolumeRow, atMs: number): boolean {
+  const everyMs = standbyIntervalOf(settingLabelsOf(view, volume)) ?? 0;
+  return volume.standby !== undefined && atMs - volume.standby.atMs > everyMs + LATE_MS_MAX;
+}
+
+/** Returns why these lost volumes, which share tasks, cannot fail over together; undefined if they can. */
+export function whyNoFailover(
+  view: StoreView,
+  volumes: readonly Placed[],
+  { usage, nowMs, takesAnyAge }: OperationContext & { readonly takesAnyAge?: boolean | undefined },
+): string | undefined {
+  const [first] = volumes as [Placed];
+  const without = volumes.find(({ standby }) => standby === undefined);
+  if (without !== undefined || first.standby === undefined)
+    return `volume ${without?.id} has no standby copy: ${waysOutOf(view, without ?? first)}`;
+  const { id, nodeId, atMs } = first.standby;
+  const apart = volumes.find(({ standby }) => standby?.id !== id || standby.nodeId !== nodeId);
+  if (apart !== undefined)
+    return `the standby copies of ${first.id} and ${apart.id}, which share a task, are not of one moment: restore or reset one of them first`;
+  const old = takesAnyAge
+    ? undefined
+    : volumes.find((volume) => isStandbyOld(view, volume, lastUpMs(view, volume, nowMs)));
+  if (old !== undefined)
+    return `the standby copy of ${old.id} is of ${isoTime(atMs)}, long before the loss: to take it all the same, run "shoal volume failover --force ${old.id}"`;
+  const refusal = whyUnsuitable(view, usage, groupOf(view, first), nodeId);
+  return refusal && `the standby copy is on ${nodeNameOf(view.nodes, nodeId)}, and ${refusal}`;
+}
+
+function lastUpMs({ nodes }: StoreView, { data }: Placed, nowMs: number): number {
+  const status = nodes.get(data.nodeId)?.status;
+  return (status?.state === 'down' ? status.sinceMs : undefined) ?? nowMs;
+}
+
+/** Returns why a lease cannot silence the tasks of a volume; undefined if it can. Its rule needs a network namespace of their own. */
+export function whyUnfenceable(view: StoreView, { users }: VolumeRow): string | undefined {
+  const specs = users.flatMap(
+    ({ serviceId, isBound }) => (isBound && view.services.get(serviceId)?.spec) || [],
+  );
+  return specs.map((spec) => whySharedNetwork(view, spec)).find((reason) => reason !== undefined);
+}
+
+export function whySharedNetwork({ networks }: StoreView, spec: ServiceSpec): string | undefined {
+  if (networkIdsOf(spec.task).some((id) => networks.get(id)?.spec.driver === 'host'))
+    return `service ${spec.name} is in the host's network`;
+  const { joins, joinedNamespaces } = settingsOf(spec);
+  return joins && joinedNamespaces.includes('network')
+    ? `service ${spec.name} shares the network of ${joins.service}`
+    : undefined;
+}

@@ -1,0 +1,168 @@
+import { MINUTE_MS } from '#proto/base/duration.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { dataFolderOf, PAUSES, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { NodeChoice } from '#scheduler/choose-node.ts';
+import { runsRelease } from '../../../store/releases.ts';
+import type { StoreView } from '../../../store/view.ts';
+import type { Controller, Plan } from '../../controller.ts';
+import { volumesInScope } from '../../in-scope.ts';
+import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
+import { nodeNameOf } from '../../slots.ts';
+import { hasData, hasLiveData, type Placed } from './begin.ts';
+import { whyUnfenceable } from './failover.ts';
+import { groupOf } from './group.ts';
+import { whyNoPause, whyUnreadable } from './nodes.ts';
+import {
+  begun,
+  failed,
+  failedNodesOf,
+  isOperating,
+  majorOutcomesOf,
+  nextOperationId,
+  type OperationContext,
+  outcomeOf,
+  put,
+  retryAtMs,
+  settingLabelsOf,
+  settingsOfVolume,
+  unfenced,
+  type VolumeRow,
+} from './operation.ts';
+import { chooseTarget, standbyNodeOf } from './target.ts';
+
+const FIRST_RETRY_MS = 5_000;
+/** After so many failures in a row, another node is tried. */
+const FAILURES_MAX = 3;
+/** A node that reboots keeps its copy, because another node would need all files. */
+const DOWN_MS_MAX = 5 * MINUTE_MS;
+
+/** Begins a round of each standby copy at its interval. A round that cannot begin is recorded as failed. */
+export const standbyController: Controller = {
+  name: 'volume-standby',
+  plan(view, { nowMs, scope, usage }) {
+    const planned = new Set<string>();
+    const plans: Plan[] = [];
+    for (const volume of volumesInScope(view, scope)) {
+      if (planned.has(volume.id) || volume.operation !== undefined) continue;
+      const row = withoutUnwanted(view, volume);
+      const plan = row ? { changes: [put(row)] } : planRound(view, volume, { nowMs, usage });
+      const names = plan.changes.flatMap((change) => (change.kind === 'putVolume' ? change.volume.id : []));
+      if (names.some((name) => planned.has(name))) continue;
+      for (const name of names) planned.add(name);
+      plans.push(plan);
+    }
+    return joinPlans(plans);
+  },
+};
+
+function intervalOf(view: StoreView, volume: Volume): number | undefined {
+  return standbyIntervalOf(settingLabelsOf(view, volume));
+}
+
+function wantsFence(view: StoreView, volume: Volume): boolean {
+  return (
+    settingsOfVolume(view, volume).onNodeLoss === 'standby' && whyUnfenceable(view, volume) === undefined
+  );
+}
+
+/** Returns the row without what its labels no longer ask for; undefined if it has none of that. The copy of lost data stays. */
+function withoutUnwanted(view: StoreView, volume: Volume): VolumeRow | undefined {
+  const { standby, ...without } = volume;
+  if (standby?.isFenced && !wantsFence(view, volume)) return { ...volume, standby: unfenced(standby) };
+  if ((standby ?? outcomeOf(volume, 'standby')) === undefined) return undefined;
+  const isWanted = hasData(volume) && (intervalOf(view, volume) !== undefined || !hasLiveData(view, volume));
+  return isWanted ? undefined : { ...without, outcomes: majorOutcomesOf(volume) };
+}
+
+/** Whether rounds renew a volume's copy. Data that no service uses does not change. */
+export function getsStandby(view: StoreView, volume: Volume): volume is Placed {
+  const isUsed = hasData(volume) && !volume.data.isUnused && volume.users.some(({ isBound }) => isBound);
+  return isUsed && intervalOf(view, volume) !== undefined;
+}
+
+function planRound(view: StoreView, volume: Volume, context: OperationContext): Plan {
+  if (
+    !getsStandby(view, volume) ||
+    whyUnreadable(view, volume) !== undefined ||
+    dataFolderOf(volume) === undefined
+  )
+    return EMPTY_PLAN;
+  const { nowMs } = context;
+  const dueMs = dueAtMs(view, volume);
+  if (dueMs > nowMs) return waitUntil(dueMs);
+  const [group, source] = [groupOf(view, volume), volume.data.nodeId];
+  // The outcome of a refusal would be unreadable for an older manager, too. `standbyObstacleOf` tells.
+  if (whyNoPause(view, source) !== undefined || group.some(isOperating)) return EMPTY_PLAN;
+  const members = group.filter(
+    (each): each is Placed => getsStandby(view, each) && each.data.nodeId === source,
+  );
+  const choice = targetOf(view, group, source, context);
+  const rows = startRound(view, members, 'nodeId' in choice ? choice.nodeId : source, nowMs);
+  return indivisible(rows.map((row) => put('reason' in choice ? failed(row, choice.reason, nowMs) : row)));
+}
+
+/** Returns why a volume that should have a standby copy gets no round, apart from the error of the last one. */
+export function standbyObstacleOf(view: StoreView, volume: Placed): string | undefined {
+  return whyNoPause(view, volume.data.nodeId);
+}
+
+function dueAtMs(view: StoreView, volume: Placed): number {
+  const [everyMs, last] = [intervalOf(view, volume) ?? 0, outcomeOf(volume, 'standby')];
+  if (last?.failures)
+    return Math.min(retryAtMs(last, FIRST_RETRY_MS), last.endedAtMs + Math.max(everyMs, MINUTE_MS));
+  const { standby } = volume;
+  if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
+  return standby.atMs + everyMs;
+}
+
+function startRound(view: StoreView, volumes: readonly Placed[], target: NodeId, nowMs: number): VolumeRow[] {
+  const id = nextOperationId(view, volumes);
+  const common = {
+    id,
+    kind: 'standby',
+    step: 'copy',
+    reason: 'its interval has passed',
+    isAutomatic: true,
+  } as const;
+  return volumes.map((volume) => {
+    const { nodeId, stamp } = volume.data;
+    const standby = { id, nodeId: target, atMs: nowMs, ...(wantsFence(view, volume) && { isFenced: true }) };
+    const bytesPerSecondMax = settingsOfVolume(view, volume).moveBytesPerSecondMax;
+    const own = {
+      nodeId,
+      stamp,
+      standby,
+      pausesWith: volumes.map((each) => each.id),
+      ...(bytesPerSecondMax && { bytesPerSecondMax }),
+    };
+    return begun(volume, { ...common, ...own }, nowMs);
+  });
+}
+
+/** Returns a node that could run the group's tasks: if possible the one that has the copy, or that the last attempt had. */
+function targetOf(
+  view: StoreView,
+  group: readonly Volume[],
+  source: NodeId,
+  { usage, nowMs }: OperationContext,
+): NodeChoice {
+  const last = group.flatMap((volume) => outcomeOf(volume, 'standby') ?? [])[0];
+  const current = standbyNodeOf(group);
+  const status = current && view.nodes.get(current)?.status;
+  if (current && status && status.state !== 'ready' && nowMs - (status.sinceMs ?? 0) < DOWN_MS_MAX)
+    return {
+      reason: `node ${nodeNameOf(view.nodes, current)}, which has the copy, is ${status.state}: another node takes over after ${DOWN_MS_MAX / MINUTE_MS} minutes`,
+    };
+  const avoided = (last?.failures ?? 0) >= FAILURES_MAX ? failedNodesOf(group, 'standby') : [];
+  const old = [...view.nodes.all()].filter((node) => !runsRelease(node, PAUSES.release)).map(({ id }) => id);
+  const choice = chooseTarget(view, usage, group, {
+    excluded: [source, ...old],
+    avoided,
+    preferred: current ?? last?.nodeId,
+  });
+  // Room for the tasks may be short only for a while, and a fresh copy is of use all the same.
+  return 'reason' in choice && current && current !== source && status?.state === 'ready'
+    ? { nodeId: current }
+    : choice;
+}
