@@ -60,6 +60,7 @@ export class VolumeGate {
       phase: () => controller.phase(),
       info: () => controller.info(),
       routes: controller.routes,
+      traffic: controller.traffic,
     };
   }
 

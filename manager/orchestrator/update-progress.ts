@@ -3,7 +3,7 @@ import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
-import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
@@ -168,11 +168,13 @@ export function downText({ service }: ServiceState, down: readonly Slot[]): stri
   return `${names} ${down.length === 1 ? 'is' : 'are'} down, and the parallelism of updates lets only ${updateConfigOf(service).parallelism} of its replicas be down at a time`;
 }
 
+/** Whether a slot has data that the others do not mount. */
 function isMember(state: ServiceState, { key }: Slot): boolean {
-  const isOwn = ({ serviceId, slot }: VolumeUser): boolean => serviceId === state.service.id && slot === key;
-  return state
-    .volumesOf(key)
-    .some(({ data, users }) => data && data.state !== 'new' && !data.isUnused && users.some(isOwn));
+  const hasOwnData = (volume: Volume): boolean =>
+    (volume.data?.state ?? 'new') !== 'new' &&
+    !volume.data?.isUnused &&
+    !state.volumesOf(key === 1 ? 2 : 1).includes(volume);
+  return state.volumesOf(key).some(hasOwnData);
 }
 
 /** Returns until when a slot that is down is expected to run again; 0 if it could stay down indefinitely. */

@@ -26,6 +26,7 @@ export class DatabaseService implements AsyncDisposable {
   readonly #database: Database;
   readonly #at: Endpoint;
   readonly #clients: Promise<void>[] = [];
+  readonly #counts: { readonly atMs: number; readonly count: number }[] = [];
   #isWriting = false;
   #next = 0;
 
@@ -60,9 +61,19 @@ export class DatabaseService implements AsyncDisposable {
   }
 
   /** Resolves when the database has confirmed a number that was sent after this call. */
-  async untilNextCommit(): Promise<void> {
+  async untilNextCommit(deadlineMs?: number): Promise<void> {
     const first = this.#next;
-    await waitFor(`${this.name} commits`, () => (this.committed.at(-1) ?? -1) >= first);
+    await waitFor(`${this.name} commits`, () => (this.committed.at(-1) ?? -1) >= first, deadlineMs);
+  }
+
+  /** Returns the numbers that were confirmed before a time. */
+  committedBefore(wallMs: number): number[] {
+    return this.committed.slice(0, this.#counts.findLast(({ atMs }) => atMs < wallMs)?.count ?? 0);
+  }
+
+  /** Returns a number for another client. */
+  takeNumber(): number {
+    return this.#next++;
   }
 
   /** Returns those of the numbers that the ledger lacks; by default of all that were committed so far. */
@@ -83,6 +94,7 @@ export class DatabaseService implements AsyncDisposable {
   async #commitSome(): Promise<void> {
     const numbers = Array.from({ length: COMMITS_PER_CONNECTION }, () => this.#next++);
     this.committed.push(...(await this.#database.commit(this.#at, numbers)));
+    this.#counts.push({ atMs: Date.now(), count: this.committed.length });
   }
 
   async #repeat(step: () => Promise<unknown>): Promise<void> {

@@ -1,0 +1,223 @@
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import { daemonPid, type LocalNode, signalDaemon } from '#deploy/local/daemon.ts';
+import { LIMITS } from '#proto/base/limits.ts';
+import { type Lab, openLab } from '#test/chaos/lab.ts';
+import { dropArriving } from '#test/chaos/links.ts';
+import { MANAGERS, NODES } from '#test/chaos/plan.ts';
+import { installDatabaseImage } from '#test/support/databases/database-image.ts';
+import { DatabaseService } from '#test/support/databases/database-service.ts';
+import { POSTGRES } from '#test/support/databases/databases.ts';
+import { nextCopy, volumeOf } from '#test/support/databases/standby-copies.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* PostgreSQL with a standby copy on two workers, whose machines fail. Each node has a disk of its own. */
+
+const PORT = 8000;
+/** From the loss of a node until clients write again. */
+const OUTAGE_MS_MAX = 90_000;
+
+interface Scene {
+  readonly lab: Lab;
+  readonly db: DatabaseService;
+  /** The nodes of the data and of its copy. */
+  readonly source: string;
+  readonly target: string;
+}
+
+function scene(
+  title: string,
+  onNodeLoss: string,
+  run: (t: ExecutionContext, scene: Scene) => Promise<void>,
+): void {
+  test.serial(title, async (t) => {
+    t.timeout(15 * 60_000);
+    await using lab = await openLab();
+    const { cluster } = lab;
+    await installDatabaseImage(cluster, [POSTGRES]);
+    await using db = await DatabaseService.create(cluster, {
+      ...{ database: POSTGRES, name: 'db', port: PORT, flags: ['--constraint', 'node.role==worker'] },
+      volumeLabels: { 'shoal.volume.standby': '3s', 'shoal.volume.on-node-loss': onNodeLoss },
+    });
+    await db.startWriting();
+    const { Node: target } = await nextCopy(cluster, 'db');
+    await run(t, { lab, db, source: (await volumeOf(cluster, 'db')).Node ?? '', target }).catch(
+      (error: unknown) => {
+        t.log(`the logs are in ${lab.saveLogs()}`);
+        throw error;
+      },
+    );
+  });
+}
+
+/** Cuts the source's power. Returns the commits from before the time that its copy shows. */
+async function loseSource({ lab, db, source }: Scene): Promise<number[]> {
+  await lab.server(source).powerOff();
+  await waitFor('the node is down', async () => (await volumeOf(lab.cluster, 'db')).State !== 'ready');
+  return db.committedBefore(Date.parse((await volumeOf(lab.cluster, 'db')).Standby?.At ?? ''));
+}
+
+async function requireWhole(
+  t: ExecutionContext,
+  db: DatabaseService,
+  expected: readonly number[],
+): Promise<void> {
+  t.not(expected.length, 0);
+  t.deepEqual(await db.missing(expected), [], 'no commit from before the shown time is lost');
+  t.is(await db.damage(), '');
+}
+
+scene(
+  'the power fails: clients write again without a command, and the returning node takes the next copy',
+  'standby',
+  async (t, given) => {
+    const { lab, db, source, target } = given;
+    const startMs = Date.now();
+    const expected = await loseSource(given);
+    await db.untilNextCommit(OUTAGE_MS_MAX - (Date.now() - startMs));
+    t.log(`writes again after ${Date.now() - startMs} ms`);
+    t.is((await volumeOf(lab.cluster, 'db')).Node, target);
+    await requireWhole(t, db, expected);
+
+    await lab.server(source).powerOn();
+    t.like(await nextCopy(lab.cluster, 'db'), { Node: source, Automatic: true });
+    t.deepEqual(
+      await lab.cluster.lines(source, 'volume', 'ls', '-q'),
+      ['db.aside-1'],
+      'the former data is kept',
+    );
+  },
+);
+
+for (const isFrozen of [false, true])
+  scene(
+    `the node is cut off${isFrozen ? ', and its daemon is frozen' : ''}: the old task never answers after the new one`,
+    'standby',
+    async (t, { lab, db, source }) => {
+      const { cluster } = lab;
+      const others = NODES.filter((node) => node !== source).map((node) => cluster.node(node).address);
+      // This machine still reaches the old task, at the published port of its node.
+      const answersAt = (node: string): Promise<boolean> =>
+        POSTGRES.commit({ host: cluster.node(node).address, port: PORT }, [db.takeNumber()]).then(
+          ({ length }) => length > 0,
+        );
+      await using fault = new AsyncDisposableStack();
+      fault.use(await dropArriving(cluster.node(source), `ip saddr { ${others.join(', ')} }`));
+      if (isFrozen) await signalDaemon(cluster.node(source), 'SIGSTOP');
+      fault.defer(async () => void (await signalDaemon(cluster.node(source), 'SIGCONT')));
+      t.true(await answersAt(source), 'at first the old task answers');
+
+      await waitFor(
+        'the managers give the data to the other node',
+        async () => (await volumeOf(cluster, 'db')).Node !== source,
+        OUTAGE_MS_MAX,
+      );
+      t.false(await answersAt(source), 'it is silent before the new one starts');
+      await db.untilNextCommit();
+      t.false(await answersAt(source));
+      await fault.disposeAsync();
+      await waitFor(
+        'the old task has ended',
+        async () => (await cluster.lines(source, 'ps', '-q')).length === 0,
+      );
+      t.is(await db.damage(), '');
+    },
+  );
+
+scene(
+  'all managers are down, and then the daemons restart: the database keeps running',
+  'standby',
+  async (t, { lab, db, source, target }) => {
+    const { cluster } = lab;
+    const containers = await cluster.lines(source, 'ps', '-q');
+    for (const node of MANAGERS) await cluster.kill(node);
+    for (const node of [source, target]) {
+      await cluster.kill(node);
+      await cluster.start(node);
+    }
+    const untilMs = performance.now() + 2 * LIMITS.volumeLeaseMs;
+    while (performance.now() < untilMs) await db.untilNextCommit(LIMITS.volumeLeaseMs / 2);
+    await Promise.all(MANAGERS.map((node) => cluster.start(node)));
+    await nextCopy(cluster, 'db');
+    t.deepEqual(await cluster.lines(source, 'ps', '-q'), containers);
+    t.deepEqual(await db.missing(), []);
+  },
+);
+
+scene(
+  'source, target and leader are killed at each step, and both disks fill: no task stays frozen, and the copy is good',
+  'wait',
+  async (t, given) => {
+    const { lab, db, source, target } = given;
+    const { cluster } = lab;
+    for (const step of ['copy', 'finish', 'upload'])
+      for (const role of ['source', 'target', 'leader'] as const) {
+        const victim = role === 'leader' ? await cluster.leader('m1') : given[role];
+        await untilStep(lab, step);
+        await cluster.kill(victim);
+        await db.untilNextCommit();
+        await cluster.start(victim);
+        await waitFor('all nodes are ready', () => cluster.allReady('m1'));
+        await nextCopy(cluster, 'db');
+      }
+    t.deepEqual(await db.missing(), []);
+
+    for (const node of [target, source]) {
+      await lab.server(node).disk.fill();
+      const error = await waitFor(
+        'a round fails',
+        async () => (await volumeOf(cluster, 'db')).Standby?.Error,
+      );
+      t.regex(error, /space|room|full/i);
+      if (node === source) break;
+      await db.untilNextCommit();
+      lab.server(node).disk.unfill();
+      await nextCopy(cluster, 'db');
+    }
+    const expected = await loseSource(given);
+    t.regex((await cluster.tryShoal('m1', ['status'])).out, /standby copy.*shoal volume failover db/s);
+    await cluster.shoal('m1', ['volume', 'failover', 'db']);
+    await requireWhole(t, db, expected);
+  },
+);
+
+scene(
+  'the daemon is killed during a pause: the database goes on without it',
+  'wait',
+  async (t, { lab, db, source }) => {
+    const { cluster } = lab;
+    const pid = await cluster.docker(
+      source,
+      'inspect',
+      '-f',
+      '{{.State.Pid}}',
+      await cluster.docker(source, 'ps', '-q'),
+    );
+    for (const signal of ['SIGSTOP', 'SIGKILL'] as const) {
+      await interruptPause(cluster.node(source), Number(pid), signal);
+      await db.untilNextCommit();
+      if (signal === 'SIGSTOP') await signalDaemon(cluster.node(source), 'SIGCONT');
+      else await cluster.start(source);
+      await nextCopy(cluster, 'db');
+    }
+    t.deepEqual(await db.missing(), []);
+  },
+);
+
+/** Steps may last only tens of milliseconds. */
+async function untilStep({ cluster }: Lab, step: string): Promise<void> {
+  while ((await volumeOf(cluster, 'db')).Standby?.Operation?.Step !== step) await sleep(10);
+}
+
+/** Sends the daemon a signal as soon as the freezer of a process is on. */
+async function interruptPause(node: LocalNode, pid: number, signal: NodeJS.Signals): Promise<void> {
+  const groups = readFileSync(`/proc/${pid}/cgroup`, 'utf8');
+  const [, legacy] = /:freezer:(.*)/.exec(groups) ?? [];
+  const file = legacy
+    ? `/sys/fs/cgroup/freezer${legacy}/freezer.state`
+    : `/sys/fs/cgroup${/^0::(.*)/m.exec(groups)?.[1]}/cgroup.freeze`;
+  const daemon = (await daemonPid(node)) as number;
+  while (!/^(1|FR)/.test(readFileSync(file, 'utf8'))) await sleep(1);
+  process.kill(daemon, signal);
+}
