@@ -133,7 +133,7 @@ export class AlertWatch implements AsyncDisposable {
 
 /** A fault may make the round's move fail. That is a problem of its own, which lasts until the next move. */
 function isOfFault({ Kind }: Message): boolean {
-  return Kind !== 'move-failed';
+  return Kind !== 'move-failed' && Kind !== 'standby-failing';
 }
 
 function textOf({ Summary, Cause }: Message): string {

@@ -101,6 +101,7 @@ export class ChaosRun implements AsyncDisposable {
 
   async #checkData(): Promise<void> {
     await waitFor('the volume has every acknowledged record', () => this.#data.check(), CONVERGE_MS_MAX);
+    await this.#data.checkCopy();
     this.#generation = await this.#data.generation();
   }
 

@@ -1,11 +1,16 @@
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { nextCopy, standbyFoldersOf } from '../support/databases/standby-copies.ts';
+import { waitFor } from '../support/wait-for.ts';
 import { MANAGERS, NODES } from './plan.ts';
 
 const PORT = 8081;
 const PAUSE_MS = 200;
 const CALL_MS_MAX = 2_000;
+/** So short that each fault meets a round. */
+const STANDBY = 'volume-label=shoal.volume.standby=2s';
 
 /** Appends the query to a file in the volume, and answers once it is synced. A full disk may leave half a record. */
 const ADD = `#!/bin/sh
@@ -34,7 +39,7 @@ export class StoredData implements AsyncDisposable {
     await this.#cluster.docker(
       'm1',
       ...['service', 'create', '-q', '-d', '--name', 'store', '-p', `${PORT}:80`, '-e', `ADD=${ADD}`],
-      ...['--constraint', 'node.role==manager', '--mount', 'type=volume,src=records,dst=/data'],
+      ...['--constraint', 'node.role==manager', '--mount', `src=records,dst=/data,${STANDBY}`],
       ...['web:1', '/bin/sh', '-c', SERVE],
     );
   }
@@ -62,6 +67,18 @@ export class StoredData implements AsyncDisposable {
     const lost = expected.filter((record) => !stored.has(record));
     if (lost.length > 0) throw new Error(`${lost.length} records are lost: ${lost.slice(0, 5).join(', ')}`);
     return true;
+  }
+
+  /** Throws unless the standby copy has every acknowledged record. A frozen task would acknowledge no new one. */
+  async checkCopy(): Promise<void> {
+    const expected = [...this.#acknowledged];
+    await waitFor('the task stores a record', () => this.#acknowledged.length > expected.length);
+    const { Node } = await nextCopy(this.#cluster, 'records');
+    await waitFor('the standby copy has every acknowledged record', () => {
+      const [folder] = standbyFoldersOf(this.#cluster, Node);
+      const copied = new Set(readFileSync(`${folder}/records`, 'latin1').match(/r\d+(?= )/g));
+      return expected.every((record) => copied.has(record));
+    });
   }
 
   async generation(): Promise<number | undefined> {

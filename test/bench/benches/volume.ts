@@ -1,23 +1,26 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { clientOf, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
+import { clientOf, type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { peakMibOf } from '../agents/usage.ts';
 import { imageRoot, importImage } from '../engines/image.ts';
 import { benchSize } from '../size.ts';
 import type { Bench, Sample, Subject } from '../subject.ts';
 import type { Layout, Writer } from '../volume/files.ts';
+import { measurePauses } from '../volume/paused-database.ts';
 import { WrittenVolume } from '../volume/written-volume.ts';
 
 const CLUSTER = 'benchv';
 const LAYOUT: Layout = { bytes: 1_000_000_000 * benchSize(), files: Math.round(10_000 * benchSize()) };
 const WARM_UP: Layout = { bytes: 20_000_000, files: 200 };
 const STOP_MS_MAX = 3_000;
+const PAUSE_MS_MAX = 1_000;
 /** Written to /proc/PID/clear_refs, it resets the process's peak of resident memory. */
 const RESET_PEAK = '5';
 
 /** Moves of a volume between two daemons on this machine, beside one rsync between two folders. */
 export const bench: Bench = {
-  about: 'moves of a volume that is being written, beside stopping, copying with rsync and starting',
+  about:
+    'moves and standby copies of a volume that is being written, beside stopping, copying with rsync and starting',
   peer: { name: 'rsync', programs: ['rsync'], packages: ['rsync'], needs: [] },
   figures: [
     { name: 'stop', meaning: 'the task does not run', unit: 'ms', goal: 1, peer: 'goal' },
@@ -31,8 +34,24 @@ export const bench: Bench = {
       goal: 1.1,
       peer: 'Shoal',
     },
+    {
+      name: 'pause',
+      meaning: 'longest pause of PostgreSQL for a standby copy',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
+    { name: 'pause-for-clients', meaning: 'its longest transaction meanwhile', unit: 'ms' },
+    { name: 'pause-unchanged', meaning: 'the pause for a volume without changes', unit: 'ms' },
+    {
+      name: 'standby-memory-10x-files',
+      meaning: 'as memory-10x-files, for three standby copies',
+      unit: 'MiB',
+      goal: 1.1,
+      peer: 'Shoal',
+    },
   ],
-  slices: ['move', 'large', 'memory'],
+  slices: ['move', 'large', 'memory', 'pause', 'standby-memory'],
   warmUp: 'warm-up',
   sliceMsMax: 600_000,
   runs: 3,
@@ -57,40 +76,47 @@ export const bench: Bench = {
 
 class VolumeLab {
   readonly #rsync: string;
-  #nodes: readonly LocalNode[] = [];
+  #cluster: LocalCluster | undefined;
   #volumes = 0;
 
   constructor(rsync: string) {
     this.#rsync = rsync;
   }
 
+  get #nodes(): readonly LocalNode[] {
+    return this.#cluster?.nodes ?? [];
+  }
+
   async start(): Promise<void> {
     await removeLocalCluster(CLUSTER);
-    this.#nodes = (await startLocalCluster({ name: CLUSTER, managers: 1, workers: 1 })).nodes;
+    this.#cluster = await startLocalCluster({ name: CLUSTER, managers: 1, workers: 1 });
     const root = await imageRoot();
     await Promise.all(this.#nodes.map((node) => importImage(clientOf(node), root)));
   }
 
   async ours(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'memory') return await this.#memory({ ...LAYOUT, files: 10 * LAYOUT.files }, signal);
+    if (slice === 'pause') return await measurePauses(this.#cluster as LocalCluster, `db-${++this.#volumes}`);
+    if (slice.endsWith('memory'))
+      return await this.#memory(slice, { ...LAYOUT, files: 10 * LAYOUT.files }, signal);
     await using volume = await this.#volumeOf(slice, signal);
     const { stopMs, wholeMs } = await volume.move();
     return samplesOf(slice, { stop: stopMs, stopVsCopy: stopMs, whole: wholeMs });
   }
 
   async theirs(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'memory') return await this.#memory(LAYOUT, signal);
+    if (slice === 'pause') return [{ figure: 'pause', value: PAUSE_MS_MAX }];
+    if (slice.endsWith('memory')) return await this.#memory(slice, LAYOUT, signal);
     await using volume = await this.#volumeOf(slice, signal);
     const { stopMs, copyMs } = await volume.stopCopyStart(this.#rsync);
     return samplesOf(slice, { stop: STOP_MS_MAX, stopVsCopy: stopMs, whole: copyMs });
   }
 
-  async #memory(layout: Layout, signal: AbortSignal): Promise<Sample[]> {
+  async #memory(slice: string, layout: Layout, signal: AbortSignal): Promise<Sample[]> {
     await using volume = await this.#volume(layout, 'small', signal);
     const pids = this.#nodes.map(({ pidFile }) => Number(readFileSync(pidFile, 'utf8')));
     for (const pid of pids) writeFileSync(`/proc/${pid}/clear_refs`, RESET_PEAK);
-    await volume.move();
-    return [{ figure: 'memory-10x-files', value: peakMibOf(pids) }];
+    await (slice === 'memory' ? volume.move() : volume.copyToStandby(3));
+    return [{ figure: `${slice}-10x-files`, value: peakMibOf(pids) }];
   }
 
   #volumeOf(slice: string, signal: AbortSignal): Promise<WrittenVolume> {

@@ -62,6 +62,18 @@ export class WrittenVolume implements AsyncDisposable {
     return { stopMs: stopMsOf(folder), wholeMs: (noted(folder, 'started') - startedAt) * 1000 };
   }
 
+  /** Lets the volume have standby copies for some rounds, and removes the copy. */
+  async copyToStandby(rounds: number): Promise<void> {
+    const times = new Set<string | undefined>([undefined]);
+    await this.#scale(1, { 'shoal.volume.standby': '1s' });
+    await this.#api.until('the copies', async () => {
+      // Requests would add to the manager's memory.
+      await sleep(1_000);
+      return times.add((await this.#view())?.Standby?.At).size > rounds;
+    });
+    await this.#scale(1, { 'shoal.volume.standby': 'never' });
+  }
+
   /** Scales the service to 0, copies the volume with one rsync and syncs the copy, and scales it to 1 again. */
   async stopCopyStart(rsync: string): Promise<{ stopMs: number; copyMs: number }> {
     const source = await this.#source();
@@ -110,17 +122,17 @@ export class WrittenVolume implements AsyncDisposable {
     return join(dataRoot, 'volumes', this.#opts.name, '_data');
   }
 
-  async #scale(replicas: number): Promise<void> {
+  async #scale(replicas: number, labels?: object): Promise<void> {
     const path = `/services/${this.#opts.name}`;
     const { Version } = await this.#api.call<{ Version: { Index: number } }>('GET', path);
     const query = { version: String(Version.Index) };
-    await this.#api.call('POST', `${path}/update`, { query, body: this.#spec(replicas) });
+    await this.#api.call('POST', `${path}/update`, { query, body: this.#spec(replicas, labels) });
   }
 
-  #spec(replicas: number): object {
+  #spec(replicas: number, Labels?: object): object {
     const { name, writer, layout } = this.#opts;
     const Command = ['sh', '-c', writerScript(writer, layout)];
-    const Mounts = [{ Type: 'volume', Source: name, Target: '/data' }];
+    const Mounts = [{ Type: 'volume', Source: name, Target: '/data', VolumeOptions: { Labels } }];
     return {
       Name: name,
       TaskTemplate: { ContainerSpec: { Image: IMAGE, Command, Mounts } },

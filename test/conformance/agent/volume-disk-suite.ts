@@ -99,6 +99,27 @@ const CHECKS: Readonly<Record<string, Check>> = {
     );
   },
 
+  'a standby copy changes places with the next one, and becomes the data': async (
+    t,
+    { disk, write, textIn },
+  ) => {
+    for (const id of [1, 2]) {
+      const staging = { id, kind: 'standby', stamp: stampOf(1) } as const;
+      write((await disk.openStaging('db', staging)).stagingPath, `round ${id}`);
+      await disk.completeStaging('db', staging);
+      await disk.keepAsStandby('db');
+    }
+    const { stagingPath, standbyPath } = await disk.openStaging('db', { ...STAGING, id: 3, kind: 'standby' });
+    t.deepEqual([stagingPath, standbyPath].map(textIn), ['round 1', 'round 2']);
+    t.like(await disk.read('db'), {
+      staging: { id: 3, isComplete: false },
+      standby: { id: 2, isComplete: true },
+    });
+    await disk.promoteStandby('db', stampOf(2), undefined);
+    t.like(await disk.read('db'), { folder: { stamp: stampOf(2) }, standby: undefined });
+    t.is(textIn(disk.dataPath('db')), 'round 2');
+  },
+
   'only a removal by a user is remembered': async (t, { disk, remove }) => {
     disk.claim(new Map([['db', { isNamed: false, stamp: stampOf(1) }]]));
     await disk.stamp('db', stampOf(1), undefined);

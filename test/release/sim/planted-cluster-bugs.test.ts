@@ -8,6 +8,8 @@ import {
 } from '../../support/sim/faults/cluster-bugs.ts';
 import {
   withHastyShutdown,
+  withOneStandbyFolder,
+  withoutFences,
   withoutGate,
   withoutStopForMoves,
   withoutWaitingForLostNodes,
@@ -55,6 +57,12 @@ const PLANTED_WITH_VOLUMES = [
     sign: /^two writers: /,
   },
   { what: 'a move misses the last writes', plant: withoutStopForMoves, sign: /^write lost: / },
+  { what: 'the old task answers after a failover', plant: withoutFences, sign: /answers after the failover/ },
+  {
+    what: 'a round writes into the last good copy',
+    plant: withOneStandbyFolder,
+    sign: /^(write lost|empty start): /,
+  },
   {
     what: 'the data of a lost node is given up unasked',
     plant: withoutWaitingForLostNodes,

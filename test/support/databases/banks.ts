@@ -24,7 +24,7 @@ CREATE TABLE accounts (id integer PRIMARY KEY, b bigint, filler varchar(300));`;
 const VERDICT = `SELECT CASE WHEN b = (SELECT sum(b) FROM accounts) THEN 'right' ELSE 'wrong' END, n FROM total`;
 
 const PG = `set -e; export PATH=/usr/lib/postgresql/15/bin:$PATH PGDATA=/data/pg PGUSER=postgres
-as='setpriv --reuid postgres --regid postgres --clear-groups'`;
+as='setpriv --reuid postgres --regid postgres --clear-groups'; install -d -o postgres /run/postgresql`;
 
 const POSTGRES: Bank = {
   name: 'postgres',

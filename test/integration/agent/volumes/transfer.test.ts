@@ -86,6 +86,25 @@ for (const isLocal of [false, true]) {
   });
 }
 
+test('local copy: follows files that change in place, shrink, get holes, or exchange their links', async (t) => {
+  await using lab = await TransferLab.open();
+  const path = (name: string): string => join(lab.data, name);
+  for (const name of ['changed', 'shrunk', 'grown', 'holed', 'linked', 'replaced'])
+    fs.writeFileSync(path(name), Buffer.alloc(3 * MB, name));
+  fs.linkSync(path('linked'), path('twin'));
+  await lab.run('copy', { isLocal: true });
+  fs.writeFileSync(path('changed'), 'page', { flag: 'r+' });
+  fs.truncateSync(path('shrunk'), MB + 1);
+  fs.appendFileSync(path('grown'), Buffer.alloc(MB));
+  for (const size of [0, 3 * MB]) fs.truncateSync(path('holed'), size);
+  fs.rmSync(path('twin'));
+  fs.writeFileSync(path('twin'), Buffer.alloc(3 * MB, 'other'));
+  fs.rmSync(path('replaced'));
+  fs.symlinkSync('changed', path('replaced'));
+  await lab.run('finish', { isLocal: true });
+  t.deepEqual(describeTree(lab.staging), describeTree(lab.data));
+});
+
 test('finish: sends a file that was rewritten with the same size within the same second', async (t) => {
   await using lab = await TransferLab.open();
   writeFiles(lab.data, { second: 'old', instant: 'old' });

@@ -3,6 +3,7 @@ import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
+import { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { Worker } from '#agent/worker/worker.ts';
@@ -35,7 +36,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
     if (!owner.gone) node.managers = known;
   };
   const managers = new Managers(node.managers, { random, write });
-  const { volumes, gate } = startVolumes(node, modules, (avoid) => {
+  const { volumes, gate, leases } = startVolumes(node, modules, (avoid) => {
     const current = session?.status().manager;
     return current !== undefined && current !== avoid ? current : managers.pick(avoid);
   });
@@ -52,7 +53,12 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   let session: Session | undefined;
   worker.resume();
   const dataPlane = new DataPlaneUpdater(executor, clock, log);
-  const description = { ...descriptionOf(node.name), dataPathAddr: node.address, addresses: [node.address] };
+  const description = {
+    ...descriptionOf(node.name),
+    peerAddr: `${node.name}:7946`,
+    dataPathAddr: node.address,
+    addresses: [node.address],
+  };
   session = new Session(description, {
     clock,
     random,
@@ -63,6 +69,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
       onAssigned(assigned: NodeAssignments) {
         if (!owner.gone) node.assigned = assigned;
         dataPlane.update(assigned, (version) => session?.setAppliedVersion(version));
+        leases.assign(assigned);
         volumes.assign(assigned);
         worker.assign(assigned);
       },
@@ -79,12 +86,13 @@ function startVolumes(
   node: SimNode,
   modules: AgentModules,
   manager: ManagerCallsModules['manager'],
-): { volumes: NodeVolumes; gate: VolumeGate } {
+): { volumes: NodeVolumes; gate: VolumeGate; leases: Leases } {
+  const [disk, leases] = [diskFor(node.disk, modules), startLeases(node, modules, manager)];
   const callManager = managerCalls('Volumes', { ...modules, manager });
   const volumes: NodeVolumes = new NodeVolumes({
     ...modules,
-    disk: diskFor(node.disk, modules),
-    runners: simulatedRunners(node, modules),
+    disk,
+    runners: simulatedRunners(node, { ...modules, disk, leases, volumes: () => volumes }),
     send: async (reported, signal) => {
       const report = { volumes: reported.map((each) => reportedVolume.toWire(each)) };
       await callManager(signal, (client, opts) => client.report(report, opts));
@@ -94,7 +102,29 @@ function startVolumes(
   });
   const gate = new VolumeGate({ volumes });
   node.volumes = volumes;
-  return { volumes, gate };
+  return { volumes, gate, leases };
+}
+
+/** As in deploy/node/swarm/volumes/leases.ts. */
+function startLeases(node: SimNode, modules: AgentModules, manager: ManagerCallsModules['manager']): Leases {
+  const { owner, reach } = modules;
+  const callManager = managerCalls('VolumeLeases', { ...modules, manager });
+  node.leases = new Leases({
+    ...modules,
+    storage: {
+      read: () => node.kernel.leaseTerms,
+      write(terms) {
+        if (!owner.gone) node.kernel.leaseTerms = terms;
+      },
+    },
+    async ask(peerAddr, names, signal) {
+      if (peerAddr === undefined)
+        return (await callManager(signal, (client, opts) => client.renew({ names: [...names] }, opts))).names;
+      return reach(peerAddr)?.leases?.grantedTo(node.id) ?? [];
+    },
+    fence: async (id, leftMs) => void (owner.gone || node.kernel.fence(id, leftMs)),
+  });
+  return node.leases;
 }
 
 /** The machine's executor as one process sees it: calls never return after the end of the process. */

@@ -14,6 +14,7 @@ import type { ProcessState, SimManager, SmallEntries } from '../group/manager.ts
 import { type Owner, SkewedClock } from '../time.ts';
 import { TraceLog } from '../trace-log.ts';
 import { Ledger } from '../volumes/ledger.ts';
+import type { RunnerModules } from '../volumes/runners.ts';
 import { startAgent } from './agent-process.ts';
 import { type CallProcess, SimCalls } from './calls.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
@@ -342,12 +343,14 @@ export class SimCluster {
       node.managers = this.nodes.flatMap(({ controlAddr: addr }) => (addr === undefined ? [] : [{ addr }]));
     const dialer = this.calls.dialer(this.#processOf(node, owner));
     const { random, ledger } = this;
-    const reach = (id: NodeId | undefined): SimNode | undefined => this.#reach(node, id);
+    const reach: RunnerModules['reach'] = (id) => this.#reach(node, id);
     startAgent(node, { owner, clock, dialer, random, ledger, reach, log: this.#log.child(node.name) });
   }
 
-  #reach(from: SimNode, id: NodeId | undefined): SimNode | undefined {
-    const to = this.nodes.find((node) => node.id === id && node.daemon !== undefined);
+  #reach(from: SimNode, id: string | undefined): SimNode | undefined {
+    const to = this.nodes.find(
+      (node) => (node.id === id || id?.startsWith(`${node.name}:`)) && node.daemon !== undefined,
+    );
     return to && !this.group.network.isCut(from.machine, to.machine) ? to : undefined;
   }
 

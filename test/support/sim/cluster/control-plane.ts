@@ -6,7 +6,7 @@ import { openControl, type WholeControl } from '#manager/features/control.ts';
 import { leadWhenElected } from '#manager/features/duties.ts';
 import type { WholeManager } from '#manager/features/routes.ts';
 import type { ReplicatedStore } from '#manager/store/store.ts';
-import { volumeCallRoutes, volumeService } from '#manager/volumes/node-calls.ts';
+import { leaseService, volumeCallRoutes, volumeService } from '#manager/volumes/node-calls.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
@@ -63,6 +63,12 @@ export function startControlPlane(
     ...api,
     routes: volumeCallRoutes(handlersOf<WholeManager>(api)),
   });
-  calls.serve(addr, process, { Dispatcher, LeaderReports, Control, Volumes: volumeService(api) });
+  calls.serve(addr, process, {
+    Dispatcher,
+    LeaderReports,
+    Control,
+    Volumes: volumeService(api),
+    VolumeLeases: leaseService(api),
+  });
   return { store, control };
 }

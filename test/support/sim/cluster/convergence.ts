@@ -1,10 +1,11 @@
 import { ServiceState } from '#manager/orchestrator/service-state.ts';
+import { whyStopWaits } from '#manager/orchestrator/volumes/operations/stop.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob, type PortConfig, type TaskSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
-import { dataFolderOf } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { isDead, slotKeyOf } from '#scheduler/slots.ts';
 import { assignmentsDifference } from '../checks/assignments.ts';
@@ -132,8 +133,9 @@ function isUnfit({ nodes }: StoreView, nodeId: NodeId | undefined, { placement }
 
 function volumeDifference(view: StoreView): string | undefined {
   for (const volume of view.volumes.all()) {
-    const { id, data, operation } = volume;
-    if (operation !== undefined)
+    const [{ id, data }, operation] = [volume, majorOperationOf(volume)];
+    // The service's own difference tells whether the replica that it waits for may be down.
+    if (operation !== undefined && !whyStopWaits(view, volume, Number.MAX_SAFE_INTEGER)?.isStuck)
       return `the ${operation.kind} of volume ${id} is in the step ${operation.step}`;
     if (data?.state === 'ready' && isReady(view, data.nodeId) && dataFolderOf(volume) === undefined)
       return `${data.nodeId} has not reported the data of volume ${id}`;

@@ -1,5 +1,6 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import type { KnownManager } from '#agent/session/managers.ts';
+import type { Leases } from '#agent/volumes/leases.ts';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { TaskRecord } from '#agent/worker/worker.ts';
 import type { NetworkState, NodeAssignments } from '#proto/types/assignments.ts';
@@ -8,6 +9,7 @@ import { descriptionOf } from '#test/support/store-changes.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
 import type { SimManager } from '../group/manager.ts';
 import { type Owner, type SimTime, SkewedClock } from '../time.ts';
+import { SimKernel } from '../volumes/kernel.ts';
 
 /** Exit code of processes that end with their machine. */
 const KILLED = 137;
@@ -21,6 +23,7 @@ export class SimNode {
   readonly executor: MockExecutor;
   readonly records = new Map<TaskId, TaskRecord>();
   readonly disk = new MemoryDisk();
+  readonly kernel: SimKernel;
   managers: readonly KnownManager[] = [];
   /** Its address for packets of containers. A daemon reports the one that the machine has at its start. */
   address: string;
@@ -29,6 +32,8 @@ export class SimNode {
   /** The assignments that its agent received last. */
   assigned: NodeAssignments | undefined;
   isOff = false;
+  /** The leases of its last daemon, which other nodes ask. */
+  leases: Leases | undefined;
   /** The running daemon. */
   daemon: Owner | undefined;
   /** The volumes of its last daemon, which the targets of moves ask. */
@@ -37,6 +42,7 @@ export class SimNode {
   constructor(name: string, raft: SimManager | undefined, time: SimTime) {
     this.name = name;
     this.raft = raft;
+    this.kernel = new SimKernel(time);
     this.address = `10.90.${raft === undefined ? 1 : 0}.${name.replace(/\D/g, '')}`;
     this.id = raft?.nodeId ?? (`node-${name}` as NodeId);
     const clock = new SkewedClock(1, time, { heldUntilMs: 0, gone: false });

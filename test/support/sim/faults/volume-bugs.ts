@@ -1,6 +1,7 @@
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Draft, StoreView } from '#manager/store/view.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
+import { SimKernel } from '../volumes/kernel.ts';
 import { withPlan } from './cluster-bugs.ts';
 
 /* Planted bugs about volumes. Each lasts until its result is disposed of. */
@@ -32,6 +33,21 @@ export function withoutStopForMoves(): Disposable {
   stack.use(withMethod(MemoryDisk.prototype, 'containers', () => []));
   stack.use(withPlan('volume-operations', (view, context, correct) => correct(withoutTasks(view), context)));
   return stack;
+}
+
+/** The old task keeps its connections after its lease has ended. */
+export function withoutFences(): Disposable {
+  return withMethod(SimKernel.prototype, 'fence', () => undefined);
+}
+
+/** The next round fills the folder of the last good copy. */
+export function withOneStandbyFolder(): Disposable {
+  const { openStaging } = MemoryDisk.prototype;
+  return withMethod(MemoryDisk.prototype, 'openStaging', async function (this: MemoryDisk, name, staging) {
+    const paths = await openStaging.call(this, name, staging);
+    this.files(paths.standbyPath)?.clear();
+    return paths;
+  });
 }
 
 function withoutTasks(view: Draft): Draft {

@@ -12,6 +12,7 @@ export async function startWithVolumes(
   { node, ledger, signal }: { node: SimNode; ledger: Ledger; signal: AbortSignal },
 ): Promise<string | undefined> {
   const { disk, executor } = node;
+  if (controller.phase() === 'unstarted') node.kernel.fence(task.id, node.leases?.leaseOf(task.id));
   const result = await controller.start(signal);
   const isRunning = (): boolean => executor.running().includes(task.id);
   for (const { source: volume } of namedMountsOf(revision, task.slot)) {
@@ -25,6 +26,7 @@ export async function startWithVolumes(
     const stamp = (await disk.read(volume)).folder?.stamp;
     const writer: Writer = {
       ...{ volume, stamp, files, isRunning },
+      ...{ isFrozen: () => node.kernel.isFrozen(task.id), isSilent: () => node.kernel.isSilent(task.id) },
       ...{ taskId: task.id, service: revision.serviceName, node: node.name },
     };
     ledger.started(writer);

@@ -12,9 +12,12 @@ export interface Writer {
   readonly stamp: VolumeStamp | undefined;
   readonly files: Files;
   readonly isRunning: () => boolean;
+  readonly isFrozen: () => boolean;
+  /** Its packets are dropped. */
+  readonly isSilent: () => boolean;
 }
 
-/** The generations of a volume that moves connect. A restore, a reset or a new volume begins another lineage. */
+/** The generations of a volume that moves connect. A failover, a restore, a reset or a new volume begins another lineage. */
 interface Lineage {
   /** Each write is a file. */
   readonly writes: Set<string>;
@@ -23,7 +26,7 @@ interface Lineage {
 
 /**
  * Records every write of every task, and checks the promises of volumes: never two writers, never an empty start after the
- * first, no write lost. Only users may give up data, by a command or a label.
+ * first, no write lost, no answer of an old task after a failover. Only users may give up data, by a command or a label.
  */
 export class Ledger {
   /** The simulated repository: the files of the newest backup of each volume. */
@@ -35,6 +38,10 @@ export class Ledger {
   readonly #violate: (violation: string) => void;
   readonly #lineages = new Map<string, Lineage>();
   readonly #permits = new Set<string>();
+  /** The writes that each standby copy must have, by volume and operation. */
+  readonly #copied = new Map<string, ReadonlySet<string>>();
+  /** The writers of the data that a failover has replaced under a lease. */
+  readonly #replaced: Lineage['writers'][] = [];
   #rows = new Map<string, Volume>();
   #version = 0;
   #writeCount = 0;
@@ -65,8 +72,11 @@ export class Ledger {
 
   #rowChanged(name: string, before: Volume | undefined, after: Volume | undefined): void {
     const [was, is] = [before?.data?.stamp, after?.data?.stamp];
-    if (isSameStamp(was, is)) return;
     const lineage = was && this.#lineages.get(keyOf(name, was));
+    const { kind: current, step, id } = after?.operation ?? {};
+    if (current === 'standby' && step === 'finish' && !this.#copied.has(`${name} ${id}`))
+      this.#copied.set(`${name} ${id}`, new Set(lineage?.writes));
+    if (isSameStamp(was, is)) return;
     const isSameVolume = is !== undefined && was?.uid === is.uid;
     const kind = isSameVolume ? lastCommitOf(after) : 'remove';
     if (isSameVolume) this.commits += 1;
@@ -76,7 +86,11 @@ export class Ledger {
       this.#violate(`generation lost: no user has asked for the ${kind} of volume ${name}`);
     if (is === undefined) return;
     const restored = kind === 'restore' ? this.restored.get(`${name} ${before?.operation?.id}`) : undefined;
-    const fresh: Lineage = { writes: new Set(restored?.keys()), writers: new Set() };
+    const copied = this.#copied.get(`${name} ${after?.data?.standbyId}`);
+    if (kind === 'failover' && before?.operation?.isAutomatic && lineage)
+      this.#replaced.push(lineage.writers);
+    this.#checkSilence();
+    const fresh: Lineage = { writes: new Set(copied ?? restored?.keys()), writers: new Set() };
     this.#lineages.set(keyOf(name, is), (kind === 'move' && lineage) || fresh);
   }
 
@@ -105,7 +119,14 @@ export class Ledger {
   /** Lets all running containers write. Called right after files were read, when a write is most likely to be missed. */
   writeAll(): void {
     for (const lineage of new Set(this.#lineages.values()))
-      for (const writer of runningOf(lineage)) this.#write(writer);
+      for (const writer of runningOf(lineage)) if (!writer.isFrozen()) this.#write(writer);
+    this.#checkSilence();
+  }
+
+  #checkSilence(): void {
+    for (const { taskId, volume, isSilent } of this.#replaced.flatMap((writers) => runningOf({ writers })))
+      if (!isSilent())
+        this.#violate(`two writers: task ${taskId} answers after the failover of volume ${volume}`);
   }
 
   /** Checks that a volume's data has every write. */
@@ -136,10 +157,12 @@ function keyOf(name: string, { uid, generation }: VolumeStamp): string {
   return `${name} ${uid} ${generation}`;
 }
 
-function runningOf({ writers }: Lineage): Writer[] {
+function runningOf({ writers }: Pick<Lineage, 'writers'>): Writer[] {
   return [...writers].filter(({ isRunning }) => isRunning());
 }
 
 function lastCommitOf(volume: Volume | undefined): OperationKind | undefined {
-  return volume?.outcomes.findLast(({ kind, error }) => error === undefined && kind !== 'backup')?.kind;
+  return volume?.outcomes.findLast(
+    ({ kind, error }) => error === undefined && kind !== 'backup' && kind !== 'standby',
+  )?.kind;
 }

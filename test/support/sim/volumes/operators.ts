@@ -25,7 +25,10 @@ export class VolumeOperators {
     this.#operators = operators;
     this.#labels = randomVolumeLabels(cluster.random);
     const policy = this.#labels['shoal.volume.on-node-loss'];
-    if (policy !== 'wait') cluster.ledger.permitAll(policy === 'restore' ? 'restore' : 'reset');
+    if (policy !== 'wait')
+      cluster.ledger.permitAll(
+        policy === 'standby' ? 'failover' : policy === 'restore' ? 'restore' : 'reset',
+      );
   }
 
   /** Creates the password of the backups and some services. */
@@ -56,11 +59,12 @@ export class VolumeOperators {
     for (const name of DATA_SERVICES) await this.#operators.change(name, 'corrected', corrected);
   }
 
-  /** Restores or resets the volumes whose node is down or has left. */
+  /** Replaces the data of the volumes whose node is down or has left. A command is refused if the one before has begun. */
   async replaceLostData(): Promise<void> {
     const view = this.#cluster.view();
-    for (const { id, data, lastBackup } of this.#volumes()) {
+    for (const { id, data, lastBackup, standby } of this.#volumes()) {
       const isLost = data?.nodeId && (view?.nodes.get(data.nodeId)?.status.state ?? 'down') === 'down';
+      if (isLost && standby) await this.#replace(id, 'failover');
       if (isLost) await this.#replace(id, lastBackup ? 'restore' : 'reset');
     }
   }
@@ -128,10 +132,10 @@ export class VolumeOperators {
     else await this.#remove(id);
   }
 
-  async #replace(name: string, kind: 'restore' | 'reset', node?: string): Promise<void> {
+  async #replace(name: string, kind: 'failover' | 'restore' | 'reset', node?: string): Promise<void> {
     this.#cluster.ledger.permit(name, kind);
     await this.#operators.try(`${kind} ${name} on ${node}`, ({ control }) =>
-      control.volumes[kind](name, { node }),
+      kind === 'failover' ? control.volumes.failOver(name, {}) : control.volumes[kind](name, { node }),
     );
   }
 

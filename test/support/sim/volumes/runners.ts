@@ -1,8 +1,10 @@
+import type { Leases } from '#agent/volumes/leases.ts';
+import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
 import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import { untilAborted } from '#proto/rpc/streams.ts';
 import type { Files } from '#test/support/volumes/memory-disk.ts';
 import type { SimNode } from '../cluster/node.ts';
 import type { Ledger } from './ledger.ts';
@@ -12,7 +14,7 @@ export interface RunnerModules {
   readonly random: Random;
   readonly ledger: Ledger;
   /** Returns a node whose daemon this node can reach now. */
-  readonly reach: (id: NodeId | undefined) => SimNode | undefined;
+  readonly reach: (idOrAddress: string | undefined) => SimNode | undefined;
 }
 
 /** Long enough for faults and commands to meet a step. */
@@ -22,11 +24,29 @@ const SOURCE_MS_MAX = 15_000;
 const FAILING_SHARE = 0.05;
 
 /** Returns the stand-ins for rsync and restic on one node. They read all files at once, and write them some time later. */
-export function simulatedRunners(node: SimNode, modules: RunnerModules): StepRunners {
-  const steps = new Steps(node, modules);
+export function simulatedRunners(
+  node: SimNode,
+  modules: RunnerModules & Pick<PausesModules, 'disk' | 'volumes'> & { readonly leases: Leases },
+): StepRunners {
+  const [steps, { leases }] = [new Steps(node, modules), modules];
+  const pauses = new Pauses({
+    ...modules,
+    freeze: async (ids, msMax) => node.kernel.freeze(ids, msMax),
+    passes: {
+      catchUp: (job) => steps.stage(job).then(() => ({})),
+      async copyRest(job, untilStart) {
+        await untilAborted(untilStart(), job.signal);
+        await steps.stage(job);
+      },
+      sync: async () => undefined,
+    },
+  });
+  const finish: StepRunner = (job) => (job.operation.pausesWith ? pauses.finish : steps.stage)(job);
   return {
     move: { copy: steps.pull, finish: steps.pull },
-    backup: { copy: steps.stage, finish: steps.stage, upload: steps.upload },
+    backup: { copy: steps.stage, finish, upload: steps.upload },
+    standby: { copy: steps.stage, finish: leases.confirming(finish), upload: steps.pull },
+    failover: { copy: leases.waitOut },
     restore: { copy: steps.download },
   };
 }
@@ -54,8 +74,7 @@ class Steps {
 
   readonly upload: StepRunner = async (job) => {
     const { ledger, clock } = this.#modules;
-    const staged = this.#node.disk.files(job.stagingPath);
-    const files = await this.#read(staged?.size ? staged : this.#node.disk.files(job.dataPath), job);
+    const files = await this.#read(this.#node.disk.files(job.isStaged ? job.stagingPath : job.dataPath), job);
     ledger.backups.set(job.volume.id, files);
     return { backup: { id: job.operation.id.toString(16), atMs: clock.wallMs(), sizeBytes: files.size } };
   };
@@ -70,7 +89,7 @@ class Steps {
   /** Returns the folder that the source lets this node read. A source that is killed meanwhile never answers. */
   async #ask(source: SimNode | undefined, { volume, operation, signal }: StepJob): Promise<string> {
     if (source?.volumes === undefined) throw new Error('the source cannot be reached');
-    const step = operation.step as 'copy' | 'finish';
+    const step: 'copy' | 'finish' = operation.step === 'copy' ? 'copy' : 'finish';
     const request = { volume: volume.id, operationId: operation.id, step, peer: this.#node.id };
     const silent = this.#modules.clock.sleep(SOURCE_MS_MAX, signal).then(() => {
       throw new Error('the source does not answer');
@@ -78,10 +97,15 @@ class Steps {
     return (await Promise.race([source.volumes.source(request, signal), silent])).dataPath;
   }
 
-  async #read(from: Files | undefined, { onProgress, signal }: StepJob): Promise<Files> {
+  async #read(
+    from: Files | undefined,
+    { onProgress, signal, stagingPath, operation }: StepJob,
+  ): Promise<Files> {
     const { clock, random, ledger } = this.#modules;
     if (from === undefined) throw new Error('there is nothing to read');
     const files = new Map(from);
+    // A folder that is being filled is of no use, whatever it had before.
+    if (operation.kind === 'standby') this.#node.disk.files(stagingPath)?.clear();
     ledger.writeAll();
     onProgress({ copiedBytes: 0, totalBytes: files.size });
     await clock.sleep(random.next() ** 2 * STEP_MS_MAX, signal);

@@ -1,3 +1,4 @@
+import { LIMITS } from '#proto/base/limits.ts';
 import { TaskState } from '#proto/types/states.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { ClusterFaults } from '../cluster/cluster-faults.ts';
@@ -46,7 +47,7 @@ async function settle(cluster: SimCluster, users: VolumeOperators): Promise<void
     else if (users.areApart) await cluster.during(users.reunite());
     else break;
   }
-  await cluster.converge(waitingTask);
+  await cluster.converge((each) => waitingTask(each) ?? silentTask(each));
   checkData(cluster);
 }
 
@@ -62,6 +63,13 @@ function waitingTask(cluster: SimCluster): string | undefined {
     ({ status, desired }) => desired <= TaskState.Running && status.state < TaskState.Running,
   );
   return waiting && `task ${waiting.id} still waits: ${waiting.status.error}`;
+}
+
+function silentTask({ nodes }: SimCluster): string | undefined {
+  const silent = nodes.flatMap(({ executor, kernel }) =>
+    executor.running().filter((id) => kernel.isSilent(id) || kernel.isFrozen(id)),
+  );
+  return silent.map((id) => `task ${id} is silent or frozen`)[0];
 }
 
 function nodeWithData(cluster: SimCluster, among: readonly SimNode[]): SimNode | undefined {
@@ -90,7 +98,7 @@ async function loseData(cluster: SimCluster, users: VolumeOperators): Promise<vo
   await cluster.converge();
   if (cluster.random.next() < 0.5) cluster.cutOff(node.name);
   else cluster.crash(node.name, true);
-  await cluster.run(LOST_AFTER_MS);
+  await cluster.run(LOST_AFTER_MS + (cluster.random.next() < 0.5 ? 0 : 2 * LIMITS.volumeLeaseMs));
   if (cluster.random.next() < 0.7) await cluster.during(users.replaceLostData());
   await cluster.run(cluster.random.next() ** 2 * LOST_AFTER_MS);
   cluster.heal();

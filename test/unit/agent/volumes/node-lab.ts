@@ -105,7 +105,7 @@ export class NodeLab implements AsyncDisposable {
     const steps = { copy: run, finish: run, upload: run };
     const volumes: NodeVolumes = new NodeVolumes({
       ...{ disk, clock, random: seededRandom(1), log: nullLog },
-      runners: { move: steps, backup: steps, restore: steps },
+      runners: { move: steps, backup: steps, standby: steps, restore: steps },
       send: async (report) => {
         this.sends++;
         if (this.sendError) throw this.sendError;

@@ -284,6 +284,7 @@ test('drain: a replica that has crashed earlier counts as down while it starts o
   t.true(cluster.running(db).every(({ attempt }) => attempt === 1));
   cluster.invariant = () => t.true(cluster.running(db).length >= 1);
   cluster.drain('a');
+  cluster.advance(MINUTE_MS);
   t.is(cluster.describeTasks(db), '1:db:1@b 2:db:1@c');
 });
 

@@ -1,0 +1,122 @@
+import test from 'ava';
+import { Leases } from '#agent/volumes/leases.ts';
+import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
+import type { StepJob } from '#agent/volumes/step-runner.ts';
+import { LIMITS } from '#proto/base/limits.ts';
+import { nullLog } from '#proto/base/log.ts';
+import type { NetworkPeer } from '#proto/types/assignments.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { SELF } from '#test/support/agent-tasks.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+import {
+  assignmentsWith,
+  dataOf,
+  OTHER,
+  operationOf,
+  volumeOf,
+} from '#test/support/volumes/assigned-volumes.ts';
+
+const COPY = { id: 1, nodeId: OTHER, atMs: 0, isFenced: true };
+const HELD = volumeOf(dataOf(1), { standby: COPY });
+
+class LeaseLab {
+  readonly clock = new VirtualClock();
+  /** Who renews the lease, and after how long. */
+  granting = ['manager', 'peer'];
+  delayMs = 0;
+  isDiskFull = false;
+  /** When the task's packets stop. */
+  untilMs: number | undefined;
+  #stored: LeaseTerms | undefined;
+  leases = this.#start();
+
+  get isSilent(): boolean {
+    return this.untilMs !== undefined && this.untilMs <= this.clock.monotonicMs();
+  }
+
+  async assign(volume: AssignedVolume): Promise<void> {
+    const peers = new Map([[OTHER, { peerAddr: 'peer' } as NetworkPeer]]);
+    this.leases.assign({ ...assignmentsWith(volume, ['t1']), peers });
+    await this.clock.advance(1);
+  }
+
+  async restart(): Promise<void> {
+    await this.leases[Symbol.asyncDispose]();
+    this.leases = this.#start();
+  }
+
+  #start(): Leases {
+    return new Leases({
+      ...{ clock: this.clock, log: nullLog },
+      storage: {
+        read: () => this.#stored,
+        write: (terms) => {
+          if (this.isDiskFull) throw new Error('no space left');
+          this.#stored = terms;
+        },
+      },
+      ask: async (addr, names) => {
+        const answer = this.granting.includes(addr ?? 'manager') ? names : [];
+        if (this.delayMs > 0) await this.clock.sleep(this.delayMs);
+        return answer;
+      },
+      fence: async (_, leftMs) => {
+        this.untilMs = leftMs && this.clock.monotonicMs() + leftMs();
+      },
+    });
+  }
+}
+
+for (const granting of ['manager', 'peer'])
+  test(`lease: the ${granting} alone keeps a task answering, also after a restart of the daemon`, async (t) => {
+    const lab = new LeaseLab();
+    await lab.assign(HELD);
+    lab.granting = [granting];
+    await lab.restart();
+    await lab.clock.advance(3 * LIMITS.volumeLeaseMs);
+    t.false(lab.isSilent);
+    lab.granting = [];
+    await lab.clock.advance(LIMITS.volumeLeaseMs);
+    t.true(lab.isSilent);
+  });
+
+test('lease: it counts from before the request, however late the answer comes', async (t) => {
+  const lab = new LeaseLab();
+  lab.delayMs = 3_000;
+  const askedAtMs = lab.clock.monotonicMs();
+  await lab.assign(HELD);
+  await lab.clock.advance(3_500);
+  t.is(lab.untilMs, askedAtMs + LIMITS.volumeLeaseMs);
+});
+
+test('lease: the fence goes with the label, and stays when another node has the data', async (t) => {
+  const lab = new LeaseLab();
+  await lab.assign(HELD);
+  await lab.assign(volumeOf(dataOf(1)));
+  t.is(lab.untilMs, undefined);
+  await lab.assign(HELD);
+  await lab.assign(volumeOf(dataOf(2, { nodeId: OTHER })));
+  await lab.clock.advance(LIMITS.volumeLeaseMs);
+  t.true(lab.isSilent);
+});
+
+test("lease: the copy's node refuses it during a failover, which fails unless that is on disk", async (t) => {
+  const [lab, standby] = [new LeaseLab(), { ...COPY, nodeId: SELF.nodeId }];
+  const volume = volumeOf(dataOf(1, { nodeId: OTHER }), { standby });
+  await lab.assign(volume);
+  t.deepEqual(lab.leases.grantedTo(OTHER), ['db']);
+  const operation = operationOf('failover', 'copy', { standby });
+  const waitOut = () => lab.leases.waitOut({ operation, signal: new AbortController().signal } as StepJob);
+  lab.isDiskFull = true;
+  await lab.assign({ ...volume, operation });
+  t.deepEqual(lab.leases.grantedTo(OTHER), []);
+  await t.throwsAsync(waitOut(), { message: 'no space left' });
+
+  lab.isDiskFull = false;
+  const startMs = lab.clock.monotonicMs();
+  const waitedMs = waitOut().then(() => lab.clock.monotonicMs() - startMs);
+  await lab.clock.advance(2 * LIMITS.volumeLeaseMs);
+  t.true((await waitedMs) > LIMITS.volumeLeaseMs);
+  await lab.restart();
+  t.deepEqual(lab.leases.grantedTo(OTHER), []);
+});
