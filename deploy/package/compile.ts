@@ -13,7 +13,7 @@ import { dirname, join } from 'node:path';
 /** The folders of the program, without what only development needs. */
 const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
 const LEFT_OUT =
-  /^(manager\/raft\/(test|testing|examples)|deploy\/(package|demo)|deploy\/(check\.ts|setup)$|proto\/generate\.ts)/;
+  /^(manager\/raft\/(test|testing|examples)|deploy\/(package|demo|examples)|deploy\/(check\.ts|setup)$|proto\/generate\.ts)/;
 const KINDS = /\.(ts|mjs|js|sh|css|html|svg|txt)$|^proto\/gen\/|^deploy\/bin\/shoald?$/;
 
 /**

@@ -22,7 +22,6 @@ volumes:
   data:
     labels:
       shoal.backup.command: cp /data/orders /data/dump
-      shoal.backup.mode: stop
 `;
 /** The task reports whether it has started without data. */
 const DOCKERFILE = `STOPSIGNAL SIGKILL
@@ -41,7 +40,9 @@ async function outputOf(command: Promise<DockerAnswer>): Promise<string> {
 function follow(lab: SwarmLab, title: string): Promise<string> {
   const commands = STEPS.get(title)?.replaceAll('/mnt/backups', folder);
   if (!commands) throw new Error(`docs/backups.md has no commands under "${title}"`);
-  return outputOf(lab.shell('m1', `ADDRESS=${lab.node('m1').address}\n${commands}`, folder));
+  return outputOf(
+    lab.shell('m1', `export HOME=${folder} ADDRESS=${lab.node('m1').address}\n${commands}`, folder),
+  );
 }
 
 function build(lab: SwarmLab): Promise<string> {
@@ -58,7 +59,6 @@ function inTask(lab: SwarmLab, node: string, script: string): Promise<string> {
 
 test.serial('a volume is backed up, restored under another name, and restored in place', async (t) => {
   await using lab = await SwarmLab.open('ebp', 1, 0);
-  writeFileSync(join(folder, 'password'), 'correct horse\n');
   writeFileSync(join(folder, 'stack.yml'), STACK);
   await build(lab);
   await outputOf(lab.docker('m1', 'swarm', 'update', '--autolock'));
@@ -70,6 +70,7 @@ test.serial('a volume is backed up, restored under another name, and restored in
     await follow(lab, 'Back up'),
     /Last backup of the managers in \S+: .* ago \(\w{8}\); schedule: @daily/,
   );
+  t.regex(await follow(lab, 'Verify'), /read/);
   await inTask(lab, 'm1', 'echo 0 > /data/orders');
   await follow(lab, 'Restore a volume');
   t.is(await inTask(lab, 'm1', 'cat /data/orders'), '503');
@@ -84,10 +85,8 @@ releaseTest('new machines restore the whole cluster, and its task never starts e
   t.regex(await follow(lab, 'Restore the cluster: managers'), /The cluster is restored.*Autolock is on/s);
   const unlockKey = await outputOf(lab.docker('m1', 'swarm', 'unlock-key', '-q'));
   t.regex(unlockKey, /^SWMKEY-1-/);
-  const join = /shoal swarm join .*/.exec(await follow(lab, 'Restore the cluster: nodes and images'))?.[0];
+  const join = /shoal swarm join .*/.exec(await follow(lab, 'Restore the cluster: nodes'))?.[0];
   await outputOf(lab.shell('w1', `${join} --advertise-addr ${lab.node('w1').address}`, folder));
-  await build(lab);
-  await outputOf(lab.docker('m1', 'service', 'update', '--detach', '--image', IMAGE, 'shop_db'));
   // The volume then goes to the new worker. The old manager has the same name as the new one.
   const manager = await outputOf(lab.docker('m1', 'info', '--format', '{{.Swarm.NodeID}}'));
   await outputOf(lab.docker('m1', 'node', 'update', '--availability', 'drain', manager));

@@ -44,7 +44,14 @@ export function withSwarmDefaults(volume: LabelMap = {}, swarm: LabelMap = {}): 
     Object.values(table).flatMap(({ label }) =>
       labels[label] === undefined ? [] : [[label, labels[label]]],
     );
-  return Object.fromEntries([...pick(INHERITED_SETTINGS, swarm), ...pick(VOLUME_SETTINGS, volume)]);
+  const { backupMode, backupCommand } = VOLUME_SETTINGS;
+  // A volume with a dump needs no pause, and may be too large for one.
+  const applies = ([label, value]: [string, string]): boolean =>
+    !(volume[backupCommand.label] && label === backupMode.label && value === 'pause');
+  return Object.fromEntries([
+    ...pick(INHERITED_SETTINGS, swarm).filter(applies),
+    ...pick(VOLUME_SETTINGS, volume),
+  ]);
 }
 
 /** Labels are immutable, so each map is parsed once. The cache has no visible effect, so pure code may call a reader. */

@@ -1,0 +1,58 @@
+import test from 'ava';
+import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { statusView } from '#manager/observe/status/view.ts';
+import {
+  MINUTE_MS,
+  OperatedCluster,
+  REPOSITORY,
+} from '../../orchestrator/volumes/operations/operated-cluster.ts';
+
+function problemsOf({ view, nowMs }: OperatedCluster) {
+  return findProblems({ view, nowMs });
+}
+
+test('status: a lost node names each volume, what is left of it, and the one command that continues', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data', 'logs', 'wal'], REPOSITORY);
+  const atMs = cluster.nowMs - 180 * MINUTE_MS;
+  cluster.changeVolume('wal', () => ({ lastBackup: { id: 'abc', atMs, sizeBytes: 1 } }));
+  cluster.lose('a');
+  const lost = () => problemsOf(cluster).find(({ kind }) => kind === 'node-down');
+  t.is(lost()?.next, 'shoal volume restore --lost');
+  cluster.changeVolume('data', () => ({
+    standby: { id: 1, nodeId: 'b' as never, atMs: cluster.nowMs - 40_000 },
+  }));
+  t.is(lost()?.next, 'shoal volume failover --lost');
+  t.regex(
+    lost()?.cause ?? '',
+    /data \(standby copy on b, 40 seconds old\).*logs \(no backup\).*wal \(backup, 3 hours old\)/,
+  );
+});
+
+test('status: data without a backup is named, and is no problem', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data']);
+  cluster.deploy('cache', [
+    {
+      type: 'volume',
+      source: 'cache',
+      target: '/c',
+      volume: { labels: { 'shoal.backup.schedule': 'never' } },
+    },
+  ]);
+  cluster.advance(MINUTE_MS);
+  t.like(statusView(cluster.view, problemsOf(cluster)), { Problems: [], WithoutBackup: ['volume data'] });
+});
+
+test('status: a standby copy is a problem from its second failed round on', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data'], { 'shoal.volume.standby': '1m' });
+  cluster.advance(MINUTE_MS);
+  cluster.stall('upload');
+  const kinds = [1, 2].map(() => {
+    cluster.advance(MINUTE_MS);
+    cluster.answer('data', { error: 'no room' });
+    return problemsOf(cluster).map(({ kind, cause }) => `${kind}: ${cause}`);
+  });
+  t.deepEqual(kinds, [[], ['standby-failing: no room']]);
+});
