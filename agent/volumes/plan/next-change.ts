@@ -54,7 +54,7 @@ export function ownOperation({ self, volume }: Omit<VolumeFacts, 'local'>): Assi
 }
 
 /** Compares the ids, too: after a failed operation, the next one has the same stamp. */
-export function isStagingOf(staging: Staging, operation: AssignedOperation | undefined): boolean {
+function isStagingOf(staging: Staging, operation: AssignedOperation | undefined): boolean {
   return (
     staging.id === operation?.id &&
     staging.kind === operation.kind &&

@@ -10,7 +10,7 @@ import { replacesData, settingsOfVolume, type VolumeRow } from './operations/ope
 /* What is left of a volume if its node is lost, and how its tasks continue. */
 
 /** Returns the last backup, unless the volume's labels now name another repository, where a restore would not find it. */
-export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBackup | undefined {
+function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBackup | undefined {
   const { lastBackup } = volume;
   const location = settingsOfVolume(view, volume).backupRepository?.location;
   return location !== undefined && (lastBackup?.repository ?? location) === location ? lastBackup : undefined;

@@ -65,7 +65,7 @@ const SERVICE: ValueType<{ readonly service: string; readonly fullNames: readonl
     /^[a-zA-Z0-9][\w.-]*$/.test(service) ? { service, fullNames: fullNamesOf(service, labels) } : undefined,
 };
 
-export type TrafficCheck = { readonly port: number; readonly path: string } | { readonly command: string };
+type TrafficCheck = { readonly port: number; readonly path: string } | { readonly command: string };
 
 const TRAFFIC_CHECK: ValueType<TrafficCheck> = {
   expected: 'a port and a path for HTTP, such as :8008/primary, or a command for /bin/sh',

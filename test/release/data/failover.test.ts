@@ -3,14 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { daemonPid, type LocalNode, signalDaemon } from '#deploy/local/daemon.ts';
 import { LIMITS } from '#proto/base/limits.ts';
-import { type Lab, openLab } from '#test/chaos/lab.ts';
-import { dropArriving } from '#test/chaos/links.ts';
-import { MANAGERS, NODES } from '#test/chaos/plan.ts';
 import { installDatabaseImage } from '#test/support/databases/database-image.ts';
 import { DatabaseService } from '#test/support/databases/database-service.ts';
 import { POSTGRES } from '#test/support/databases/databases.ts';
 import { nextCopy, volumeOf } from '#test/support/databases/standby-copies.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { type Lab, openLab } from '../../chaos/lab.ts';
+import { dropArriving } from '../../chaos/links.ts';
+import { MANAGERS, NODES } from '../../chaos/plan.ts';
 
 /* PostgreSQL with a standby copy on two workers, whose machines fail. Each node has a disk of its own. */
 

@@ -1,11 +1,11 @@
 import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { dropArriving } from '#test/chaos/links.ts';
 import { setRepository } from '#test/support/databases/database-backups.ts';
 import { debianArchive } from '#test/support/debian/root-folder.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { dropArriving } from '../../chaos/links.ts';
 
 /* The Compose files of deploy/examples on three workers. A client on the manager writes numbers to the service's name. */
 

@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { dropArriving } from '#test/chaos/links.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { debianArchive } from '#test/support/debian/root-folder.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { dropArriving } from '../../chaos/links.ts';
 
 /* The cluster is m1 and w1. The machines w2 and w3 replace it, and w4 is a storage server with OpenSSH. */
 
@@ -54,31 +54,36 @@ async function startStorage(cluster: E2eCluster): Promise<string> {
   return `sftp:ann@${address}:backups`;
 }
 
+async function deploy(cluster: E2eCluster, version: number): Promise<void> {
+  const project = busyboxContext(
+    join(cluster.folder, 'shop'),
+    `ENV PATH=/bin\nRUN echo ${version} >/version\n`,
+  );
+  writeFileSync(join(project, 'compose.yaml'), COMPOSE);
+  const { code, out, err } = await cluster.tryShoal('m1', ['deploy', '--yes'], {}, project);
+  if (code !== 0) throw new Error(`${out}${err}`);
+}
+
+async function lastBackupOf(cluster: E2eCluster): Promise<string | undefined> {
+  return /\((\w{8})\)/.exec(await cluster.shoal('m1', ['swarm', 'status']))?.[1];
+}
+
+async function removeNodes(cluster: E2eCluster, nodes: readonly string[]): Promise<void> {
+  for (const node of nodes) {
+    await cluster.docker(node, 'swarm', 'leave');
+    await cluster.docker('m1', 'node', 'rm', '--force', node);
+  }
+}
+
 test.serial(
   'the whole cluster is lost: two commands bring back services, built images and data from an SFTP server',
   async (t) => {
     t.timeout(10 * 60_000);
     await withCluster(t, { managers: 1, workers: 4 }, async (cluster) => {
-      for (const node of ['w2', 'w3', 'w4']) {
-        await cluster.docker(node, 'swarm', 'leave');
-        await cluster.docker('m1', 'node', 'rm', '--force', node);
-      }
+      await removeNodes(cluster, ['w2', 'w3', 'w4']);
       const repository = await startStorage(cluster);
-      const access = [
-        '--keys-file',
-        join(cluster.folder, 'keys'),
-        '--password-file',
-        join(cluster.folder, 'password'),
-      ];
-      const deploy = async (version: number): Promise<void> => {
-        const project = busyboxContext(
-          join(cluster.folder, 'shop'),
-          `ENV PATH=/bin\nRUN echo ${version} >/version\n`,
-        );
-        writeFileSync(join(project, 'compose.yaml'), COMPOSE);
-        t.like(await cluster.tryShoal('m1', ['deploy', '--yes'], {}, project), { code: 0 });
-      };
-      await deploy(1);
+      const access = ['keys', 'password'].map((name) => `--${name}-file=${join(cluster.folder, name)}`);
+      await deploy(cluster, 1);
       await cluster.docker(
         'w1',
         'exec',
@@ -90,11 +95,13 @@ test.serial(
       t.log(await cluster.shoal('m1', ['backup', 'enable', repository, ...access]));
       t.log(await cluster.shoal('m1', ['backup', 'verify']));
       // No command backs this image up: the managers' backup follows the deployment.
-      const lastBackup = async (): Promise<string | undefined> =>
-        /\((\w{8})\)/.exec(await cluster.shoal('m1', ['swarm', 'status']))?.[1];
-      const before = await lastBackup();
-      await deploy(2);
-      await waitFor('the managers have a new backup', async () => (await lastBackup()) !== before, 180_000);
+      const before = await lastBackupOf(cluster);
+      await deploy(cluster, 2);
+      await waitFor(
+        'the managers have a new backup',
+        async () => (await lastBackupOf(cluster)) !== before,
+        180_000,
+      );
 
       await using gone = new AsyncDisposableStack();
       for (const node of ['m1', 'w1']) {

@@ -21,7 +21,7 @@ const HELD = volumeOf(dataOf(1), { standby: COPY });
 
 class LeaseLab {
   readonly clock = new VirtualClock();
-  /** Who renews the lease, and after how long. */
+  /** The nodes that renew the lease. */
   granting = ['manager', 'peer'];
   delayMs = 0;
   isDiskFull = false;
