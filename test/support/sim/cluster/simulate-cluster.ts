@@ -29,6 +29,8 @@ const DOWN_AFTER_MS = 40_000;
 const STRANDED_SHARE = 0.1;
 /** A history with volumes takes about twice the time of another. */
 const WITH_VOLUMES_EVERY = 8;
+/** Among these, the histories whose volumes fail over several times. */
+const FAILOVERS_EVERY = 3;
 /** Rows of volumes are large and change often. In the usual tiny parts they would take most of a history's time. */
 const ENTRIES_WITH_VOLUMES = { entryBytesMax: 1_500, partBytes: 1_000 };
 /** Steps of less than ten seconds are not compensated, and several may add up. */
@@ -60,7 +62,7 @@ export async function simulateCluster(opts: ClusterHistoryOpts): Promise<Cluster
     async () => (random.next() < STRANDED_SHARE ? strandManager(cluster) : undefined),
   ];
   const steps = [
-    ...(hasVolumes ? volumeSteps(cluster, operators, faults) : serviceSteps),
+    ...(hasVolumes ? volumeSteps(cluster, operators, faults, seed % FAILOVERS_EVERY === 0) : serviceSteps),
     () => cluster.during(operators.removeAll()),
     () => cluster.converge(),
     async () => checkEmpty(cluster),

@@ -20,10 +20,10 @@ export class VolumeOperators {
   readonly #operators: Operators;
   readonly #labels: LabelMap;
 
-  constructor(cluster: SimCluster, operators: Operators) {
+  constructor(cluster: SimCluster, operators: Operators, failsOver: boolean) {
     this.#cluster = cluster;
     this.#operators = operators;
-    this.#labels = randomVolumeLabels(cluster.random);
+    this.#labels = randomVolumeLabels(cluster.random, failsOver);
     const policy = this.#labels['shoal.volume.on-node-loss'];
     if (policy !== 'wait')
       cluster.ledger.permitAll(

@@ -12,13 +12,13 @@ export type DataService = keyof typeof MOUNTS;
 export const DATA_SERVICES = Object.keys(MOUNTS) as DataService[];
 
 /** Returns the labels of all volumes of a history. */
-export function randomVolumeLabels(random: Random): LabelMap {
-  const onNodeLoss = pick(random, ['wait', 'wait', 'restore', 'empty', 'standby', 'standby']);
+export function randomVolumeLabels(random: Random, failsOver: boolean): LabelMap {
+  const onNodeLoss = failsOver ? 'standby' : pick(random, ['wait', 'wait', 'restore', 'empty']);
   return {
     'shoal.backup.repository': '/backups',
     'shoal.backup.password-secret': PASSWORD_SECRET,
     'shoal.backup.mode': pick(random, ['stop', 'live', 'pause']),
-    ...((onNodeLoss === 'standby' || random.next() < 0.3) && {
+    ...((failsOver || random.next() < 0.3) && {
       'shoal.volume.standby': `${2 + randomInt(random, 20)}s`,
     }),
     'shoal.volume.on-node-loss': onNodeLoss,

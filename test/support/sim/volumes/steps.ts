@@ -4,6 +4,7 @@ import type { SimCluster } from '../cluster/cluster.ts';
 import type { ClusterFaults } from '../cluster/cluster-faults.ts';
 import type { SimNode } from '../cluster/node.ts';
 import type { Operators } from '../cluster/operators.ts';
+import { pick } from '../cluster/random-specs.ts';
 import { VolumeOperators } from './operators.ts';
 
 /** A move takes some seconds, and a node is down after 15. */
@@ -12,6 +13,8 @@ const STORM_MS_MAX = 45_000;
 const LOST_AFTER_MS = 30_000;
 /** One in 20 steps of a restore or move fails. */
 const REPAIRS_MAX = 8;
+const LOSSES = 2;
+const WRITE_EVERY_MS = 3_000;
 
 /**
  * Returns the steps of a history in which users move, back up and restore volumes, and change their services, while nodes fail.
@@ -21,14 +24,16 @@ export function volumeSteps(
   cluster: SimCluster,
   operators: Operators,
   faults: ClusterFaults,
+  failsOver: boolean,
 ): (() => Promise<void>)[] {
-  const users = new VolumeOperators(cluster, operators);
+  const users = new VolumeOperators(cluster, operators, failsOver);
   return [
     () => cluster.during(users.prepare()),
     () => faults.storm(cluster.random.next() * STORM_MS_MAX, [users, users]),
     () => cluster.during(operators.correctAll()),
     () => cluster.during(users.correctAll()),
     () => settle(cluster, users),
+    () => (failsOver ? loseDataInStorms(cluster, users, faults) : Promise.resolve()),
     () => (cluster.random.next() < 0.5 ? drainData(cluster) : loseData(cluster, users)),
     () => cluster.during(users.removeServices()),
     () => cluster.converge(),
@@ -104,6 +109,33 @@ async function loseData(cluster: SimCluster, users: VolumeOperators): Promise<vo
   cluster.heal();
   cluster.restart(node.name);
   await settle(cluster, users);
+}
+
+/** The node of some data is cut off, hangs or loses power. Other faults meet the failover, and the node may return during it. */
+async function loseDataInStorms(
+  cluster: SimCluster,
+  users: VolumeOperators,
+  faults: ClusterFaults,
+): Promise<void> {
+  const { random, ledger } = cluster;
+  for (const { name } of cluster.nodes) await cluster.availability(name, 'active');
+  for (let losses = 0; losses < LOSSES && cluster.violation === undefined; losses++) {
+    await cluster.run(random.next() * LOST_AFTER_MS);
+    const node = nodeWithData(cluster, cluster.nodes);
+    if (node === undefined) return;
+    if (random.next() < 0.7) cluster.cutOff(node.name);
+    if (random.next() < 0.5) cluster.crash(node.name, random.next() < 0.5);
+    for (let leftMs = random.next() * 3 * LIMITS.volumeLeaseMs; leftMs > 0; leftMs -= WRITE_EVERY_MS) {
+      await cluster.run(WRITE_EVERY_MS);
+      ledger.writeAll();
+      const { name } = pick(random, cluster.nodes);
+      if (name === node.name || random.next() > 0.1) continue;
+      cluster.crash(name);
+      cluster.restart(name);
+    }
+    await faults.storm(random.next() * LOST_AFTER_MS, []);
+    await settle(cluster, users);
+  }
 }
 
 function checkData(cluster: SimCluster): void {
