@@ -1,16 +1,18 @@
 import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { LocalCluster } from '#deploy/local/cluster.ts';
+import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
+import type { LocalNode } from '#deploy/local/daemon.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { installDatabaseImage } from '#test/support/databases/database-image.ts';
 import { DatabaseService } from '#test/support/databases/database-service.ts';
 import { POSTGRES, POSTGRES_BIN } from '#test/support/databases/databases.ts';
 import { nextCopy } from '#test/support/databases/standby-copies.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { DATABASE_PORT } from '../../support/databases/databases.ts';
+import type { DockerAnswer } from '../../support/docker-cli.ts';
 import { benchSize } from '../size.ts';
 import type { Sample } from '../subject.ts';
 
@@ -19,23 +21,50 @@ const PORT = 8000;
 const SCALE = Math.ceil(67 * benchSize());
 const SECONDS = 60;
 
-function setStandby(cluster: E2eCluster, interval: string): Promise<string> {
-  return cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
+/** The class itself needs ava, and makes daemons check their replies. */
+function clientsOf(
+  { nodes }: LocalCluster,
+  cli: DockerCli,
+  folder: string,
+): Pick<E2eCluster, 'docker' | 'shoal' | 'get' | 'node' | 'nodes' | 'folder'> {
+  const node = (name: string): LocalNode => nodes.find((each) => each.name === name) as LocalNode;
+  const outputOf = ({ code, out, err }: DockerAnswer): string => {
+    if (code !== 0) throw new Error(err || out);
+    return out;
+  };
+  return {
+    ...{ nodes, node, folder },
+    docker: (name, ...args) => cli.run(node(name).socket, args).then(outputOf),
+    shoal: (name, args) => cli.runShoal(node(name).socket, args).then(outputOf),
+    get: (name, path) => clientOf(node(name)).call('GET', path),
+  };
 }
 
 /** Measures the pauses for the standby copies of PostgreSQL under pgbench, and then of its volume without changes. */
 export async function measurePauses(local: LocalCluster, name: string): Promise<Sample[]> {
   using docker = new DockerCli(local.name);
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-bench-'));
-  const cluster = new E2eCluster(local, { docker, folder: folder.path });
+  const cluster = clientsOf(local, docker, folder.path);
+  const setStandby = (interval: string): Promise<string> =>
+    cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
   const at = { host: cluster.node('m1').address, port: PORT };
   const pgbench = (...args: string[]): Promise<string> =>
-    runCommand([join(POSTGRES_BIN, 'pgbench'), '-h', at.host, '-p', String(PORT), '-U', 'postgres', ...args]);
+    runCommand([
+      join(POSTGRES_BIN, 'pgbench'),
+      '-h',
+      at.host,
+      '-p',
+      String(PORT),
+      '-U',
+      'postgres',
+      ...args,
+      'postgres',
+    ]);
   await installDatabaseImage(cluster, [POSTGRES]);
   await DatabaseService.create(cluster, { database: POSTGRES, name, port: PORT });
   await waitFor('the database answers', () => POSTGRES.prepare(at).then(() => true));
   await pgbench('--initialize', '--init-steps=dtGvp', `--scale=${SCALE}`);
-  await setStandby(cluster, '10s');
+  await setStandby('10s');
   // The first two rounds fill the folders.
   for (const _ of [1, 2]) await nextCopy(cluster, name);
 
@@ -71,7 +100,7 @@ export async function measurePauses(local: LocalCluster, name: string): Promise<
   await nextCopy(cluster, name);
   await nextCopy(cluster, name);
   const { PauseMs: unchangedMs } = await nextCopy(cluster, name);
-  await setStandby(cluster, 'never');
+  await setStandby('never');
   await cluster.docker('m1', 'service', 'rm', name);
   await waitFor('the volume is removed', () => cluster.shoal('m1', ['volume', 'rm', name]));
   return [
