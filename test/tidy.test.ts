@@ -262,6 +262,19 @@ test('programs: only agent/core/linux and deploy run programs', (t) => {
   }
 });
 
+test('imports: the chaos run, the simulation and the benchmarks do not load ava, which would end them', (t) => {
+  const loaded = new Set(
+    [...sources.keys()].filter((file) => /^test\/(\w+\/main|bench\/benches\/[\w-]+)\.ts$/.test(file)),
+  );
+  for (const file of loaded)
+    for (const [, specifier = ''] of sources
+      .get(file)
+      ?.text.matchAll(/^import (?!type )[^;]*?'([^']+)';/gm) ?? []) {
+      t.not(specifier, 'ava', file);
+      loaded.add(targetOf(file, specifier) ?? file);
+    }
+});
+
 test('imports: none are circular, not even those of types', (t) => {
   const done = new Set<string>();
   const visit = (file: string, path: readonly string[]): void => {

@@ -1,18 +1,16 @@
 import { mkdtempDisposableSync, readdirSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
-import type { LocalNode } from '#deploy/local/daemon.ts';
+import type { LocalCluster } from '#deploy/local/cluster.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { installDatabaseImage } from '#test/support/databases/database-image.ts';
 import { DatabaseService } from '#test/support/databases/database-service.ts';
 import { POSTGRES, POSTGRES_BIN } from '#test/support/databases/databases.ts';
 import { nextCopy } from '#test/support/databases/standby-copies.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { DATABASE_PORT } from '../../support/databases/databases.ts';
-import type { DockerAnswer } from '../../support/docker-cli.ts';
 import { benchSize } from '../size.ts';
 import type { Sample } from '../subject.ts';
 
@@ -21,30 +19,11 @@ const PORT = 8000;
 const SCALE = Math.ceil(67 * benchSize());
 const SECONDS = 60;
 
-/** The class itself needs ava, and makes daemons check their replies. */
-function clientsOf(
-  { nodes }: LocalCluster,
-  cli: DockerCli,
-  folder: string,
-): Pick<E2eCluster, 'docker' | 'shoal' | 'get' | 'node' | 'nodes' | 'folder'> {
-  const node = (name: string): LocalNode => nodes.find((each) => each.name === name) as LocalNode;
-  const outputOf = ({ code, out, err }: DockerAnswer): string => {
-    if (code !== 0) throw new Error(err || out);
-    return out;
-  };
-  return {
-    ...{ nodes, node, folder },
-    docker: (name, ...args) => cli.run(node(name).socket, args).then(outputOf),
-    shoal: (name, args) => cli.runShoal(node(name).socket, args).then(outputOf),
-    get: (name, path) => clientOf(node(name)).call('GET', path),
-  };
-}
-
 /** Measures the pauses for the standby copies of PostgreSQL under pgbench, and then of its volume without changes. */
 export async function measurePauses(local: LocalCluster, name: string): Promise<Sample[]> {
   using docker = new DockerCli(local.name);
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-bench-'));
-  const cluster = clientsOf(local, docker, folder.path);
+  const cluster = new E2eCluster(local, { docker, folder: folder.path });
   const setStandby = (interval: string): Promise<string> =>
     cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
   const at = { host: cluster.node('m1').address, port: PORT };

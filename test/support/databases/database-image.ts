@@ -15,7 +15,7 @@ USER 999:999
 
 /** Builds DATABASE_IMAGE from the programs that this machine has installed, and loads it on all nodes. */
 export async function installDatabaseImage(
-  cluster: Pick<E2eCluster, 'docker' | 'folder' | 'nodes'>,
+  cluster: E2eCluster,
   databases: readonly Database[],
 ): Promise<void> {
   const folder = busyboxContext(join(cluster.folder, 'databases'), DOCKERFILE);

@@ -36,10 +36,7 @@ export class DatabaseService implements AsyncDisposable {
     this.#at = at;
   }
 
-  static async create(
-    cluster: Pick<E2eCluster, 'docker' | 'node'>,
-    opts: DatabaseServiceOpts,
-  ): Promise<DatabaseService> {
+  static async create(cluster: E2eCluster, opts: DatabaseServiceOpts): Promise<DatabaseService> {
     const { database, name, port, volumeLabels = {}, flags = [] } = opts;
     const labels = Object.entries(volumeLabels).map(([key, value]) => `,volume-label=${key}=${value}`);
     await cluster.docker(

@@ -4,13 +4,13 @@ import type { StandbyView, VolumeView } from '#proto/api/volumes.ts';
 import type { E2eCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 
-export function volumeOf(cluster: Pick<E2eCluster, 'get'>, name: string): Promise<VolumeView> {
+export function volumeOf(cluster: E2eCluster, name: string): Promise<VolumeView> {
   return cluster.get('m1', `/shoal/volumes/${name}`);
 }
 
 /** Resolves with the first standby copy that has all writes from before this call. */
 export function nextCopy(
-  cluster: Pick<E2eCluster, 'get'>,
+  cluster: E2eCluster,
   name: string,
 ): Promise<Required<Pick<StandbyView, 'Node' | 'At' | 'PauseMs' | 'Automatic'>>> {
   const sinceMs = Date.now();

@@ -8,14 +8,13 @@ import { daemonPid, type LocalNode, signalDaemon, startDaemon } from '#deploy/lo
 import { type Lan, namespaceOf } from '#deploy/local/lan.ts';
 import { crashSignal, forgetCrash, noteExit } from '../crashes.ts';
 import { type DockerAnswer, DockerCli } from '../docker-cli.ts';
-import { IS_RELEASE } from '../suite.ts';
 import { uniqueName } from '../unique-name.ts';
 import { waitFor } from '../wait-for.ts';
 import { Footprint } from './footprint.ts';
 import { troublesOf } from './troubles.ts';
 
-// Before a release, leaders of older releases answer, too.
-if (!IS_RELEASE)
+// Only in `npm test`: benchmarks would be slowed, and before a release, leaders of older releases answer, too.
+if (process.env['NODE_ENV'] === 'test' && process.env['SHOAL_TEST_FULL'] !== '1')
   process.env['NODE_OPTIONS'] =
     `${process.env['NODE_OPTIONS'] ?? ''} --import=${import.meta.resolve('./check-replies.mjs')}`;
 
