@@ -1,5 +1,6 @@
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { followOperation } from './follow.ts';
 import { type ForceOpts, followToEnd } from './operations.ts';
@@ -16,7 +17,7 @@ export interface FailoverOpts extends ForceOpts {
 export async function failOver(client: Client, name: string, opts: FailoverOpts): Promise<void> {
   const volume = await readVolume(client, name);
   const question = `Replace ${dataText(volume)} by it?`;
-  if (announceCopy(volume) && !(await askToConfirm(question, opts.yes)))
+  if (isLost(volume) && announceCopy(volume) && !(await askToConfirm(question, opts.yes)))
     throw new ShoalError('CANCELLED', `volume ${name} has not failed over`);
   await followToEnd(client, 'failover', await request(client, name, opts), {
     ...opts,

@@ -19,36 +19,35 @@ const PORT = 8000;
 const SCALE = Math.ceil(67 * benchSize());
 const SECONDS = 60;
 
+function setStandby(cluster: E2eCluster, interval: string): Promise<string> {
+  return cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
+}
+
+function pgbench(host: string, ...args: string[]): Promise<string> {
+  return runCommand([
+    join(POSTGRES_BIN, 'pgbench'),
+    ...args,
+    `postgresql://postgres@${host}:${PORT}/postgres`,
+  ]);
+}
+
 /** Measures the pauses for the standby copies of PostgreSQL under pgbench, and then of its volume without changes. */
 export async function measurePauses(local: LocalCluster, name: string): Promise<Sample[]> {
   using docker = new DockerCli(local.name);
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-bench-'));
   const cluster = new E2eCluster(local, { docker, folder: folder.path });
-  const setStandby = (interval: string): Promise<string> =>
-    cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
   const at = { host: cluster.node('m1').address, port: PORT };
-  const pgbench = (...args: string[]): Promise<string> =>
-    runCommand([
-      join(POSTGRES_BIN, 'pgbench'),
-      '-h',
-      at.host,
-      '-p',
-      String(PORT),
-      '-U',
-      'postgres',
-      ...args,
-      'postgres',
-    ]);
   await installDatabaseImage(cluster, [POSTGRES]);
   await DatabaseService.create(cluster, { database: POSTGRES, name, port: PORT });
   await waitFor('the database answers', () => POSTGRES.prepare(at).then(() => true));
-  await pgbench('--initialize', '--init-steps=dtGvp', `--scale=${SCALE}`);
-  await setStandby('10s');
+  await pgbench(at.host, '--initialize', '--init-steps=dtGvp', `--scale=${SCALE}`);
+  await setStandby(cluster, '10s');
   // The first two rounds fill the folders.
   for (const _ of [1, 2]) await nextCopy(cluster, name);
 
   const pauses: number[] = [];
   const load = pgbench(
+    at.host,
     '--no-vacuum',
     '--rate=50',
     `--time=${SECONDS}`,
@@ -79,7 +78,7 @@ export async function measurePauses(local: LocalCluster, name: string): Promise<
   await nextCopy(cluster, name);
   await nextCopy(cluster, name);
   const { PauseMs: unchangedMs } = await nextCopy(cluster, name);
-  await setStandby('never');
+  await setStandby(cluster, 'never');
   await cluster.docker('m1', 'service', 'rm', name);
   await waitFor('the volume is removed', () => cluster.shoal('m1', ['volume', 'rm', name]));
   return [
