@@ -168,9 +168,10 @@ test.serial('missing folder: no task starts on an empty one until the volume is 
   await lab.docker('m1', 'service', 'scale', '-d', 'gone=1');
 
   await waitFor('ps names the way out', async () =>
-    (await lab.docker('m1', 'service', 'ps', '--no-trunc', 'gone')).includes('shoal volume reset'),
+    (await lab.docker('m1', 'service', 'ps', '--no-trunc', 'gone')).includes('shoal volume inspect gone'),
   );
   await waitFor('the volume is missing', async () => (await lab.volume('gone')).State === 'missing');
+  t.regex((await lab.volume('gone')).Message ?? '', /shoal volume reset gone.*it has no backup/);
   t.is(await lab.docker(node, 'ps', '-q', '-f', 'name=gone'), '');
   t.regex(await lab.shoal('volume reset --yes gone'), /Service gone runs on/);
   t.like(await lab.running('gone'), { node, journal: [node] });

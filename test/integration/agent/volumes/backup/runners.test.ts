@@ -29,7 +29,7 @@ test.serial(
     t.true(fs.existsSync(join(lab.access.repository, 'config')), 'created before the stop');
     fill(job.stagingPath);
     await finish(job);
-    const { backup } = await upload(job);
+    const { backup } = await upload({ ...job, isStaged: true });
 
     const restoring = lab.job();
     const at = (name: string): string => join(restoring.stagingPath, name);
