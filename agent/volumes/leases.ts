@@ -3,6 +3,7 @@ import { Coalescer } from '#proto/base/coalescer.ts';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import type { Log } from '#proto/base/log.ts';
+import { LATE, unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -42,6 +43,7 @@ export class Leases implements AsyncDisposable {
   readonly #stopping = new AbortController();
   /** Monotonic, by volume. Unknown after a restart of the daemon; the fences then keep their time. */
   readonly #untilMs = new Map<string, number>();
+  readonly #applying = new Set<TaskId>();
   #terms: LeaseTerms;
   #isStored = true;
   /** Why the last renewal has not reached all tasks. */
@@ -161,18 +163,30 @@ export class Leases implements AsyncDisposable {
     }
   }
 
-  /** Returns the first failure. Without a lease, a fence stays as it is: the task may never have had one. */
+  /** Returns the first failure. */
   async #applyFences(): Promise<string | undefined> {
-    const { fence } = this.#modules;
     const { held, released } = this.#terms;
-    const failures: string[] = [];
-    for (const id of new Set([...held.flatMap(({ taskIds }) => taskIds), ...released])) {
-      const leftMs = this.leaseOf(id);
-      const isDue = leftMs === undefined ? this.#terms.released.includes(id) : leftMs() > 0;
-      if (isDue) await fence(id, leftMs).catch((error: unknown) => failures.push(messageOf(error)));
-    }
-    if (failures.length === 0 && released.length > 0)
+    const ids = new Set([...held.flatMap(({ taskIds }) => taskIds), ...released]);
+    const failure = (await Promise.all([...ids].map((id) => this.#applyFence(id)))).find(Boolean);
+    if (failure === undefined && released.length > 0)
       this.#change({ ...this.#terms, released: this.#terms.released.filter((id) => !released.includes(id)) });
-    return failures[0];
+    return failure;
+  }
+
+  /**
+   * Without a lease, a fence stays as it is: the task may never have had one. A container that is slow to start or to be removed
+   * must not delay the renewals of the others.
+   */
+  async #applyFence(id: TaskId): Promise<string | undefined> {
+    const { fence, clock } = this.#modules;
+    const [leftMs, busy] = [this.leaseOf(id), `the container of task ${id} is busy`];
+    if (leftMs === undefined ? !this.#terms.released.includes(id) : leftMs() <= 0) return undefined;
+    if (this.#applying.has(id)) return busy;
+    this.#applying.add(id);
+    const applied = fence(id, leftMs).finally(() => this.#applying.delete(id));
+    return await unlessLate(applied, ASK_MS_MAX, clock).then(
+      (result) => (result === LATE ? busy : undefined),
+      messageOf,
+    );
   }
 }

@@ -34,9 +34,9 @@ class LeaseLab {
     return this.untilMs !== undefined && this.untilMs <= this.clock.monotonicMs();
   }
 
-  async assign(volume: AssignedVolume): Promise<void> {
+  async assign(volume: AssignedVolume, tasks = ['t1']): Promise<void> {
     const peers = new Map([[OTHER, { peerAddr: 'peer' } as NetworkPeer]]);
-    this.leases.assign({ ...assignmentsWith(volume, ['t1']), peers });
+    this.leases.assign({ ...assignmentsWith(volume, tasks), peers });
     await this.clock.advance(1);
   }
 
@@ -60,7 +60,8 @@ class LeaseLab {
         if (this.delayMs > 0) await this.clock.sleep(this.delayMs);
         return answer;
       },
-      fence: async (_, leftMs) => {
+      fence: async (id, leftMs) => {
+        if (id === 'hanging') await new Promise(() => undefined);
         this.untilMs = leftMs && this.clock.monotonicMs() + leftMs();
       },
     });
@@ -79,6 +80,13 @@ for (const granting of ['manager', 'peer'])
     await lab.clock.advance(LIMITS.volumeLeaseMs);
     t.true(lab.isSilent);
   });
+
+test('lease: a container that hangs does not silence the others', async (t) => {
+  const lab = new LeaseLab();
+  await lab.assign(HELD, ['hanging', 't1']);
+  await lab.clock.advance(3 * LIMITS.volumeLeaseMs);
+  t.true((lab.untilMs ?? 0) > lab.clock.monotonicMs());
+});
 
 test('lease: it counts from before the request, however late the answer comes', async (t) => {
   const lab = new LeaseLab();
