@@ -165,7 +165,7 @@ export function brokenMembers(state: ServiceState, nowMs: number): Slot[] {
 /** Says why no further replica is stopped. */
 export function downText({ service }: ServiceState, down: readonly Slot[]): string {
   const names = down.map((slot) => taskNameOf(service, newestOf(slot))).join(', ');
-  return `${names} ${down.length === 1 ? 'is' : 'are'} down, and the parallelism of updates lets only ${updateConfigOf(service).parallelism} of its replicas be down at a time`;
+  return `${names} ${down.length === 1 ? 'is' : 'are'} down, and the parallelism of updates lets only ${updateConfigOf(service).parallelism} of the service's replicas be down at a time`;
 }
 
 /** Whether a slot has data that the others do not mount. */

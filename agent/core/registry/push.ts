@@ -1,5 +1,6 @@
 import { retry } from '#proto/base/backoff.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 import { type Digest, shortId } from '#proto/image/digest.ts';
 import type { Platform } from '#proto/image/platform.ts';
 import {
@@ -14,7 +15,6 @@ import type { ImageStore } from '../image/image-store.ts';
 import { blobsOfName, type ImageName, readImage } from '../image/image-table.ts';
 import { type Descriptor, isIndexType, parseIndex, parseManifest } from '../image/oci.ts';
 import type { ProgressSink } from '../image/progress.ts';
-import { Limiter } from '../image/transfer/limiter.ts';
 import { pauseToRetry } from '../image/transfer/retry.ts';
 import { findForPlatform, isAvailable, variantsOf } from '../image/variants.ts';
 import type { RegistryClient } from './client.ts';

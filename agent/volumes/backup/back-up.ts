@@ -1,9 +1,9 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
-import { Limiter } from '../../core/image/transfer/limiter.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import { runCommand, type TaskShell } from './command.ts';
 import type { Repositories } from './repositories.ts';

@@ -1,3 +1,5 @@
+import { Limiter } from '#proto/base/limiter.ts';
+import type { Node } from '#proto/types/objects.ts';
 import { takesImageCalls } from '../plan/images/reachable.ts';
 import { imagesOf } from '../plan/images/uses.ts';
 import { NodeCalls, type NodeCallsModules } from './node-calls.ts';
@@ -16,16 +18,18 @@ export async function keptImagesInUse(modules: NodeCallsModules, signal: AbortSi
     image.includes('@'),
   );
   if (used.length === 0) return [];
-  const [calls, kept] = [new NodeCalls(modules), new Set<string>()];
-  const nodes = [...view.nodes.all()].filter(takesImageCalls).values();
-  const ask = async (): Promise<void> => {
-    for (const node of nodes) {
-      const asked = calls.call(node, signal, (client, stop) =>
+  const [calls, asks] = [new NodeCalls(modules), new Limiter(ASKS_MAX)];
+  const ask = (node: Node): Promise<readonly string[]> =>
+    calls
+      .call(node, signal, (client, stop) =>
         client.keep({ copy: '' }, { signal: stop, timeoutMs: ASK_MS_MAX }),
+      )
+      .then(
+        ({ kept }) => kept,
+        () => [],
       );
-      for (const digest of (await asked.catch(() => signal.throwIfAborted()))?.kept ?? []) kept.add(digest);
-    }
-  };
-  await Promise.all(Array.from({ length: ASKS_MAX }, ask));
+  const nodes = [...view.nodes.all()].filter(takesImageCalls);
+  const kept = new Set((await Promise.all(nodes.map((node) => asks.run(() => ask(node), signal)))).flat());
+  signal.throwIfAborted();
   return used.filter((image) => kept.has(image.replace(/^.*@/, ''))).sort();
 }

@@ -249,8 +249,8 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 
 /**
  * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down,
- * gets them only if its service has no active task, and never with a traffic check, whose result may be outdated. Only services that need `startPhase` get it, because it costs a message
- * to each node.
+ * gets them only if its service has no active task, and never with a traffic check, whose result may be outdated.
+ * Only services that need `startPhase` get it, because it costs a message to each node.
  */
 export function balancedAs(
   task: Task,

@@ -1,5 +1,6 @@
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 import { repositoryAccess } from '#proto/convert/volume.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -66,12 +67,13 @@ export async function tryRepository(
     () => ({ ...found, hasBackups, mayCreate: true }),
     signal,
   );
-  const [nodes, Nodes] = [[...view.nodes.all()].values(), [] as TriedRepositoryView['Nodes'][number][]];
-  const work = async (): Promise<void> => {
-    for (const node of nodes)
-      Nodes.push({ Name: nodeNameOf(view.nodes, node.id), ...(await tryOn(node, access, modules, signal)) });
-  };
-  await Promise.all(Array.from({ length: TRIALS_MAX }, work));
+  const trials = new Limiter(TRIALS_MAX);
+  const Nodes = await Promise.all(
+    [...view.nodes.all()].map(async (node) => ({
+      Name: nodeNameOf(view.nodes, node.id),
+      ...(await trials.run(() => tryOn(node, access, modules, signal), signal)),
+    })),
+  );
   return {
     Repository: access.repository,
     Nodes: Nodes.sort((a, b) => compareTexts(a.Name, b.Name)),

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '#proto/base/clock.ts';
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
-import { Limiter } from '../../image/transfer/limiter.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 import { isLocalPath } from '../../linux/files/local-paths.ts';
 import { HelperProcess } from '../../linux/processes/helper-process.ts';
 import { stopping } from '../../linux/processes/spawner.ts';

@@ -1,4 +1,5 @@
 import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 import { chainIds, type Digest, isDigest, shortId } from '#proto/image/digest.ts';
 import { choosePlatform, formatPlatform, HOST_PLATFORM, type Platform } from '#proto/image/platform.ts';
 import { singleChunk } from '../blobs.ts';
@@ -16,7 +17,6 @@ import {
   parseManifest,
 } from '../oci.ts';
 import type { ProgressSink } from '../progress.ts';
-import { Limiter } from './limiter.ts';
 import { pauseToRetry } from './retry.ts';
 import { SingleFlight } from './single-flight.ts';
 import type { ContentSource } from './source.ts';

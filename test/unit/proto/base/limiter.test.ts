@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import { Limiter } from '#agent/core/image/transfer/limiter.ts';
+import { Limiter } from '#proto/base/limiter.ts';
 
 test('limiter: runs up to the limit in order of arrival, and reuses released slots', async (t) => {
   const limiter = new Limiter(2);
