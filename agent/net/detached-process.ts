@@ -145,7 +145,10 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     );
   }
 
-  /** Connects and returns the first answer; undefined if the process does not run. */
+  /**
+   * Connects and returns the first answer; undefined if the process does not run. A killed process may still accept a
+   * connection while the kernel closes its files one by one.
+   */
   async #connect(): Promise<Reply | undefined> {
     const socket = await opened(this.#files.control);
     if (socket === undefined) return undefined;
@@ -156,9 +159,12 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     socket.once('close', () => {
       if (this.#connection !== connection) return;
       this.#connection = undefined;
-      if (!this.#isDisposed && !connection.isClosed) this.#handleEnd();
+      if (connection.hasAnswered && !this.#isDisposed && !connection.isClosed) this.#handleEnd();
     });
-    return await connection.answer();
+    return await connection.answer().catch((error: unknown) => {
+      if (connection.isClosed) throw error;
+      return undefined;
+    });
   }
 
   #handleEnd(): void {
@@ -215,6 +221,7 @@ interface ConnectionModules {
 class Connection<Reply> {
   readonly socket: Socket;
   isClosed = false;
+  hasAnswered = false;
   readonly #purpose: string;
   readonly #modules: ConnectionModules;
   readonly #waiting: PromiseWithResolvers<Reply>[] = [];
@@ -226,7 +233,10 @@ class Connection<Reply> {
     // readline repeats the socket's errors: a process that is killed before it has read a request resets the connection.
     createInterface({ input: socket })
       .on('error', () => socket.destroy())
-      .on('line', (line) => this.#waiting.shift()?.resolve(JSON.parse(line) as Reply));
+      .on('line', (line) => {
+        this.hasAnswered = true;
+        this.#waiting.shift()?.resolve(JSON.parse(line) as Reply);
+      });
     socket.once('close', () => {
       for (const { reject } of this.#waiting) reject(this.#unanswered('it has ended'));
     });

@@ -1,4 +1,6 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
 import { systemRandom } from '#proto/base/random.ts';
@@ -133,6 +135,13 @@ function tunnels(execRoot: string): number[] {
   });
 }
 
+/** Acts as a killed process whose listening socket the kernel has not closed yet. */
+async function acceptOnceMore(path: string): Promise<void> {
+  rmSync(path);
+  const dying = createServer((socket) => dying.close() && socket.destroy()).unref();
+  await once(dying.listen(path), 'listening');
+}
+
 ofProcess(
   'process: continues without the daemon, is adopted by the next one, and replaced if it dies',
   async (t) => {
@@ -143,6 +152,7 @@ ofProcess(
     await node.restart('kill', [server.sandbox]);
     t.is(await asked, `${TEXT} 10.0.1.21`);
     t.deepEqual(tunnels(node.execRoot), before);
+    await acceptOnceMore(`${node.execRoot}/net/tunnel.sock`);
     process.kill(before[0] as number, 'SIGKILL');
     await waitFor('another process', () => tunnels(node.execRoot).some((pid) => pid !== before[0]));
     t.is(await client.web.call('ask', VIP, 80), `${TEXT} 10.0.1.21`);
