@@ -156,7 +156,8 @@ function cacheOfBuildKit(t: ExecutionContext): string {
 test('cache of another builder, or none: ignored; unsupported type: refused', async (t) => {
   const { host, first, folder } = await openMachines(t);
   const foreign = await build(t, first, '--cache-from', `type=local,src=${cacheOfBuildKit(t)}`, folder);
-  t.regex(foreign, /1 warning found/);
+  // buildx may exit while it prints its summary of the warnings, so only the step's line is certain.
+  t.regex(foreign, /WARN: build cache .* was written by another builder: ignored/);
   const missing = await build(t, first, '--cache-from', `${host}/none`, folder);
   t.regex(missing, /importing cache manifest from .*none\n#\d+ ERROR/);
   const azure = ['buildx', 'build', '--cache-to', 'type=azblob,name=x', folder];
