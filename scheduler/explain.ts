@@ -1,6 +1,7 @@
 import { conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isKnownKey } from './comparisons.ts';
 import { barringConditions } from './conditions.ts';
 import { constraintText, meetsConstraint } from './constraints.ts';
@@ -49,11 +50,15 @@ export const explanations = {
         cause(state, ({ node }) => node.status.state === state),
       ),
       cause('drained', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'drain'),
+      cause('rebooting', ({ node }) => node.status.state === 'ready' && isAwayForReboot(node)),
       cause('paused', ({ node }) => node.status.state === 'ready' && node.spec.availability === 'pause'),
     ]),
     remedy: joinedRemedies([
       ['start', loads.filter(({ node }) => node.status.state !== 'ready')],
-      ['activate', loads.filter(({ node }) => node.status.state === 'ready')],
+      [
+        'activate',
+        loads.filter(({ node }) => node.status.state === 'ready' && node.spec.availability !== 'active'),
+      ],
     ]),
   }),
 

@@ -1,4 +1,5 @@
 import { countsAsManager } from '#proto/types/access/confinement.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { avoidedConditions, barringConditions } from './conditions.ts';
 import { meetsConstraints, meetsPlatforms } from './constraints.ts';
@@ -18,7 +19,8 @@ interface Filter {
 const FILTERS: readonly Filter[] = [
   {
     meetsRequirements: ({ node }, { ignoresAvailability = false }) =>
-      node.status.state === 'ready' && (ignoresAvailability || node.spec.availability === 'active'),
+      node.status.state === 'ready' &&
+      (ignoresAvailability || (node.spec.availability === 'active' && !isAwayForReboot(node))),
     name: 'ready',
   },
   {

@@ -23,6 +23,8 @@ export interface LoginView extends IdentityView {
   readonly Authority: string;
   /** The port may show a certificate of a public authority. */
   readonly HasPublicCertificate: boolean;
+  /** HOST:PORT of the port's hosts and of all managers. Absent before 0.5.0. */
+  readonly Managers?: readonly string[];
 }
 
 /** What the login page may know. */

@@ -193,6 +193,7 @@ interface InfoJson {
   readonly ID: string;
   readonly Name: string;
   readonly ServerVersion: string;
+  readonly SecurityOptions?: List<string>;
   readonly Conditions?: readonly { readonly Kind: string; readonly Message: string }[];
   readonly Swarm: {
     readonly NodeID: string;

@@ -91,6 +91,8 @@ export interface NodeStatusView {
   readonly Role: 'leader' | 'manager' | 'worker';
   readonly State: string;
   readonly Availability: string;
+  /** `needed`: its system asks for a reboot. `running`: "shoal node reboot" has taken it out. */
+  readonly Reboot?: 'needed' | 'running';
 }
 
 export interface ServiceStatusView {

@@ -2,6 +2,7 @@ import { type Route, route } from '../http/router.ts';
 import type { ApiHandler, EmptyReply, JsonReply, Reply } from '../http/types.ts';
 import { ACCESS_ROUTES } from './access.ts';
 import { ALERT_ROUTES } from './alerts.ts';
+import { FLEET_ROUTES } from './fleet.ts';
 import { INGRESS_ROUTES } from './ingress.ts';
 import { MANAGER_ROUTES } from './managers.ts';
 import { NODE_ROUTES } from './node.ts';
@@ -28,6 +29,7 @@ export const OWN_ROUTES = {
   ...ACCESS_ROUTES,
   ...SINGLE_SIGN_ON_ROUTES,
   ...MANAGER_ROUTES,
+  ...FLEET_ROUTES,
   ...NODE_ROUTES,
 };
 

@@ -15,6 +15,9 @@ export const ConditionKind = {
   RouteRejected: 'RouteRejected',
   AccessPortFailed: 'AccessPortFailed',
   ExportFailing: 'ExportFailing',
+  NoTunnel: 'NoTunnel',
+  TunnelBroken: 'TunnelBroken',
+  RebootFailed: 'RebootFailed',
 } as const;
 export type ConditionKind = (typeof ConditionKind)[keyof typeof ConditionKind];
 

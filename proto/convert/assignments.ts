@@ -40,6 +40,7 @@ import {
 } from './shape.ts';
 import { desiredState, networkAttachments, taskState } from './task.ts';
 import { assignedVolume } from './volume.ts';
+import { wireguardSettings } from './wireguard.ts';
 
 const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>('ingress settings', {
   httpPort: uint32,
@@ -61,6 +62,8 @@ const self = messageConverter<NodeSelf, wire.NodeSelf>('self', {
   dataPathPort: uint32,
   labels: optional(textMap),
   ingress: optional(ingressSettings),
+  wireguard: optional(wireguardSettings),
+  endsBoot: optional(text),
 });
 
 const routePort = messageConverter<RoutePort, wire.RouteTargetPort>('route port', {
@@ -99,6 +102,8 @@ const peer = messageConverter<NetworkPeer, wire.NetworkPeer>('network peer', {
   peerAddr: text,
   up: flag,
   espSession: optional(text),
+  wireguardKey: optional(text),
+  isRelay: optional(flag),
 });
 
 export const assignedNetwork = messageConverter<NetworkInfo, wire.NetworkInfo>('network', {

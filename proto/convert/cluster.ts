@@ -25,6 +25,7 @@ import {
   uint64,
   word,
 } from './shape.ts';
+import { clusterWireguard } from './wireguard.ts';
 
 const externalCa = messageConverter<ExternalCa, wire.ExternalCa>('external CA', {
   protocol: word<ExternalCa['protocol']>('protocol of an external CA', { cfssl: true }),
@@ -104,6 +105,7 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     ),
     repositoryChecks: optional(repositoryChecks),
     export: optional(since(EXPORT, exportSettings)),
+    wireguard: optional(since({ release: '0.5.0', what: 'WireGuard between nodes' }, clusterWireguard)),
   },
 );
 

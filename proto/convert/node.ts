@@ -1,6 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId } from '../types/ids.ts';
 import type { ManagerStatus, Node, NodeDescription, NodeStatus, NodeTls } from '../types/objects.ts';
+import type { NodeReboot, RebootStep } from '../types/reboot.ts';
 import type { NodeSpec } from '../types/specs.ts';
 import type { NodeAvailability, NodeRole, NodeState, Reachability } from '../types/states.ts';
 import { genericResources, rowConverter } from './common.ts';
@@ -14,12 +15,14 @@ import {
   optional,
   optionalList,
   optionalTextList,
+  since,
   text,
   textMap,
   uint32,
   uint64,
   word,
 } from './shape.ts';
+import { nodeWireguard } from './wireguard.ts';
 
 export const nodeRole = word<NodeRole>('node role', { worker: true, manager: true });
 
@@ -61,7 +64,16 @@ const engine = messageConverter<Engine, WireEngine>('engine of a node', {
 
 type PlainFields = Pick<
   NodeDescription,
-  'hostname' | 'peerAddr' | 'dataPathAddr' | 'addresses' | 'tls' | 'encryptionModes' | 'espSession'
+  | 'hostname'
+  | 'peerAddr'
+  | 'dataPathAddr'
+  | 'addresses'
+  | 'tls'
+  | 'encryptionModes'
+  | 'espSession'
+  | 'wireguard'
+  | 'bootId'
+  | 'needsReboot'
 >;
 
 const plainFields = messageConverter<PlainFields, Pick<wire.NodeDescription, keyof PlainFields>>(
@@ -80,6 +92,9 @@ const plainFields = messageConverter<PlainFields, Pick<wire.NodeDescription, key
     ),
     encryptionModes: optional(optionalTextList),
     espSession: optional(text),
+    wireguard: optional(nodeWireguard),
+    bootId: optional(text),
+    needsReboot: optional(flag),
   },
 );
 
@@ -124,6 +139,21 @@ export const managerStatus = messageConverter<ManagerStatus, wire.ManagerStatus>
   reachability: word<Reachability>('reachability', { unknown: true, unreachable: true, reachable: true }),
 });
 
+const reboot = messageConverter<NodeReboot, wire.NodeReboot>('reboot of a node', {
+  step: word<RebootStep>('step of a reboot', {
+    queued: true,
+    checking: true,
+    leaving: true,
+    restarting: true,
+    returning: true,
+    failed: true,
+  }),
+  sinceMs: uint64,
+  bootId: text,
+  isForced: optional(flag),
+  error: optional(text),
+});
+
 export const node = rowConverter<Node, wire.Node>('node', {
   id: id<NodeId>(),
   spec: nodeSpec,
@@ -135,4 +165,5 @@ export const node = rowConverter<Node, wire.Node>('node', {
   certificateExpiresAtMs: optional(uint64),
   specVersion: optional(uint64),
   certificateKey: optional(text),
+  reboot: optional(since({ release: '0.5.0', what: 'planned reboots' }, reboot)),
 });

@@ -6,6 +6,7 @@ import type { LoopbackPort } from './settings/loopback-ports.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
 import type { AssignedVolume } from './volumes/assigned.ts';
+import type { WireguardSettings } from './wireguard.ts';
 
 /*
  * The assignments that a manager sends to a node (message Assignments in dispatcher.proto): its tasks, and the network state
@@ -22,6 +23,9 @@ export interface NodeSelf {
   readonly labels?: LabelMap;
   /** Present while the cluster has HTTP routes and this node serves them. */
   readonly ingress?: IngressSettings;
+  readonly wireguard?: WireguardSettings;
+  /** The node reboots if this is the id of its current boot. */
+  readonly endsBoot?: string;
 }
 
 export interface AssignedTask {
@@ -64,6 +68,9 @@ export interface NetworkPeer {
   readonly up: boolean;
   /** See NodeDescription. */
   readonly espSession?: string;
+  readonly wireguardKey?: string;
+  /** It passes packets on between nodes whose tunnels cannot meet. */
+  readonly isRelay?: boolean;
 }
 
 export interface NetworkInfo {

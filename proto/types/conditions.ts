@@ -64,3 +64,8 @@ export function conditionsIn(labels: LabelMap | undefined, state: string): reado
 export function conditionsOf({ description, status }: Node): readonly NodeCondition[] {
   return conditionsIn(description?.engine.labels, status.state);
 }
+
+/** Returns the message of a node's condition, also if the node has gone down since. */
+export function conditionMessage(node: Node | undefined, kind: ConditionKind): string | undefined {
+  return node?.description?.engine.labels?.[`${LABEL_PREFIX}${kind}`];
+}

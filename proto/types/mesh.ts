@@ -29,6 +29,11 @@ export function meshNodeAddress(pool: string, index: number): string {
   return formatAddress(meshBase(pool, index) + 1);
 }
 
+/** Returns the node's address in the WireGuard tunnel. */
+export function tunnelAddress(pool: string, index: number): string {
+  return formatAddress(meshBase(pool, index) + 2);
+}
+
 /** Whether an IPv4 address is the mesh address of some node itself. */
 export function isMeshNodeAddress(pool: string, address: string): boolean {
   const number = parseAddress(address);

@@ -8,6 +8,7 @@ import type {
   ServiceId,
   TaskId,
 } from './ids.ts';
+import type { NodeReboot } from './reboot.ts';
 import type { ExportSettings } from './settings/export.ts';
 import type {
   ClusterSpec,
@@ -33,6 +34,7 @@ import type {
 } from './states.ts';
 import type { Verdict } from './verdict.ts';
 import type { ManagersBackup, RepositoryCheck } from './volumes/backup-state.ts';
+import type { ClusterWireguard, NodeWireguard } from './wireguard.ts';
 
 /**
  * Fields of every stored object. `version` is the Raft index of the entry that last changed it; a writer names the
@@ -72,6 +74,8 @@ export interface Cluster extends Stored {
   readonly backup?: ManagersBackup;
   readonly repositoryChecks?: readonly RepositoryCheck[];
   readonly export?: ExportSettings;
+  /** Present while nodes have a WireGuard tunnel. */
+  readonly wireguard?: ClusterWireguard;
 }
 
 export interface RootCa {
@@ -120,6 +124,7 @@ export interface Node extends Stored {
   readonly specVersion?: number;
   /** SHA-256 digest of the public key in the certificate that was issued last, in base64. */
   readonly certificateKey?: string;
+  readonly reboot?: NodeReboot;
 }
 
 export interface NodeDescription {
@@ -146,6 +151,11 @@ export interface NodeDescription {
   readonly encryptionModes?: readonly string[];
   /** Random id with which other nodes derive the keys of ESP packets from this node. Absent without ESP. */
   readonly espSession?: string;
+  readonly wireguard?: NodeWireguard;
+  /** Differs after each boot. Absent if the daemon cannot reboot its machine. */
+  readonly bootId?: string;
+  /** An update of the system asks for a reboot. */
+  readonly needsReboot?: boolean;
 }
 
 /** The certificate that a node uses. Roots are named by their digest, as in join tokens. */

@@ -3,6 +3,8 @@ export const PROBLEM_KINDS = [
   'manager-missing',
   'node-down',
   'node-condition',
+  'reboot-failed',
+  'clear-text',
   'disk-nearly-full',
   'too-few-tasks',
   'crash-loop',

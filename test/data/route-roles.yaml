@@ -58,6 +58,7 @@ viewer:
   - GET /shoal/projects
   - GET /shoal/projects/{name}
   - GET /shoal/raft
+  - GET /shoal/wireguard
   - GET /shoal/routes
   - GET /shoal/secrets
   - GET /shoal/services/{id}/connections
@@ -212,6 +213,11 @@ administrator:
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export
+  - POST /shoal/wireguard
+  - DELETE /shoal/wireguard
+  - GET /shoal/reboots
+  - POST /shoal/reboots
+  - DELETE /shoal/reboots
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
   - GET /shoal/repositories

@@ -250,6 +250,12 @@ export const SERVICE_SETTINGS = {
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
+  sshAddress: {
+    label: 'shoal.ssh',
+    type: types.plainText('[USER@]HOST[:PORT]'),
+    help: 'How `shoal upgrade apply` reaches the node.',
+    since: '0.5.0',
+  },
   spareAfterMs: {
     label: 'shoal.spare-manager',
     type: types.SPARE_DELAY,
@@ -262,6 +268,12 @@ export const NODE_SETTINGS = {
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,
   ...INGRESS_SETTINGS,
+  founder: {
+    label: 'shoal.founder',
+    type: types.plainText('a host name'),
+    help: 'The host on which `shoal cluster create` has founded the cluster. That command changes no other cluster.',
+    since: '0.5.0',
+  },
   workerImages: {
     label: 'shoal.worker-images',
     type: types.oneOf('warn', 'refuse'),

@@ -1,16 +1,4 @@
-import type {
-  AssignedSecretOrConfig,
-  AssignedTask,
-  AssignmentDiff,
-  EndpointInfo,
-  NetworkInfo,
-  NetworkPeer,
-  NodeSelf,
-  RouteTarget,
-  ServiceInfo,
-} from '#proto/types/assignments.ts';
 import type { NetworkEncryption } from '#proto/types/encryption.ts';
-import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import type {
   Cluster,
   ContainerAttachment,
@@ -32,10 +20,11 @@ import type {
   TaskStatus,
   UpdateStatus,
 } from '#proto/types/objects.ts';
+import type { NodeReboot } from '#proto/types/reboot.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
-import { LOOPBACK_PORTS } from '#proto/types/settings/loopback-ports.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import { type ClusterWireguard, type NodeWireguard, WIREGUARD_STAGES } from '#proto/types/wireguard.ts';
 import fc from '#test/support/fast-check.ts';
 import {
   anyId,
@@ -56,7 +45,7 @@ import {
   texts,
   uint32,
 } from './specs.ts';
-import { anyAssignedVolume, anyManagersBackup, anyRepositoryChecks } from './volumes.ts';
+import { anyManagersBackup, anyRepositoryChecks } from './volumes.ts';
 
 /** Random values of all stored objects and assignments, for property tests. */
 
@@ -100,6 +89,8 @@ export const anyJobSchedule = object<JobSchedule>(
   },
   {},
 );
+
+export const anyWireguardStage = fc.constantFrom(...WIREGUARD_STAGES);
 
 const stored = { version: count, createdAtMs: count, updatedAtMs: count };
 
@@ -185,7 +176,7 @@ export const anyTask = object<Task>(
   },
 );
 
-const networkEncryption = object<NetworkEncryption>(
+export const networkEncryption = object<NetworkEncryption>(
   {
     mode: fc.constantFrom('esp', 'userspace'),
     keys: fc.array(object({ id: uint32, secret: text }, {}), { maxLength: 3 }),
@@ -216,6 +207,18 @@ export const anyNodeDescription = object<NodeDescription>(
     tls: object({ issuer: text, key: text, trusted: texts }, {}),
     encryptionModes: texts,
     espSession: text,
+    wireguard: object<NodeWireguard>(
+      {
+        publicKey: text,
+        stage: anyWireguardStage,
+        isUserspace: flag,
+        unreached: fc.array(anyId<'node'>()),
+        relayed: fc.array(anyId<'node'>()),
+      },
+      {},
+    ),
+    bootId: text,
+    needsReboot: flag,
   },
 );
 
@@ -254,6 +257,10 @@ export const anyNode = object<Node>(
     certificateExpiresAtMs: count,
     specVersion: count,
     certificateKey: text,
+    reboot: object<NodeReboot>(
+      { step: fc.constantFrom('queued', 'leaving', 'failed'), sinceMs: uint32, bootId: text },
+      { isForced: flag, error: text },
+    ),
   },
 );
 
@@ -261,7 +268,7 @@ export const anyIpamConfigs = shortList(
   object<specs.IpamConfig>({}, { subnet: text, range: text, gateway: text, auxiliary: textMap }),
 );
 
-const networkSpec = object<specs.NetworkSpec>(
+export const networkSpec = object<specs.NetworkSpec>(
   { name: text },
   {
     labels: textMap,
@@ -335,67 +342,9 @@ export const anyCluster = object<Cluster>(
     ),
     backup: anyManagersBackup,
     repositoryChecks: anyRepositoryChecks,
+    wireguard: object<ClusterWireguard>({ port: uint32, stage: anyWireguardStage }, { isSwitchingOff: flag }),
     rootRotation: object<RootRotation>({ next: rootCa, joinSecrets }, { issuing: flag, replaced: text }),
   },
-);
-
-const nodeSelf = object<NodeSelf>(
-  { nodeId: anyId<'node'>(), meshPool: text, meshIndex: uint32, dataPathPort: uint32 },
-  {
-    labels: textMap,
-    ingress: object<IngressSettings>(
-      { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
-      { acmeThumbprint: text, acmeHosts: texts, proxyProtocolFrom: texts, isLeaving: flag },
-    ),
-  },
-);
-
-const assignedTask = object<AssignedTask>(
-  {
-    id: anyId<'task'>(),
-    serviceId: anyId<'service'>(),
-    specVersion: count,
-    slot: count,
-    desired: anyDesiredState,
-    state: anyTaskState,
-    networks: anyNetworkAttachments,
-    released: flag,
-  },
-  {
-    leavingVersion: count,
-    joinedTaskId: anyId<'task'>(),
-    preStop: fc.string(),
-    replacesHealthy: fc.boolean(),
-    drainMs: uint32,
-    project: text,
-    routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
-  },
-);
-
-const peer = object<NetworkPeer>(
-  {
-    nodeId: anyId<'node'>(),
-    meshIndex: uint32,
-    dataPathAddr: text,
-    addresses: texts,
-    peerAddr: text,
-    up: flag,
-  },
-  { espSession: text },
-);
-
-const networkInfo = object<NetworkInfo>(
-  {
-    id: anyId<'network'>(),
-    name: text,
-    driver: text,
-    vni: uint32,
-    subnet: text,
-    gateway: text,
-    internal: flag,
-    attachable: flag,
-  },
-  { options: textMap, labels: textMap, encryption: networkEncryption, subnet6: text, perNode: networkSpec },
 );
 
 export const anySecretOrConfig = object<SecretOrConfig>(
@@ -423,70 +372,4 @@ export const anyAttachment = object<ContainerAttachment>(
     names: texts,
   },
   { requestedAddress: text, address: text },
-);
-
-const routeTarget = object<RouteTarget>(
-  { ports: shortList(object({ route: text, port: uint32 }, {})), isCanary: flag },
-  { hostAddr: text },
-);
-
-const endpointInfo = object<EndpointInfo>(
-  {
-    taskId: anyId<'task'>(),
-    serviceId: anyId<'service'>(),
-    nodeId: anyId<'node'>(),
-    active: flag,
-    networks: anyNetworkAttachments,
-    names: texts,
-  },
-  {
-    meshAddr: text,
-    slot: count,
-    standby: flag,
-    routeTarget,
-    isShut: fc.boolean(),
-    startPhase: fc.constantFrom('preparing', 'starting'),
-  },
-);
-
-export const anyAssignmentDiff = object<AssignmentDiff>(
-  {
-    complete: flag,
-    appliesTo: count,
-    version: count,
-    putTasks: shortList(assignedTask),
-    removeTasks: shortList(anyId<'task'>()),
-    putRevisions: fc.array(anyRevision, { maxLength: 1 }),
-    removeRevisions: shortList(object({ serviceId: anyId<'service'>(), specVersion: count }, {})),
-    putFiles: shortList(
-      object<AssignedSecretOrConfig>({ id: anyId<'secret or config'>(), data: bytes, template: flag }, {}),
-    ),
-    removeFiles: shortList(anyId<'secret or config'>()),
-    putPeers: shortList(peer),
-    removePeers: shortList(anyId<'node'>()),
-    putNetworks: shortList(networkInfo),
-    removeNetworks: shortList(anyId<'network'>()),
-    putServices: shortList(
-      object<ServiceInfo>(
-        { id: anyId<'service'>(), name: text, endpoint: anyEndpoint },
-        {
-          clientAffinity: flag,
-          preferLocal: flag,
-          proxyProtocol: fc.constantFrom('v1', 'v2'),
-          hasComposeNames: flag,
-          loopbackPorts: fc.constant(LOOPBACK_PORTS.parse('127.0.0.1:8080:80,[::1]:53:53/udp/host') ?? []),
-          routeLabels: textMap,
-          createdAtMs: count,
-        },
-      ),
-    ),
-    removeServices: shortList(anyId<'service'>()),
-    putEndpoints: shortList(endpointInfo),
-    removeEndpoints: shortList(anyId<'task'>()),
-    putVolumes: shortList(anyAssignedVolume),
-    removeVolumes: texts,
-    putIngressFiles: shortList(object({ key: text, text }, {})),
-    removeIngressFiles: texts,
-  },
-  { self: nodeSelf },
 );

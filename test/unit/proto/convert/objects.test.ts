@@ -11,9 +11,9 @@ import { revision, service } from '#proto/convert/service.ts';
 import { task } from '#proto/convert/task.ts';
 import { reportedVolume, volume } from '#proto/convert/volume.ts';
 import { anyCertificate, anyIssuer } from '#test/support/arbitrary/certificates.ts';
+import { anyAssignmentDiff } from '../../../support/arbitrary/assignments.ts';
 import { anyDeployment } from '../../../support/arbitrary/deployments.ts';
 import {
-  anyAssignmentDiff,
   anyAttachment,
   anyCluster,
   anyNetwork,

@@ -1,0 +1,36 @@
+import type * as wire from '../gen/shoal.ts';
+import type { NodeId } from '../types/ids.ts';
+import type {
+  ClusterWireguard,
+  NodeWireguard,
+  WireguardSettings,
+  WireguardStage,
+} from '../types/wireguard.ts';
+import { flag, id, list, messageConverter, optional, text, uint32, word } from './shape.ts';
+
+const stage = word<WireguardStage>('stage of WireGuard', { accept: true, send: true, require: true });
+
+export const wireguardSettings = messageConverter<WireguardSettings, wire.WireguardSettings>(
+  'WireGuard settings',
+  {
+    port: uint32,
+    stage,
+  },
+);
+
+export const clusterWireguard = messageConverter<ClusterWireguard, wire.ClusterWireguard>(
+  'WireGuard of a cluster',
+  {
+    port: uint32,
+    stage,
+    isSwitchingOff: optional(flag),
+  },
+);
+
+export const nodeWireguard = messageConverter<NodeWireguard, wire.NodeWireguard>('WireGuard of a node', {
+  publicKey: text,
+  stage,
+  isUserspace: flag,
+  unreached: list(id<NodeId>()),
+  relayed: list(id<NodeId>()),
+});
