@@ -13,7 +13,17 @@ const TASK_LINKS = 'g+';
 /** Returns the devices that must be in firewalld's trusted zone if other programs cannot change its rules. */
 export function devicesToTrust(names: InstanceNames, bridges: Iterable<string>): string[] {
   const { ipv4, ipv6 } = names.translator;
-  return [...new Set([names.defaultBridge, ...bridges, names.meshDevice, ipv4, ipv6, TASK_LINKS])];
+  return [
+    ...new Set([
+      names.defaultBridge,
+      ...bridges,
+      names.meshDevice,
+      names.wireguardDevice,
+      ipv4,
+      ipv6,
+      TASK_LINKS,
+    ]),
+  ];
 }
 
 /**

@@ -39,6 +39,7 @@ import { NetworkReconciler, type ReconcilerModules } from './reconciler.ts';
 import { SlotHistory } from './slot-history.ts';
 import { ParentDevices } from './vlan.ts';
 import type { DesiredNetworkState } from './wanted.ts';
+import type { WireguardTunnel } from './wireguard/tunnel.ts';
 
 export interface LinuxNodeNetworkOpts {
   readonly names: InstanceNames;
@@ -67,11 +68,13 @@ export class LinuxNodeNetwork implements NodeNetwork {
   #resolver: Resolver | undefined;
   #firewalls: FirewallWatch | undefined;
   #lastPort = 0;
+  readonly wireguard: WireguardTunnel | undefined;
 
   constructor(opts: LinuxNodeNetworkOpts, modules: LinuxNodeNetworkModules) {
     this.#opts = opts;
     this.#modules = modules;
     this.#wanted = modules.wanted;
+    this.wireguard = modules.wireguard;
     this.#flows = new FlowRemover(opts, modules);
     this.#reconciler = new NetworkReconciler(opts, { ...modules, flows: this.#flows });
     this.#parents = new ParentDevices({ mark: opts.names.table }, modules.machine);
@@ -96,6 +99,10 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   get espSession(): string {
     return this.#modules.encryption?.espSession ?? '';
+  }
+
+  hasLocal(networkId: string): boolean {
+    return this.#wanted.locals.has(networkId);
   }
 
   problems(): readonly string[] {
@@ -246,9 +253,9 @@ export class LinuxNodeNetwork implements NodeNetwork {
 
   whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined {
     const sockets = openSockets(pid, 'tcp');
-    // In the host's network, requests go to the node's address; otherwise to an address that the program does not know.
+    // In the host's network without a tunnel, requests go to the node's address; otherwise to an address that the program does not know.
     const sandbox = this.#wanted.sandboxes.get(containerId);
-    const reached = sandbox === undefined ? ['all', 'one'] : ['all'];
+    const reached = sandbox === undefined && !this.wireguard?.address() ? ['all', 'one'] : ['all'];
     for (const port of ports) {
       const bindings = sockets.filter((one) => one.port === port).map(({ address }) => bindingOf(address));
       if (bindings.length === 0) return `nothing listens on port ${port}/tcp`;
@@ -296,6 +303,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     await this.#wanted.compact();
     await this.#slots[Symbol.asyncDispose]();
     await this.#modules.encryption?.[Symbol.asyncDispose]();
+    this.wireguard?.[Symbol.dispose]();
     await this.#modules.proxy?.[Symbol.asyncDispose]();
     await this.#modules.machine[Symbol.asyncDispose]();
     await this.#modules.atEnd?.();

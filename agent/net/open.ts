@@ -26,6 +26,8 @@ import { NetworkRecords } from './records.ts';
 import { openNodeResolver } from './resolve.ts';
 import { ParentDevices } from './vlan.ts';
 import { DesiredNetworkState } from './wanted.ts';
+import { type DeviceOpts, WireguardDevice } from './wireguard/device.ts';
+import { WireguardTunnel } from './wireguard/tunnel.ts';
 
 export interface NodeNetworkOpts {
   /** Distinguishes several daemons on one machine; '' for a single one. */
@@ -90,6 +92,7 @@ export async function openNodeNetwork(
         tunnel: tunnelOf(opts, modules),
         kernel: new KernelEncryption(recordsDir(opts), modules),
       }),
+      wireguard: new WireguardTunnel(wireguardOf(opts), modules),
       proxy: proxyOf(opts, modules),
       obstacles: new Obstacles(names, { ...modules, machine }),
       ...(opts.teardown ? { atEnd: () => teardownNodeNetwork(opts, modules) } : {}),
@@ -126,6 +129,7 @@ export async function teardownNodeNetwork(
     { netnsDir: netnsDir(opts), bridges },
     { ...modules, machine },
   );
+  await new WireguardDevice(wireguardOf(opts), modules).removeGroup();
   await new ParentDevices({ mark: names.table }, machine).releaseAll();
   rmSync(recordsDir(opts), { recursive: true, force: true });
   rmSync(netnsDir(opts), { recursive: true, force: true });
@@ -163,6 +167,11 @@ function tunnelOf(
 ): TunnelProcess {
   const group = `/shoal/${opts.instance || 'default'}.tunnel`;
   return tunnelProcess({ directory: recordsDir(opts), group }, modules);
+}
+
+function wireguardOf(opts: Pick<NodeNetworkOpts, 'instance' | 'execRoot'>): DeviceOpts {
+  const group = `/shoal/${opts.instance || 'default'}.wireguard`;
+  return { name: instanceNames(opts.instance).wireguardDevice, directory: recordsDir(opts), group };
 }
 
 /** The process that relays connections to this instance's tasks and adds the PROXY protocol header. */

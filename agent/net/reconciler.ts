@@ -27,6 +27,7 @@ import { TaskAddresses } from './plan/state/task-addresses.ts';
 import type { PortProxy } from './proxy/port-proxy.ts';
 import { RepairPace } from './repair-pace.ts';
 import type { DesiredNetworkState } from './wanted.ts';
+import type { WireguardTunnel } from './wireguard/tunnel.ts';
 
 export interface ReconcilerModules {
   readonly clock: Clock;
@@ -36,6 +37,7 @@ export interface ReconcilerModules {
   readonly wanted: DesiredNetworkState;
   readonly flows: FlowRemover;
   readonly encryption?: OverlayEncryption;
+  readonly wireguard?: WireguardTunnel;
   readonly proxy?: PortProxy;
   readonly obstacles?: Pick<Obstacles, 'clear'>;
   /** Source address of this node's VXLAN packets; undefined while the node is not in a swarm. */
@@ -135,6 +137,7 @@ export class NetworkReconciler implements AsyncDisposable {
       const isDamaged = this.#plane.isDamaged();
       this.#maybeRestoreSettings();
       if ((await this.#hasMachineChanged()) || this.#isRepairDue(isDamaged)) await this.#runs.run();
+      await this.#modules.wireguard?.repair();
     } finally {
       this.#reportConditions();
     }
@@ -233,7 +236,7 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   async #run(): Promise<readonly NamespaceFailure[]> {
-    const { wanted, flows, encryption, proxy } = this.#modules;
+    const { wanted, flows, encryption, wireguard, proxy } = this.#modules;
     const input = wanted.input(await this.#readFacts());
     // Continue if saving fails: only the next daemon needs the record, and traffic must not depend on the disk.
     const unsaved = await wanted.saveCluster(input).then(
@@ -241,12 +244,14 @@ export class NetworkReconciler implements AsyncDisposable {
       (error: unknown) => [failureOf(error, 'cannot save the state of the network: ')],
     );
     if (isAddressReused(flows.pending, this.#reached, input.cluster, this.plan?.context)) await flows.idle();
+    await wireguard?.prepare(input);
     const failures = [...((await encryption?.prepare(input)) ?? [])];
     const proxied = await proxy?.prepare(input.cluster, this.#opts.names);
     failures.push(...(proxied?.failures ?? []), ...(await this.#changeKernel({ ...input, ...proxied })));
     await proxy?.finish();
     const plan = this.plan as Plan;
     failures.push(...((await encryption?.apply(input, plan.context)) ?? []));
+    await wireguard?.apply(input, plan.context);
     this.#follow(input, plan);
     return [...failures, ...unsaved];
   }

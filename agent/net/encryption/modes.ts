@@ -19,9 +19,14 @@ export async function encryptionModes(modules: {
 /** Returns what managers must know about the encryption of this node. */
 export function encryptionOf(
   modes: readonly EncryptionMode[],
-  { espSession }: Pick<NodeNetwork, 'espSession'>,
-): Pick<NodeDescription, 'encryptionModes' | 'espSession'> {
-  return { encryptionModes: modes, ...(modes.includes('esp') && espSession ? { espSession } : {}) };
+  { espSession, wireguard }: Pick<NodeNetwork, 'espSession' | 'wireguard'>,
+): Pick<NodeDescription, 'encryptionModes' | 'espSession' | 'wireguard'> {
+  const tunnel = wireguard?.report();
+  return {
+    encryptionModes: modes,
+    ...(tunnel && { wireguard: tunnel }),
+    ...(modes.includes('esp') && espSession ? { espSession } : {}),
+  };
 }
 
 /**

@@ -1,6 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import { sendingKeyOf } from '#proto/types/encryption.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import type { NamespaceFailure } from '../apply.ts';
 import { encryptedPorts, overlaysInUse, type PlanContext, planContextOf } from '../plan/context.ts';
 import { routerNamespace } from '../plan/names.ts';
@@ -44,8 +45,10 @@ export class OverlayEncryption implements AsyncDisposable {
     // Keep the states after the last container is gone: adding them again would restart the counter with the same key.
     if (cluster === undefined || keys === undefined) return [];
     const context = planContextOf(facts, cluster, sandboxes.values());
-    if (context.mesh === undefined) return [];
-    if (facts.isBehindNat) return networks.map(({ id }) => failure(id, ESP_BEHIND_NAT));
+    const { wireguard } = cluster.self;
+    if (context.mesh === undefined || wireguard?.stage === 'require') return [];
+    if (facts.isBehindNat)
+      return carriesTraffic(wireguard) ? [] : networks.map(({ id }) => failure(id, ESP_BEHIND_NAT));
     const { local: address, index: meshIndex, port } = context.mesh;
     const others = [...cluster.peers.values()].filter(({ nodeId }) => context.peers[nodeId] !== undefined);
     const peers = others.map(({ dataPathAddr, meshIndex: index, espSession: session }) => ({

@@ -1,7 +1,8 @@
 import { parseAddress, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
-import { meshNodeAddress, vtepMac } from '#proto/types/mesh.ts';
+import { meshNodeAddress, tunnelAddress, vtepMac } from '#proto/types/mesh.ts';
+import { carriesTraffic, type WireguardSettings } from '#proto/types/wireguard.ts';
 import type { InstanceNames } from './names.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
 import type { FeatureName } from './state/kernel-features.ts';
@@ -11,6 +12,8 @@ import { type ChosenPeers, choosePeers, hasPath } from './state/peers.ts';
 const VXLAN_BYTES = 50;
 /** Overhead per encrypted packet: of ESP with VXLAN and padding, or of a datagram of the tunnel process. */
 const ENCRYPTED_BYTES: Readonly<Record<EncryptionMode, number>> = { esp: 84, userspace: 68 };
+/** WireGuard's headers take 60 bytes over IPv4; its own default leaves 80. */
+export const WIREGUARD_BYTES = 80;
 /** The default port of Docker Swarm. */
 const DATA_PATH_PORT = 4_789;
 /** Lets the kernel take the source address from the route of each packet. */
@@ -75,6 +78,13 @@ export interface MeshContext {
   /** The source address of this node's VXLAN packets: `local`, or ANY_SOURCE behind NAT. */
   readonly source: string;
   readonly mtu: number;
+  readonly wireguard?: WireguardContext;
+}
+
+export interface WireguardContext extends WireguardSettings {
+  /** The node's own address in the tunnel. */
+  readonly address: string;
+  readonly mtu: number;
 }
 
 /** An overlay network with a container on this node. */
@@ -86,7 +96,8 @@ export interface RouterContext {
   /** Absent without IPv6. */
   readonly subnet6?: string;
   readonly mtu: number;
-  readonly encryption?: EncryptionMode;
+  /** `wireguard` takes the place of a network's own mode while the tunnel carries the traffic. */
+  readonly encryption?: EncryptionMode | 'wireguard';
 }
 
 /**
@@ -138,9 +149,9 @@ export function planContextOf(
   return JSON.stringify(now) === JSON.stringify(before) ? (before as PlanContext) : now;
 }
 
-function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContext | undefined {
+export function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContext | undefined {
   if (cluster === undefined || facts.dataPathAddr === undefined) return undefined;
-  const { nodeId, meshIndex, meshPool, dataPathPort } = cluster.self;
+  const { nodeId, meshIndex, meshPool, dataPathPort, wireguard } = cluster.self;
   if (!hasPath({ meshIndex, dataPathAddr: facts.dataPathAddr })) return undefined;
   return {
     nodeId,
@@ -151,7 +162,14 @@ function meshOf(facts: NodeFacts, cluster: NetworkState | undefined): MeshContex
     mac: vtepMac(facts.dataPathAddr),
     local: facts.dataPathAddr,
     source: facts.isBehindNat ? ANY_SOURCE : facts.dataPathAddr,
-    mtu: facts.lanMtu - VXLAN_BYTES,
+    mtu: facts.lanMtu - VXLAN_BYTES - (wireguard ? WIREGUARD_BYTES : 0),
+    ...(wireguard && {
+      wireguard: {
+        ...wireguard,
+        address: tunnelAddress(meshPool, meshIndex),
+        mtu: facts.lanMtu - WIREGUARD_BYTES,
+      },
+    }),
   };
 }
 
@@ -185,16 +203,24 @@ function routersOf(
   sandboxes: Iterable<SandboxRecord>,
 ): Record<string, RouterContext> {
   const overlays = [...overlaysInUse(cluster, sandboxes)].sort(([a], [b]) => (a < b ? -1 : 1));
-  return Object.fromEntries(overlays.map(([id, info]) => [id, routerContext(facts, info)]));
+  return Object.fromEntries(
+    overlays.map(([id, info]) => [id, routerContext(facts, info, cluster?.self.wireguard)]),
+  );
 }
 
-function routerContext({ lanMtu }: NodeFacts, info: NetworkInfo): RouterContext {
+function routerContext(
+  { lanMtu }: NodeFacts,
+  info: NetworkInfo,
+  wireguard: WireguardSettings | undefined,
+): RouterContext {
   const { id, vni, subnet, gateway, subnet6, encryption } = info;
   const requested = Number(info.options?.[MTU_OPTION]);
   const mode = encryption?.mode;
-  const mtu = lanMtu - (mode === undefined ? VXLAN_BYTES : ENCRYPTED_BYTES[mode]);
+  const overhead = mode === undefined ? VXLAN_BYTES : ENCRYPTED_BYTES[mode];
+  const mtu = lanMtu - (wireguard ? VXLAN_BYTES + WIREGUARD_BYTES : overhead);
   const common = { id, vni, subnet, gateway, ...(subnet6 === undefined ? {} : { subnet6 }) };
-  if (mode === undefined) return { ...common, mtu: requested || mtu };
+  if (mode === undefined && wireguard === undefined) return { ...common, mtu: requested || mtu };
+  const inUse = mode && carriesTraffic(wireguard) ? 'wireguard' : mode;
   // Cap the requested MTU: a larger packet would be fragmented, which costs more than sending smaller packets.
-  return { ...common, mtu: Math.min(requested || mtu, mtu), encryption: mode };
+  return { ...common, mtu: Math.min(requested || mtu, mtu), ...(inUse && { encryption: inUse }) };
 }

@@ -1,6 +1,7 @@
 import { ANY_SOURCE } from './context.ts';
 import { address, forwarding, type Item, LOOPBACK, link, neighbour, policyRule, route } from './items.ts';
 import { type InstanceNames, MARK_INDEX_BITS } from './names.ts';
+import { WIREGUARD_KIND } from './wireguard/device.ts';
 
 /* Parses the output of `ip -j` and `bridge -j` into items of the plan. */
 
@@ -53,10 +54,16 @@ export function readNode(text: KernelText, names: InstanceNames): Item[] {
   const ports = links.filter((row) => row.master !== undefined && bridges.has(row.master));
   const devices = new Set([...ownLinks, ...ports].map((row) => row.ifname));
   return [
-    ...[...ownLinks, ...ports].map(linkItem),
+    ...[...ownLinks, ...ports].map((row) =>
+      linkItem(row.ifname === names.wireguardDevice ? asWireguard(row) : row),
+    ),
     ...onDevices(text, devices),
     ...rows<RuleRow>(text.rules ?? '').flatMap((row) => ruleItem(row, names)),
   ];
+}
+
+function asWireguard(row: LinkRow): LinkRow {
+  return { ...row, linkinfo: { info_kind: WIREGUARD_KIND } };
 }
 
 function linkItem(row: LinkRow): Item {

@@ -9,6 +9,7 @@ export interface InstanceNames {
   /** Name of the nftables table in the node's namespace and in those of routers. */
   readonly table: string;
   readonly meshDevice: string;
+  readonly wireguardDevice: string;
   /**
    * The two ends of the veth pair that translates between IPv6 and IPv4, and the IPv4 source address that all IPv6 clients
    * get there.
@@ -43,6 +44,7 @@ export function instanceNames(instance: string): InstanceNames {
   return {
     table: tag === '' ? 'shoal' : `shoal-${tag}`,
     meshDevice: tag === '' ? 'shoal-mesh' : `mesh-${tag}`,
+    wireguardDevice: tag === '' ? 'shoal-wg' : `wg-${tag}`,
     translator: {
       ipv6: `ipv6-${tag || 'shoal'}`,
       ipv4: `ipv4-${tag || 'shoal'}`,

@@ -22,6 +22,7 @@ import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
+import { acceptTunnel, vxlanTargetOf, wireguardChains } from './wireguard/device.ts';
 
 /** The bits of a mark that identify the instance; the other bits are a node's mesh index. */
 const MARK_MASK = 0xfffff000;
@@ -37,7 +38,11 @@ export function nodeFragment(context: PlanContext): Fragment {
 
 export function nodeTables(context: PlanContext): { readonly base: string; readonly base6?: string } {
   const base =
-    nodeTable(context) + clearTextChains(context) + ingressMarkChain(context) + ingressOutputChain(context);
+    nodeTable(context) +
+    clearTextChains(context) +
+    wireguardChains(context) +
+    ingressMarkChain(context) +
+    ingressOutputChain(context);
   return context.ipv6 ? { base, base6: nodeTable6(context) + ingressMarkChain(context) } : { base };
 }
 
@@ -93,7 +98,9 @@ export function peerFragment(context: PlanContext, peer: NetworkPeer): Fragment 
   const parts = Object.values(context.routers).map((router) => {
     const items = [
       // The tunnel process knows the node by the MAC address.
-      ...(router.encryption === 'userspace' ? [] : [forwarding(ROUTER_DEVICE, mac, peer.dataPathAddr)]),
+      ...(router.encryption === 'userspace'
+        ? []
+        : [forwarding(ROUTER_DEVICE, mac, vxlanTargetOf(mesh, peer))]),
       neighbour(ROUTER_DEVICE, nextHop(peer.meshIndex), mac),
       ...(router.subnet6 === undefined ? [] : [neighbour(ROUTER_DEVICE, nextHop6(peer.meshIndex), mac)]),
     ];
@@ -108,7 +115,7 @@ function meshPeerPart({ names }: PlanContext, mesh: MeshContext, peer: NetworkPe
   const mark = names.markBase + peer.meshIndex;
   return fragmentPart({
     items: [
-      forwarding(device, mac, peer.dataPathAddr),
+      forwarding(device, mac, vxlanTargetOf(mesh, peer)),
       neighbour(device, via, mac),
       route({ to: meshSubnet(mesh.pool, peer.meshIndex), via, device, onlink: true, source: mesh.address }),
       route({ to: 'default', via, device, onlink: true, table: String(mark) }),
@@ -260,7 +267,7 @@ function filterChains(context: PlanContext): string {
   const { insideGroup: inside, meshGroup: outer } = names;
   return `
   chain forward { type filter hook forward priority filter; policy accept;
-    ${apart.ipv4 ? OTHERS_APART : ''}
+    ${acceptTunnel(context)}${apart.ipv4 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     ${resetShut(context, 'ip')}
     iifname . oifname @bridges accept
@@ -279,7 +286,7 @@ function filterChains(context: PlanContext): string {
     ${resetShut(context, 'ip')}
   }
   chain input { type filter hook input priority filter; policy accept;
-    ${mesh === undefined ? '' : `udp dport ${mesh.port} ip saddr != @nodeips drop`}
+    ${acceptTunnel(context)}${mesh === undefined ? '' : `udp dport ${mesh.port} ip saddr != @nodeips drop`}
     iifgroup ${outer} ct state new drop
     iifname @dns_only ip daddr != 127.0.0.11 drop
   }`;
@@ -304,16 +311,20 @@ function ownSourceOnly(inside: number): string {
  * Returns the chains that drop unencrypted packets of networks that use ESP. The kernel's IPsec policies do the same, but
  * only for known nodes.
  */
-function clearTextChains({ mesh, routers }: PlanContext): string {
-  const isUsed = Object.values(routers).some(({ encryption }) => encryption === 'esp');
-  if (mesh === undefined || !isUsed) return '';
+function clearTextChains(context: PlanContext): string {
+  const { mesh, routers, names } = context;
+  const isUsed = Object.values(routers).some(
+    ({ encryption }) => encryption === 'esp' || encryption === 'wireguard',
+  );
+  if (mesh === undefined || !isUsed || mesh.wireguard?.stage === 'require') return '';
+  const besideTunnel = mesh.wireguard ? `oifname != "${names.wireguardDevice}" ` : '';
   const port = encryptedPorts(mesh.port).esp;
   return `
   chain esp_in { type filter hook input priority filter; policy accept;
-    udp dport ${port} meta ipsec missing drop
+    ${acceptTunnel(context)}udp dport ${port} meta ipsec missing drop
   }
   chain esp_out { type filter hook postrouting priority filter; policy accept;
-    udp dport ${port} rt ipsec missing drop
+    ${besideTunnel}udp dport ${port} rt ipsec missing drop
   }`;
 }
 

@@ -13,6 +13,7 @@ import { isUnspecifiedAddress, sandboxFragment } from './sandbox.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
 import { type ServiceGroups, serviceGroupsOf } from './state/service-groups.ts';
 import { claimKey, planServices, type ServicePlan } from './state/service-plan.ts';
+import { membersFragment, wireguardFragment } from './wireguard/device.ts';
 
 /** The inputs that determine the data plane of a node. */
 export interface PlanInput {
@@ -48,6 +49,7 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
   const cache = new FragmentCache(before);
   const peers = clusterPeers(cluster);
   cache.add('node', [context], () => nodeFragment(context));
+  if (context.mesh?.wireguard) cache.add('wireguard', [context], () => wireguardFragment(context));
   cache.add('mesh', [context], () => meshFragment(context));
   cache.add('translator', [context], () => translatorFragment(context));
   cache.add('addresses', [facts.addresses.join(), facts.dataPathAddr, cluster?.peers], () =>
@@ -59,6 +61,14 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
     cache.add(`network:${router.id}`, [context], () => routerFragment(context, router));
   for (const peer of peers)
     cache.add(`peer:${peer.nodeId}`, [context, peer], () => peerFragment(context, peer));
+  if (
+    cluster &&
+    context.mesh?.wireguard &&
+    Object.values(context.routers).some(({ encryption }) => encryption)
+  )
+    cache.add('members', [context, cluster.endpoints, cluster.peers], () =>
+      membersFragment(context, cluster),
+    );
   for (const sandbox of sandboxes.values()) {
     const used = sandbox.attachments.map((on) => locals.get(on.networkId));
     cache.add(`sandbox:${sandbox.containerId}`, [context, sandbox, ...used], () =>

@@ -55,7 +55,7 @@ function deviceOf(
   { source: local, port }: MeshContext,
 ): { readonly driver: LinkDriver; readonly fixed: string } {
   if (encryption === 'userspace') return { driver: { kind: 'tun' }, fixed: 'tun' };
-  const ownPort = encryption === 'esp' ? encryptedPorts(port).esp : port;
+  const ownPort = encryption === undefined ? port : encryptedPorts(port).esp;
   const driver = { kind: 'vxlan', id: vni, port: ownPort, local } as const;
   return { driver, fixed: `vxlan ${vni} ${local} ${ownPort}` };
 }

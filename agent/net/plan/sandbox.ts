@@ -29,6 +29,7 @@ import { type AttachmentRecord, deviceOf, isForRoutesOnly, type SandboxRecord } 
 import { meshTarget, portKey } from './services.ts';
 import type { SetElement } from './table.ts';
 import { translated } from './translator.ts';
+import { loweredMtu } from './wireguard/device.ts';
 
 /** MAC address of the outer end of a container's veth pairs. */
 const GATEWAY_MAC = 'ee:ee:ee:ee:ee:ee';
@@ -183,6 +184,7 @@ function addMeshLink(add: Add, context: PlanContext, locals: Locals, sandbox: Sa
     : { device: routeLink(id), inner: ROUTE_DEVICE };
   add(NODE_NAMESPACE, meshLinkOutside(context, mesh, sandbox, { ...ends, exit: first }));
   add(id, { items: isGateway ? gatewayInside(mesh, first, isDefault) : routeLinkInside(mesh, first) });
+  add(id, { items: loweredMtu(mesh, ends.inner, mesh.mtu) });
   if (!isDefault && sandbox.routedService !== undefined)
     add(id, { items: answerRoute(mesh, first, ends.inner) });
   const { narrowListeners: listeners } = sandbox;
@@ -330,6 +332,7 @@ function addOverlay(
   add(id, {
     items: [
       linkUp(device),
+      ...loweredMtu(context.mesh ?? {}, device, router.mtu),
       address(device, on.address, true),
       route({ to: router.gateway, device }),
       neighbour(device, router.gateway, GATEWAY_MAC),

@@ -49,10 +49,11 @@ const COMPARISONS: readonly Comparison[] = [
   }),
   byStream('tcp', 'one TCP connection between nodes, virtual address', 'vip', { rate: 0.97 }),
   byStream('encrypted', 'the same on an encrypted network', 'encrypted', {}),
+  byStream('wireguard', 'the same in a cluster with WireGuard', 'wireguard', {}),
 ];
 
 /** The processes that encrypt run in a control group of their own. */
-const NOT_COUNTED = 'encrypted-cpu-vs-vxlan';
+const NOT_COUNTED = ['encrypted-cpu-vs-vxlan', 'wireguard-cpu-vs-vxlan'];
 
 const SERVICES = 1_000;
 const FEW_SERVICES = 10;
@@ -93,7 +94,7 @@ export const bench: Bench = {
   about: 'virtual addresses and published ports, beside direct connections, HAProxy and nginx',
   peer: PEER,
   figures: [
-    ...COMPARISONS.flatMap(figuresOf).filter(({ name }) => name !== NOT_COUNTED),
+    ...COMPARISONS.flatMap(figuresOf).filter(({ name }) => !NOT_COUNTED.includes(name)),
     {
       ...{ name: 'change-task-1000', unit: 'ms', peer: '10 services', goal: 2 },
       meaning: 'add or remove a task with 1,000 services of 10 tasks: 5 ms at most',

@@ -4,6 +4,7 @@ import { runCommand } from '#deploy/local/lan.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { type EncryptionMode, newEncryption } from '#proto/types/encryption.ts';
 import type { TaskId } from '#proto/types/ids.ts';
+import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import { Cluster, lanAddress, NETWORK } from '../../support/net/cluster.ts';
 import { containerId, type TestNode, type Topology, tellAll } from '../../support/net/topology.ts';
 
@@ -25,12 +26,17 @@ export interface Containers {
  * Two nodes with Shoal's data plane, an outside client and `plain` further machines on one LAN. Node 1 has two client
  * containers, node 2 the task of the service.
  */
-export async function openContainers(topology: Topology, encryption?: EncryptionMode): Promise<Containers> {
+export async function openContainers(
+  topology: Topology,
+  encryption?: EncryptionMode | 'wireguard',
+): Promise<Containers> {
   const cluster = new Cluster([1, 2]);
   const nodes = topology.nodes.filter(({ number }) => cluster.nodes.has(number));
   await Promise.all(nodes.map((node) => node.open()));
-  if (encryption !== undefined) await encrypt(cluster, nodes, encryption);
+  if (encryption === 'wireguard') cluster.wireguard = { port: WIREGUARD_PORT, stage: 'require' };
+  else if (encryption !== undefined) await encrypt(cluster, nodes, encryption);
   await tellAll(topology, cluster);
+  for (const node of nodes) cluster.wireguardKeys.set(node.number, await node.driver.call('wireguardKey'));
   const open = async (service: string, node: number, address: string) => {
     const sandbox = await topology.node(node).net('openSandbox', {
       containerId: containerId(),

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { encryptionModes } from '#agent/net/encryption/modes.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { lanAddress } from '../../support/net/cluster.ts';
@@ -21,7 +22,7 @@ const IPERF_PORT = 5_201;
 export type HttpWay = 'direct' | 'vip' | 'mesh' | 'local' | 'haproxy' | 'nginx';
 
 /** A way of a TCP stream between containers on two machines. */
-export type StreamWay = 'vip' | 'encrypted' | 'vxlan';
+export type StreamWay = 'vip' | 'encrypted' | 'wireguard' | 'vxlan';
 
 /** The machines and programs of the benchmark, which both sides of a comparison share. Created when a slice needs them. */
 export class NetworkLab implements AsyncDisposable {
@@ -29,7 +30,7 @@ export class NetworkLab implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   #grouped: Promise<GroupedPrograms> | undefined;
   #cluster: Promise<ClusterModules> | undefined;
-  #encrypted: Promise<Containers> | undefined;
+  readonly #encrypted: Partial<Record<StreamWay, Promise<Containers>>> = {};
   #plain: Promise<PlainVxlan> | undefined;
 
   constructor(programs: Programs) {
@@ -67,9 +68,9 @@ export class NetworkLab implements AsyncDisposable {
       const { client, serverAddress } = await this.#plain;
       return [client, serverAddress];
     }
-    if (way === 'encrypted') {
-      this.#encrypted ??= this.#openEncrypted();
-      return [(await this.#encrypted).clients[1], VIP];
+    if (way !== 'vip') {
+      this.#encrypted[way] ??= this.#openEncrypted(way);
+      return [(await this.#encrypted[way]).clients[1], VIP];
     }
     this.#cluster ??= this.#openCluster();
     return [(await this.#cluster).containers.clients[1], VIP];
@@ -99,10 +100,14 @@ export class NetworkLab implements AsyncDisposable {
     return { topology, containers };
   }
 
-  async #openEncrypted(): Promise<Containers> {
-    const [mode] = await encryptionModes({ clock: systemClock });
+  async #openEncrypted(way: 'encrypted' | 'wireguard'): Promise<Containers> {
+    const [mode] = way === 'wireguard' ? [way] : await encryptionModes({ clock: systemClock });
     if (mode === undefined) throw new Error('this machine has neither ESP nor TAP devices for encryption');
-    const containers = await openContainers(this.#stack.use(new Topology('bench-encrypted', 2)), mode);
+    const containers = await openContainers(this.#stack.use(new Topology(`bench-${way}`, 2)), mode);
+    if (way === 'wireguard' && !existsSync('/sys/module/wireguard'))
+      console.error(
+        "This kernel has no WireGuard: the figure is that of wireguard-go, and says nothing of the kernel's.",
+      );
     await (await this.#inGroup()).serve(containers.task, IPERF_PORT, 'iperf3', '--server');
     return containers;
   }

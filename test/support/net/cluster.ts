@@ -7,6 +7,7 @@ import type {
 } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
+import type { WireguardSettings } from '#proto/types/wireguard.ts';
 
 /* Network state of an invented cluster. Node h has the address 10.90.0.h. */
 
@@ -48,6 +49,9 @@ export class Cluster {
   readonly endpoints = new Map<EndpointId, EndpointInfo>();
   /** The nodes' ids for keys of ESP. */
   readonly espSessions = new Map<number, string>();
+  wireguard: WireguardSettings | undefined;
+  /** The nodes' public keys of WireGuard. */
+  readonly wireguardKeys = new Map<number, string | undefined>();
   #version = 0;
 
   constructor(nodes: readonly number[]) {
@@ -60,8 +64,19 @@ export class Cluster {
     const others = [...this.nodes].filter((other) => other !== node);
     return {
       version: this.#version,
-      self: { nodeId: nodeId(node), meshPool: POOL, meshIndex: node, dataPathPort: 4789 },
-      peers: new Map(others.map((other) => [nodeId(other), peerOf(other, this.espSessions.get(other))])),
+      self: {
+        nodeId: nodeId(node),
+        meshPool: POOL,
+        meshIndex: node,
+        dataPathPort: 4789,
+        ...(this.wireguard && { wireguard: this.wireguard }),
+      },
+      peers: new Map(
+        others.map((other) => [
+          nodeId(other),
+          peerOf(other, this.espSessions.get(other), this.wireguardKeys.get(other)),
+        ]),
+      ),
       networks: new Map(this.networks),
       services: new Map(this.services),
       endpoints: new Map(this.endpoints),
@@ -110,7 +125,7 @@ export class Cluster {
   }
 }
 
-function peerOf(node: number, espSession?: string) {
+function peerOf(node: number, espSession?: string, wireguardKey?: string) {
   return {
     nodeId: nodeId(node),
     meshIndex: node,
@@ -119,5 +134,6 @@ function peerOf(node: number, espSession?: string) {
     peerAddr: `${lanAddress(node)}:4243`,
     up: true,
     ...(espSession === undefined ? {} : { espSession }),
+    ...(wireguardKey && { wireguardKey }),
   };
 }

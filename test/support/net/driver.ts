@@ -56,6 +56,7 @@ const own = {
   /** Returns the netlink commands since the last call, as text. */
   commands: (): string[] => commands.splice(0),
   pid: (): number => process.pid,
+  wireguardKey: (): string | undefined => network?.wireguard?.report()?.publicKey,
   espSession: (): string | undefined => network?.espSession,
 };
 export type OwnVerbs = typeof own;

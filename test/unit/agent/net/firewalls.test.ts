@@ -54,7 +54,10 @@ function adapt(firewall: OwnedTable, presence: FirewallAction) {
 test('firewalld: if it owns its table, the devices are added to its trusted zone once and removed at the end', async (t) => {
   const firewalld = new OwnedTable('firewalld');
   for (const _ of ['first', 'again']) t.deepEqual((await adapt(firewalld, 'stay')).problems, []);
-  t.deepEqual([...firewalld.trusted], ['shoal0', 'br-1', 'shoal-mesh', 'ipv4-shoal', 'ipv6-shoal', 'g+']);
+  t.deepEqual(
+    [...firewalld.trusted],
+    ['shoal0', 'br-1', 'shoal-mesh', 'shoal-wg', 'ipv4-shoal', 'ipv6-shoal', 'g+'],
+  );
   t.is(firewalld.calls.length, 1);
   await adapt(firewalld, 'leave');
   t.deepEqual([...firewalld.trusted], []);

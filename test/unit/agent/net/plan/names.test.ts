@@ -5,6 +5,7 @@ test('default instance: names have no suffix', (t) => {
   t.deepEqual(instanceNames(''), {
     table: 'shoal',
     meshDevice: 'shoal-mesh',
+    wireguardDevice: 'shoal-wg',
     translator: { ipv6: 'ipv6-shoal', ipv4: 'ipv4-shoal', client: '169.254.64.0' },
     defaultBridge: 'shoal0',
     insideGroup: 77,

@@ -1,0 +1,163 @@
+import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { Clock } from '#proto/base/clock.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
+import { findProgram } from '#proto/base/find-program.ts';
+import type { Log } from '#proto/base/log.ts';
+import { maybeReadText } from '../../core/linux/files/maybe-read.ts';
+import { runProgram } from '../../core/linux/net/net-program.ts';
+import { removeDetachedGroup, spawnDetached } from '../../core/linux/processes/detached.ts';
+import { type DeviceState, parseDump } from '../plan/wireguard/peers.ts';
+
+export interface DeviceOpts {
+  readonly name: string;
+  /** For the key and the log of wireguard-go. Its content ends with the boot. */
+  readonly directory: string;
+  /** Control group of wireguard-go, which outlives the daemon. */
+  readonly group: string;
+}
+
+export interface DeviceModules {
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Bookworm's package names the program `wireguard`. */
+const USERSPACE_PROGRAMS = ['wireguard-go', 'wireguard'];
+const START_MS_MAX = 10_000;
+const END_MS_MAX = 500;
+const POLL_MS = 20;
+/** What precedes the 32 bytes of an X25519 key in PKCS #8 (RFC 8410). */
+const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
+
+/** Creates the WireGuard device, and runs `wg` on it. Errors name the remedy. */
+export class WireguardDevice {
+  readonly #opts: DeviceOpts;
+  readonly #modules: DeviceModules;
+
+  constructor(opts: DeviceOpts, modules: DeviceModules) {
+    this.#opts = opts;
+    this.#modules = modules;
+  }
+
+  get exists(): boolean {
+    return new RegExp(`^ *${this.#opts.name}:`, 'm').test(
+      readFileSync('/proc/thread-self/net/dev', 'latin1'),
+    );
+  }
+
+  get isUserspace(): boolean {
+    return existsSync(this.#socket);
+  }
+
+  /** Where `wg` looks for a program that serves the device. */
+  get #socket(): string {
+    return `/run/wireguard/${this.#opts.name}.sock`;
+  }
+
+  get #logFile(): string {
+    return join(this.#opts.directory, 'wireguard.log');
+  }
+
+  async create(): Promise<void> {
+    if (findProgram('wg') === undefined)
+      throw refused('the program wg is missing: apt install wireguard-tools');
+    const argv = ['ip', 'link', 'add', 'dev', this.#opts.name, 'type', 'wireguard'] as const;
+    if ((await runProgram(undefined, argv, '', this.#modules)).code !== 0) await this.#startUserspace();
+  }
+
+  async read(): Promise<DeviceState> {
+    return parseDump(await this.#wg('show', this.#opts.name, 'dump'));
+  }
+
+  /** Sets key and port unless `found` has them. Returns the public key. */
+  async listen(port: number, found: DeviceState): Promise<string> {
+    const file = join(this.#opts.directory, 'wireguard.key');
+    const publicKey = publicKeyOf(keyIn(file));
+    if (found.publicKey !== publicKey) await this.set(['private-key', file]);
+    if (found.port !== port)
+      await this.set(['listen-port', String(port)]).catch((cause: unknown) => {
+        throw refused(
+          `cannot listen on UDP port ${port} (${messageOf(cause)}): stop the program that has it, or choose another port for the cluster`,
+          { cause },
+        );
+      });
+    return publicKey;
+  }
+
+  async set(args: readonly string[]): Promise<void> {
+    if (args.length > 0) await this.#wg('set', this.#opts.name, ...args);
+  }
+
+  /** wireguard-go ends by itself when its device is deleted. */
+  async removeGroup(): Promise<void> {
+    if (!existsSync(this.#logFile)) return;
+    await this.#awaitEnd();
+    await removeDetachedGroup(this.#opts.group, this.#modules);
+  }
+
+  async #startUserspace(): Promise<void> {
+    const program = USERSPACE_PROGRAMS.map(findProgram).find((path) => path !== undefined);
+    if (program === undefined)
+      throw refused(
+        'the kernel has no WireGuard, and the program wireguard-go is missing: use a kernel with it, or apt install wireguard-go',
+      );
+    const { name, directory, group } = this.#opts;
+    const log = this.#logFile;
+    await this.#awaitEnd();
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const child = spawnDetached(
+      { argv: [program, '-f', name], cwd: '/', log },
+      { LOG_LEVEL: 'error' },
+      group,
+      this.#modules,
+    );
+    await this.#until(() => child.exitCode !== null || this.isUserspace);
+    if (!this.isUserspace)
+      throw refused(
+        `the kernel has no WireGuard, and wireguard-go does not start (see ${log}): it needs /dev/net/tun`,
+      );
+    this.#modules.log.warn('the kernel has no WireGuard: using wireguard-go, which is slower');
+  }
+
+  /** The process of a deleted device removes its socket when it ends; one that was killed has left it. */
+  async #awaitEnd(): Promise<void> {
+    await this.#until(() => !this.isUserspace, END_MS_MAX);
+    rmSync(this.#socket, { force: true });
+  }
+
+  async #until(isDone: () => boolean, limitMs = START_MS_MAX): Promise<void> {
+    const { clock } = this.#modules;
+    const untilMs = clock.monotonicMs() + limitMs;
+    while (!isDone() && clock.monotonicMs() < untilMs) await clock.sleep(POLL_MS);
+  }
+
+  async #wg(...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await runProgram(
+      undefined,
+      [findProgram('wg') ?? 'wg', ...args],
+      '',
+      this.#modules,
+    );
+    if (code !== 0) throw refused(`wg ${args[0]}: ${stderr.trim()}`);
+    return stdout;
+  }
+}
+
+/** Returns the private key in a file, which it creates if necessary. */
+function keyIn(file: string): Buffer {
+  const stored = Buffer.from(maybeReadText(file) ?? '', 'base64');
+  if (stored.length === 32) return stored;
+  const key = generateKeyPairSync('x25519')
+    .privateKey.export({ type: 'pkcs8', format: 'der' })
+    .subarray(PKCS8_PREFIX.length);
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  writeFileSync(file, `${key.toString('base64')}\n`, { mode: 0o600 });
+  return key;
+}
+
+function publicKeyOf(key: Buffer): string {
+  const parsed = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, key]), type: 'pkcs8', format: 'der' });
+  return createPublicKey(parsed).export({ type: 'spki', format: 'der' }).subarray(-32).toString('base64');
+}
