@@ -6,6 +6,7 @@ import { ENGINE_VERSION } from '#proto/types/version.ts';
 import { timestamp } from '../core/containers/record.ts';
 import type { EngineDefaults } from '../core/defaults.ts';
 import type { LimitKind } from '../core/linux/cgroups/cgroup-limits.ts';
+import { hasAppArmor } from '../core/linux/security/apparmor.ts';
 import { openFileCount, readSetting } from '../core/linux/settings.ts';
 import { machineLimitWarnings } from '../core/oci/missing-limits.ts';
 import { NO_SECCOMP } from '../core/oci/security.ts';
@@ -144,6 +145,7 @@ export function infoView(engine: Engine, opts: InfoOpts, images: number): Record
     Warnings: warningsOf(modules, opts),
     ...conditionsView(opts),
     SecurityOptions: [
+      ...(modules.opts.defaults?.container?.apparmor && hasAppArmor() ? ['name=apparmor'] : []),
       ...(machine.seccomp ? [`name=seccomp,profile=${seccompName(modules.opts.defaults)}`] : []),
       ...(modules.userNamespace ? ['name=userns'] : []),
       'name=cgroupns',

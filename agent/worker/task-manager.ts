@@ -75,6 +75,11 @@ export class TaskManager implements AsyncDisposable {
     this.#changed = Promise.withResolvers();
   }
 
+  async drain(): Promise<void> {
+    if (this.#status.state === TaskState.Running)
+      await this.#modules.controller.drain(this.#closing.signal, () => this.#task.drainMs);
+  }
+
   /** Stops this task manager; the container keeps running. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing.abort(new Error('the agent is stopping'));

@@ -95,6 +95,11 @@ export class Worker implements AsyncDisposable {
     });
   }
 
+  /** Resolves when the connections to all running tasks have ended, or their drain times. */
+  async drainAll(): Promise<void> {
+    await Promise.allSettled([...this.#entries.values()].map(({ manager }) => manager.drain()));
+  }
+
   /** Returns the status of every task. Sent again to a manager that may have missed some. */
   statuses(): [TaskId, TaskStatus][] {
     return [...this.#entries].map(([taskId, { record }]) => [taskId, record.status]);

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { withoutPrefixLength } from '#proto/base/ip.ts';
+import { profileOf } from '../../core/containers/bundle.ts';
 import type { Container } from '../../core/containers/container.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
 import { type MountPoint, ZERO_TIME } from '../../core/containers/record.ts';
@@ -99,7 +100,7 @@ export function inspectView(engine: Engine, container: Container, minor: number)
     Platform: 'linux',
     MountLabel: '',
     ProcessLabel: '',
-    AppArmorProfile: '',
+    AppArmorProfile: profileOf(spec.hostConfig, engine.modules.opts.defaults) ?? '',
     ExecIDs: container.execs.size > 0 ? [...container.execs] : null,
     HostConfig: {
       ...HOST_CONFIG_DEFAULTS,

@@ -12,7 +12,8 @@ import { openWithoutWaiting } from '../linux/files/handle.ts';
 import { maybeReadText } from '../linux/files/maybe-read.ts';
 import { mountOf } from '../linux/files/mounts.ts';
 import type { Machine } from '../linux/machine.ts';
-import { applicableProfile, hasAppArmor } from '../linux/security/apparmor.ts';
+import { applicableProfile, hasAppArmor, loadDefaultProfile } from '../linux/security/apparmor.ts';
+import { DEFAULT_PROFILE } from '../linux/security/default-profile.ts';
 import { MS, mount } from '../linux/sys.ts';
 import { hostsFile, type NetworkFacts, resolvFile } from '../networks/etc-files.ts';
 import { linkedHosts, linkVariables, requireRunningLinks, runningLinks } from '../networks/links.ts';
@@ -21,9 +22,10 @@ import { machineResolvConf, RESOLV_CONF } from '../networks/resolv-conf.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { type ContainerPlan, ociConfig } from '../oci/config.ts';
 import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '../oci/mounts.ts';
-import { appArmorProfile, seccompChoice } from '../oci/security.ts';
+import { appArmorProfile, seccompChoice, wantsDefaultProfile } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
+import type { HostConfig } from './container-types.ts';
 import {
   containerToJoin,
   existingToJoin,
@@ -67,6 +69,14 @@ export function cgroupPath(
   return `${cgroupParent || engineGroup({ instance })}/${id}`;
 }
 
+/** Returns the AppArmor profile with which a container starts; undefined for none. */
+export function profileOf(hostConfig: HostConfig, defaults: EngineOpts['defaults']): string | undefined {
+  if (!hasAppArmor()) return undefined;
+  return defaults?.container?.apparmor && wantsDefaultProfile(hostConfig)
+    ? DEFAULT_PROFILE
+    : appArmorProfile(hostConfig);
+}
+
 /** Writes the files that crun needs to create a container whose root file system is already mounted in its bundle. */
 export class BundleWriter {
   readonly #modules: Modules;
@@ -76,8 +86,11 @@ export class BundleWriter {
   }
 
   async write(spec: ContainerSpec, prepared: Prepared): Promise<void> {
+    const { opts, runtime } = this.#modules;
+    if (profileOf(spec.hostConfig, opts.defaults) === DEFAULT_PROFILE)
+      await loadDefaultProfile(runtime.bundle(spec.id));
     const config = this.#config(spec, prepared, await this.#seccomp(spec));
-    writeFileSync(join(this.#modules.runtime.bundle(spec.id), 'config.json'), JSON.stringify(config));
+    writeFileSync(join(runtime.bundle(spec.id), 'config.json'), JSON.stringify(config));
   }
 
   /** Returns the container's compiled seccomp filter in base64; undefined for an unconfined container. */
@@ -101,7 +114,7 @@ export class BundleWriter {
     const propagation = rootPropagation(spec.mounts);
     const users = userNamespaceOf(spec, this.#modules);
     const fromLinks = linkVariables(spec.name, requireRunningLinks(spec, containers));
-    const named = hasAppArmor() ? appArmorProfile(hostConfig) : undefined;
+    const named = profileOf(hostConfig, opts.defaults);
     const profile = named === undefined ? undefined : applicableProfile(named);
     const plan: ContainerPlan = {
       config: { ...config, Env: [...fromLinks, ...(config.Env ?? []), ...variables] },

@@ -11,6 +11,8 @@ export interface ContainerDefaults {
   readonly noNewPrivileges?: boolean;
   /** `unconfined`, or the JSON text of a profile. */
   readonly seccomp?: string;
+  /** Applies at each start, like `init`. */
+  readonly apparmor?: boolean;
 }
 
 /** Adds the engine's defaults for the settings that a container leaves out. */

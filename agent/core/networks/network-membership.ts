@@ -81,7 +81,9 @@ export class NetworkMembership {
       checkCanConnect(container, network, config);
       if (container.hasProcess) {
         await this.#core.networks.ensure(network);
-        await this.#attach(container, network, config, requestedAddresses(network, config));
+        // The default bridge may have got another subnet.
+        const made = this.#core.networks.get(network.id) ?? network;
+        await this.#attach(container, made, config, requestedAddresses(made, config));
       }
       this.#addEndpoint(container, network, config);
     });

@@ -25,7 +25,7 @@ const BUILT_IN = { bridge: 'bridge', host: 'host', none: 'null' } as const;
 
 interface Modules {
   readonly table: JsonTable<unknown>;
-  readonly network: Pick<NodeNetwork, 'createLocal' | 'removeLocal'>;
+  readonly network: Pick<NodeNetwork, 'createLocal' | 'removeLocal' | 'hasLocal'>;
   readonly events: EventBus;
   readonly clock: Clock;
   readonly random: Random;
@@ -135,11 +135,29 @@ export class LocalNetworks {
     if (!hasInterfaces(record)) return Promise.resolve();
     let ready = this.#ready.get(record.id);
     if (ready === undefined) {
-      ready = this.#modules.network.createLocal(localNetwork(record));
+      const current = record.name === 'bridge' ? this.#withFreeSubnet(record) : record;
+      ready = this.#modules.network.createLocal(localNetwork(current));
       this.#ready.set(record.id, ready);
       ready.catch(() => this.#ready.delete(record.id));
     }
     return ready;
+  }
+
+  /** Moves the default bridge if another program, such as Docker, has taken its subnet while it had no device. */
+  #withFreeSubnet(record: NetworkRecord): NetworkRecord {
+    const { defaults, machineSubnets, network, table, log } = this.#modules;
+    const { subnet = '' } = record;
+    if ((defaults?.bridge?.cidr ?? defaults?.bridge?.range) !== undefined) return record;
+    if (network.hasLocal?.(record.id) !== false) return record;
+    if (!machineSubnets().some((other) => subnetsOverlap(other, subnet))) return record;
+    const moved = { ...record, ...checkedPool({ subnet: this.#freeSubnet() }) };
+    log.warn('another device has the subnet of the default bridge, which gets a new one', {
+      from: subnet,
+      to: moved.subnet,
+    });
+    this.#byId.set(moved.id, moved);
+    table.put(moved.id, moved);
+    return moved;
   }
 
   #emit(action: string, { id, name, driver }: NetworkRecord): void {

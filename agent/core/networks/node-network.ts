@@ -1,5 +1,6 @@
 import type { NetworkState } from '#proto/types/assignments.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
+import type { NodeWireguard } from '#proto/types/wireguard.ts';
 import type { InboundConnections } from '../linux/net/procnet.ts';
 
 /** An IPv4 or IPv6 subnet of a local network. */
@@ -202,6 +203,18 @@ export interface NodeNetwork extends AsyncDisposable {
   listens(pid: number, ports: readonly PortConfig[]): boolean;
   /** The id from which other nodes derive the keys for this node's ESP packets. It may change. */
   readonly espSession?: string;
+  /** Whether `createLocal` has made this network since the machine started. */
+  hasLocal?(networkId: string): boolean;
+  /** Follows the state of this node's WireGuard tunnel. */
+  readonly wireguard?:
+    | {
+        /** Undefined while the node has none. */
+        report(): NodeWireguard | undefined;
+        /** The node's address in the tunnel, while all nodes accept packets there. */
+        address(): string | undefined;
+        onChange(listener: () => void): () => void;
+      }
+    | undefined;
   /** Descriptions of problems on this machine that block the network of containers. */
   problems?(): readonly string[];
   /** Deletes the container's connection tracking entries, so that clients that reuse a socket reach another container. */

@@ -28,6 +28,12 @@ export function appArmorProfile(hostConfig: HostConfig): string | undefined {
   return !named || named === 'unconfined' ? undefined : named;
 }
 
+/** Whether a container gets the default profile, on a machine with AppArmor and the setting for it. */
+export function wantsDefaultProfile(hostConfig: HostConfig): boolean {
+  const named = namedProfile(hostConfig, 'apparmor');
+  return named ? named === 'docker-default' : !hostConfig.Privileged;
+}
+
 function namedProfile({ SecurityOpt }: HostConfig, module: 'seccomp' | 'apparmor'): string | undefined {
   return (SecurityOpt ?? []).map(splitSecurityOption).findLast(([name]) => name === module)?.[1];
 }

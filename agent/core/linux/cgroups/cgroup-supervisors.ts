@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
-import { shellQuoted } from '../processes/spawner.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 import { removeGroupIfEmpty } from './cgroup.ts';
 import type { CgroupLayout } from './cgroup-layout.ts';
 

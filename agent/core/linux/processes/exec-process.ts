@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 import { LATE, unlessLate } from '#proto/base/wake.ts';
 import type { Cgroup } from '../cgroups/cgroup.ts';
 import { entryNames, maybeReadText } from '../files/maybe-read.ts';
@@ -11,7 +12,7 @@ import { openFifoReader, openFifoWriter, unblockFifo } from './fifo.ts';
 import { type ProcessRef, processRef, processStat, signalProcess } from './process.ts';
 import type { Runtime } from './runtime.ts';
 import { lastMessage, type RuntimeFailure, runtimeFailure } from './runtime-failure.ts';
-import { type Spawner, shellQuoted } from './spawner.ts';
+import type { Spawner } from './spawner.ts';
 import { ConsoleSocket, type Terminal } from './terminal.ts';
 
 /** Time to wait for output after the process has ended: its child processes may keep the streams open. */

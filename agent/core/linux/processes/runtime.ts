@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 import { withoutHybridCgroups } from '../cgroups/cgroup-layout.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 import { removeMountFolder, unmountIfMounted } from '../files/mounts.ts';
@@ -18,7 +19,7 @@ import { SyscallError } from '../sys.ts';
 import { writeFifo } from './fifo.ts';
 import { type ProcessRef, processRef } from './process.ts';
 import { lastMessage, runtimeFailure } from './runtime-failure.ts';
-import { type Spawner, shellQuoted } from './spawner.ts';
+import type { Spawner } from './spawner.ts';
 
 export interface RuntimeOpts {
   /** Folder for data that lasts until reboot. The path must be short and without colons. */

@@ -209,8 +209,3 @@ export function stopping(): ShoalError {
 function noShell(): ShoalError {
   return new ShoalError('UNAVAILABLE', 'no program can be started at the moment: see the log of the daemon');
 }
-
-/** Quotes a word for the shell. */
-export function shellQuoted(word: string): string {
-  return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}

@@ -2,10 +2,11 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 import { withoutHybridCgroups } from '../cgroups/cgroup-layout.ts';
 import type { Runtime } from '../processes/runtime.ts';
 import { lastMessage } from '../processes/runtime-failure.ts';
-import { type Spawner, shellQuoted } from '../processes/spawner.ts';
+import type { Spawner } from '../processes/spawner.ts';
 import { defaultSeccomp, type SeccompProfile } from './seccomp-profile.ts';
 
 const DIGEST_BYTES = 32;

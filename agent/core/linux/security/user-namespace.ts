@@ -3,11 +3,12 @@ import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { refused, ShoalError } from '#proto/base/errors.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 import { isLocalPath } from '../files/local-paths.ts';
 import { unmountIfMounted } from '../files/mounts.ts';
 import { OWN_TABLES, setSettings } from '../net/netns.ts';
 import { signalPid } from '../processes/process.ts';
-import { type Spawner, shellQuoted } from '../processes/spawner.ts';
+import type { Spawner } from '../processes/spawner.ts';
 import { bindMapped, MS, mount, SyscallError } from '../sys.ts';
 import { formatIdMap, type IdMaps, type IdRange, toHostId } from './id-map.ts';
 

@@ -371,3 +371,31 @@ test.serial(
     t.deepEqual(log, ['the default bridge gets no IPv6']);
   },
 );
+
+test.serial(
+  'networks: the default bridge gets another subnet if a device has taken its own before it was made',
+  async (t) => {
+    using state = new EngineState({ folder });
+    const taken: string[] = [];
+    const made: (string | undefined)[] = [];
+    const open = (hasLocal: boolean): LocalNetworks =>
+      new LocalNetworks({
+        table: state.networks,
+        network: {
+          createLocal: async ({ subnet }) => void made.push(subnet),
+          removeLocal: async () => undefined,
+          hasLocal: () => hasLocal,
+        },
+        events: new EventBus({ clock: new VirtualClock() }),
+        ...{ clock: new VirtualClock(), random: seededRandom(1), log: { warn: () => undefined } },
+        machineSubnets: () => taken,
+      });
+    for (const hasLocal of [false, true]) {
+      const networks = open(hasLocal);
+      taken.push(networks.find('bridge').subnet ?? '');
+      await networks.ensure(networks.find('bridge'));
+    }
+    t.not(made[0], taken[0]);
+    t.deepEqual(made, [taken[1], taken[1]]);
+  },
+);

@@ -8,7 +8,7 @@ import { connectionsIn } from '#agent/core/linux/net/net-stats.ts';
 import { isAlive, processRef, signalProcess } from '#agent/core/linux/processes/process.ts';
 import { runtimeFailure } from '#agent/core/linux/processes/runtime-failure.ts';
 import { signalNumber } from '#agent/core/linux/processes/signals.ts';
-import { shellQuoted } from '#agent/core/linux/processes/spawner.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 
 test('mounts: parses escaped targets, type, options and propagation', (t) => {
   const text =

@@ -1,0 +1,44 @@
+/*
+ * The AppArmor profile of containers that name none. It forbids what Docker's default forbids: mounts, writes to /proc and /sys
+ * outside a container's own entries, the kernel's memory, firmware, and tracing or signalling processes outside the profile.
+ */
+
+export const DEFAULT_PROFILE = 'shoal-default';
+
+/** Returns the AppArmor pattern of the names that do not begin with `word`. */
+function otherThan(word: string): string {
+  const starts = [...word].map((letter, at) => `${word.slice(0, at)}[^${letter}/]`);
+  return `{${starts.join(',')}}`;
+}
+
+/** Names in /proc that are neither a process nor `sys`: `self` and `thread-self` are links, which AppArmor resolves. */
+const OF_KERNEL = '{[^1-9s/],s[^y/],sy[^s/],sys[^/]}{,*}';
+
+const DENIED = [
+  'mount',
+  '/proc/* w',
+  `/proc/${OF_KERNEL}/** w`,
+  `/proc/sys/${otherThan('kernel')}** w`,
+  // The limits of shared memory belong to the container's own namespace.
+  `/proc/sys/kernel/${otherThan('shm')}** w`,
+  '/proc/{kcore,sysrq-trigger} rwklx',
+  `/sys/${otherThan('fs')}*/** wklx`,
+  `/sys/fs/${otherThan('cgroup')}*/** wklx`,
+  '/sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx',
+];
+
+/** With a later ABI than 3.0, `network` would not include Unix sockets. */
+export function profileText(hasAbi3: boolean): string {
+  return `${hasAbi3 ? 'abi <abi/3.0>,\n' : ''}profile ${DEFAULT_PROFILE} flags=(attach_disconnected,mediate_deleted) {
+  capability,
+  file,
+  network,
+  unix,
+  umount,
+  signal (receive) peer={unconfined,crun,runc},
+  signal (send,receive) peer=${DEFAULT_PROFILE},
+  ptrace (trace,read,tracedby,readby) peer=${DEFAULT_PROFILE},
+  ptrace (tracedby,readby) peer={unconfined,crun,runc},
+${DENIED.map((rule) => `  deny ${rule},\n`).join('')}}
+`;
+}
