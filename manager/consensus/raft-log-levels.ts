@@ -29,16 +29,20 @@ export class RaftLogLevels {
   #loggedAtMs = Number.NEGATIVE_INFINITY;
   /** The current election is logged at `debug`, and so are the role changes it causes. */
   #isQuiet = false;
+  /** Before that, changes of the members are those of the stored log. */
+  #hasKnownLeader = false;
 
   /** A leader is known: the next election is logged at `info` again. */
   leaderKnown(): void {
     this.#elections = 0;
     this.#loggedAtMs = Number.NEGATIVE_INFINITY;
     this.#isQuiet = false;
+    this.#hasKnownLeader = true;
   }
 
   decide(event: TraceEvent, nowMs: number): LogDecision {
     if (event.kind === 'election-started') return this.#election(nowMs);
+    if (event.kind === 'conf-switched' && !this.#hasKnownLeader) return { level: 'debug' };
     const level = traceLevel(event.kind);
     const isLogged = level !== 'info' || INFO_EVENTS.has(event.kind);
     const isRepeated = this.#isQuiet && event.kind === 'role-changed' && event.role !== 'leader';

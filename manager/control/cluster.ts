@@ -1,6 +1,7 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
@@ -10,11 +11,15 @@ import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { carriesTraffic, WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import type { CertifyModules } from '../ca/certify.ts';
 import { rotatedSecrets } from '../ca/tokens.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { checkAcceptedTerms } from '../orchestrator/certificates/acme-settings.ts';
+import { withWireguard } from '../orchestrator/nodes/wireguard.ts';
+import { nodeNameOf } from '../orchestrator/slots.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { runsRelease } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -23,6 +28,7 @@ import { CLUSTER_DEFAULTS, CLUSTER_NAME } from './cluster-defaults.ts';
 import { numberWarnings } from './cluster-numbers.ts';
 import { currentChecks } from './repository-checks.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
+import { whyNeedsTunnel } from './routes/networks.ts';
 import { checkIngressPorts } from './routes/ports.ts';
 
 export interface ClusterModules extends CertifyModules {
@@ -110,6 +116,36 @@ export class ClusterSettings {
     });
   }
 
+  /**
+   * Begins the switch to WireGuard, which manager/leader/node-keeper.ts carries out. Throws FAILED_PRECONDITION if a node is
+   * too old for it, or if the tunnel has another port.
+   */
+  async enableWireguard(requested: number | undefined): Promise<void> {
+    const { store } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const cluster = requireCluster(store.view());
+      const { port = requested ?? WIREGUARD_PORT, stage = 'accept' } = cluster.wireguard ?? {};
+      checkWireguardPort(cluster, requested ?? port);
+      const old = [...store.view().nodes.all()].filter((node) => !runsRelease(node, '0.5.0'));
+      if (old.length > 0)
+        throw refused(
+          `WireGuard needs Shoal 0.5.0 on all nodes: upgrade ${old.map(({ id }) => nodeNameOf(store.view().nodes, id)).join(', ')} first`,
+        );
+      await store.update(withWireguard(cluster, { port: requested ?? port, stage }));
+    });
+  }
+
+  async disableWireguard(): Promise<void> {
+    const { store } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const cluster = requireCluster(store.view());
+      if (cluster.wireguard === undefined) return;
+      refuseExposedRoutes(store.view());
+
+      await store.update(withWireguard(cluster, { ...cluster.wireguard, isSwitchingOff: true }));
+    });
+  }
+
   async #updateOnce(
     version: number,
     requested: Partial<ClusterSpec>,
@@ -142,6 +178,28 @@ export class ClusterSettings {
       });
     });
   }
+}
+
+function refuseExposedRoutes(view: StoreView): void {
+  for (const { spec } of view.services.withRoutes.all()) {
+    const [problem] = routesOf(spec).flatMap((route) => whyNeedsTunnel(view, spec, route) ?? []);
+    if (problem !== undefined) throw refused(`service ${spec.name} needs WireGuard: ${problem}`);
+  }
+}
+
+/** The port can change only while the tunnel carries nothing. */
+function checkWireguardPort({ wireguard, dataPathPort }: Cluster, port: number): void {
+  if (
+    !Number.isInteger(port) ||
+    port < 1 ||
+    port > 65_535 ||
+    (port >= dataPathPort && port <= dataPathPort + 2)
+  )
+    throw invalid(
+      `invalid port ${port} for WireGuard: expected 1 to 65535, without ${dataPathPort} to ${dataPathPort + 2}, which overlay networks use`,
+    );
+  if (carriesTraffic(wireguard) && wireguard?.port !== port)
+    throw refused(`WireGuard is in use on port ${wireguard?.port}: switch it off before you change the port`);
 }
 
 function requireCluster({ cluster }: StoreView): Cluster {

@@ -234,7 +234,9 @@ export function encryptionFor(
     throw refused(
       `network ${name}: no node can encrypt it: nodes need Shoal 0.3.0 or later, and ESP in the kernel or the device /dev/net/tun`,
     );
-  if (!modes.every((own) => own.includes('esp'))) return newEncryption('userspace', atMs, random);
+  // WireGuard takes the place of either mode. Nodes behind NAT have only this one.
+  if (view.cluster?.wireguard || !modes.every((own) => own.includes('esp')))
+    return newEncryption('userspace', atMs, random);
   // All ESP networks share their keys: the kernel selects a key by source and destination node, not by network.
   for (const { encryption } of view.networks.all()) if (encryption?.mode === 'esp') return encryption;
   return newEncryption('esp', atMs, random);

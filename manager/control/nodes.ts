@@ -1,9 +1,12 @@
 import { codeOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
+import type { NodeReboot } from '#proto/types/reboot.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { NodeSpec } from '#proto/types/specs.ts';
 import type { Consensus, Member, Membership } from '../consensus/consensus.ts';
+import { withReboots } from '../orchestrator/nodes/reboot.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNode } from './lookup.ts';
@@ -32,6 +35,30 @@ export class Nodes {
    */
   update(ref: string, version: number, spec: NodeSpec): Promise<void> {
     return this.#modules.mutex.run(() => retryOutOfSequence(() => this.#setSpec(ref, version, spec)));
+  }
+
+  /** Queues the reboots of nodes; manager/leader/node-keeper.ts carries them out. Forgets earlier failures. */
+  reboot(ids: readonly NodeId[], isForced: boolean, nowMs: number): Promise<void> {
+    return this.#changeReboots((node) => {
+      const kept = node.reboot?.step === 'failed' ? undefined : node.reboot;
+      if (!ids.includes(node.id)) return kept;
+      const queued = { step: 'queued', sinceMs: nowMs, bootId: node.description?.bootId ?? '' } as const;
+      return { ...(kept ?? queued), ...(isForced && { isForced }) };
+    });
+  }
+
+  /** A machine that was told to reboot cannot be held back, so its node stays planned as absent. */
+  cancelReboots(): Promise<void> {
+    return this.#changeReboots(({ reboot }) => (reboot?.step === 'restarting' ? reboot : undefined));
+  }
+
+  #changeReboots(rebootOf: (node: Node) => NodeReboot | undefined): Promise<void> {
+    const { store } = this.#modules;
+    return retryOutOfSequence(async () => {
+      const all = [...store.view().nodes.all()].map((node) => [node, rebootOf(node)] as const);
+      const changed = all.filter(([node, reboot]) => reboot !== node.reboot);
+      if (changed.length > 0) await store.update(withReboots(changed));
+    });
   }
 
   async #setSpec(ref: string, version: number, spec: NodeSpec): Promise<void> {

@@ -164,6 +164,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     reporter.changed(nodeId);
     this.#modules.log.info('agent session started', {
       node: nodeId,
+      hostname: this.#hostnameOf(nodeId),
       addr: opts.addr,
       resumed: Boolean(sent),
     });
@@ -220,6 +221,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     if (message.goodbye) {
       this.#modules.log.info('agent announced its departure', {
         node: nodeId,
+        hostname: this.#hostnameOf(nodeId),
         reason: message.goodbye.reason,
       });
       if (!this.#modules.sessions.remove(session)) return session.end();
@@ -253,11 +255,19 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     );
   }
 
+  #hostnameOf(id: NodeId): string | undefined {
+    return this.#modules.store.view().nodes.get(id)?.description?.hostname;
+  }
+
   #close(session: AgentSession): void {
     if (!this.#modules.sessions.remove(session)) return;
     const { reporter, livenessClock, log } = this.#modules;
     const { heardMs, opts } = session;
-    log.info('agent session ended', { node: opts.nodeId, silentMs: livenessClock.nowMs() - heardMs });
+    log.info('agent session ended', {
+      node: opts.nodeId,
+      hostname: this.#hostnameOf(opts.nodeId),
+      silentMs: livenessClock.nowMs() - heardMs,
+    });
     reporter.departed(opts.nodeId, { heardMs });
   }
 

@@ -124,7 +124,13 @@ export class LeaderReports implements Implementation<'LeaderReports'>, AsyncDisp
     if (!isNodeChanged(node, update)) return;
     if (node.status.state !== status.state) {
       const { state: to, message } = status;
-      this.#modules.log.info('node state changed', { node: nodeId, from: node.status.state, to, message });
+      this.#modules.log.info('node state changed', {
+        node: nodeId,
+        hostname: node.description?.hostname,
+        from: node.status.state,
+        to,
+        message,
+      });
     }
     this.#toCheck.add(nodeId);
     this.#statuses.addNode(nodeId, update);

@@ -15,6 +15,7 @@ import { ClockSteps } from '../leader/clock-steps.ts';
 import { runDuty } from '../leader/duty.ts';
 import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
 import { rotateNetworkKeys } from '../leader/network-keys.ts';
+import { keepNodes } from '../leader/node-keeper.ts';
 import { syncRaftMembership } from '../leader/role-keeper.ts';
 import { advanceRootRotations } from '../leader/root-keeper.ts';
 import { ScaleAdvisor } from '../leader/scale-advisor.ts';
@@ -101,6 +102,7 @@ function dutiesOfTerm(
       machines.run(signal),
       keeper?.run(signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),
+      keepNodes({ ...modules, store, consensus, membership }, signal),
       modules.keepBackedUp?.(signal),
       keepAlerts(
         { ...modules, store, callReceiver: httpCaller(modules.sendHttp), requests: dispatcher.requests },

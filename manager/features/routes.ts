@@ -6,6 +6,7 @@ import { projectRoutes } from '../access/projects/routes.ts';
 import { diskRoutes } from '../access/relay/routes.ts';
 import { attachmentCallRoutes } from '../api/attachments.ts';
 import { explainRoutes } from '../api/explain.ts';
+import { fleetRoutes } from '../api/fleet.ts';
 import { type Handlers, handlersOf } from '../api/handlers.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
 import { networkCallRoutes, networkKeyRoutes } from '../api/networks.ts';
@@ -94,6 +95,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: ClusterApiModules<W
     ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
+    ...fleetRoutes(handlers, modules.clock),
     ...certificateRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
     ...sessionRoutes(handlers, modules),

@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { MemberStatus } from '../consensus/consensus.ts';
@@ -33,7 +34,7 @@ export function dueReplacement(
   unreachedForMs: (member: NodeId) => number = () => 0,
 ): Replacement | undefined {
   const gone = [...view.nodes.managers.all()].filter(
-    (node) => node.spec.role === 'manager' && mayGo(node, members),
+    (node) => node.spec.role === 'manager' && !isRebooting(node) && mayGo(node, members),
   );
   if (gone.length === 0) return undefined;
   const nodes = [...view.nodes.all()];

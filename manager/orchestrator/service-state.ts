@@ -4,6 +4,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Revision, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { startSameTasks } from '#proto/types/settings/task-labels.ts';
@@ -135,11 +136,11 @@ export class ServiceState {
     const isOfSpec = task.specVersion === this.service.specVersion;
     const { joins } = isOfSpec ? settingsOf(this.service.spec) : settingsOfTask(this.view, task);
     if (joins && hasLostHost(this.view, 'task' in task ? task.task : task)) return 'unsuitable';
-    if (this.#hasDataOn(node, task.slot, specVersion)) return undefined;
+    if (this.hasDataOn(node, task.slot, specVersion)) return undefined;
     const shared = joins ? undefined : partnerVolumeOf(this.view, task);
     if (shared !== undefined && this.volumesOf(task.slot, specVersion).length === 0)
       return shared.data?.nodeId === node.id ? undefined : 'unsuitable';
-    if (node.spec.availability === 'drain' && !joins) return 'drained';
+    if ((node.spec.availability === 'drain' || isAwayForReboot(node)) && !joins) return 'drained';
     return this.suits(node, specVersion) ? undefined : 'unsuitable';
   }
 
@@ -158,7 +159,7 @@ export class ServiceState {
     });
   }
 
-  #hasDataOn(node: Node, slot: SlotKey, specVersion: number | undefined): boolean {
+  hasDataOn(node: Node, slot: SlotKey, specVersion: number | undefined): boolean {
     if (tiedNodeOf(this.service.spec) === node.id) return true;
     return this.hasVolumes && this.volumesOf(slot, specVersion).some(({ data }) => data?.nodeId === node.id);
   }

@@ -2,6 +2,7 @@ import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { compareAge, isActive, isDead, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
@@ -140,5 +141,5 @@ export function isUnplaced({ status }: Task): boolean {
 
 /** Whether a node accepts new tasks. */
 export function isAccepting(node: Node | undefined): node is Node {
-  return node?.status.state === 'ready' && node.spec.availability === 'active';
+  return node?.status.state === 'ready' && node.spec.availability === 'active' && !isAwayForReboot(node);
 }

@@ -4,6 +4,7 @@ import { DAY_MS } from '#proto/base/duration.ts';
 import { keyDigest } from '#proto/rpc/certificates.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { parseClientKey, signClient } from './authority.ts';
+import { portAddressesOf } from './port-status.ts';
 import type { LoginModules } from './rows.ts';
 
 interface NewLogin {
@@ -41,6 +42,7 @@ export function keyHolder({ publicKey: pem, project }: ClientKey): LoginClient<C
         Certificate: await signClient(port, { name: id, publicKey, expiresAtMs }, modules),
         Authority: port.root,
         HasPublicCertificate: port.source !== 'authority',
+        Managers: portAddressesOf(modules.store.view()),
       };
       return { secret: keyDigest(publicKey), given };
     },

@@ -30,10 +30,15 @@ export async function portStatus(view: StoreView): Promise<PortView> {
 
 /** Returns the argument of `shoal login`: the first host, or else a manager's address. */
 export function loginAddressOf(view: StoreView): string {
+  const [address = 'HOST'] = portAddressesOf(view);
+  return address.replace(new RegExp(`:${DEFAULT_ACCESS_PORT}$`), '');
+}
+
+/** Returns HOST:PORT for the hosts of the port, and then for the managers' addresses. */
+export function portAddressesOf(view: StoreView): string[] {
   const { hosts = [], port = DEFAULT_ACCESS_PORT } = { ...view.accessPorts.get(ACCESS_PORT_ID) };
-  const [host = 'HOST'] = [...hosts, ...runningManagers(view).map(hostOf)];
-  const name = host.includes(':') ? `[${host}]` : host;
-  return port === DEFAULT_ACCESS_PORT ? name : `${name}:${port}`;
+  const all = new Set([...hosts, ...runningManagers(view).map(hostOf)]);
+  return [...all].map((host) => `${host.includes(':') ? `[${host}]` : host}:${port}`);
 }
 
 /** The beginning of the condition of a manager that cannot listen. */

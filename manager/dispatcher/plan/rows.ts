@@ -1,3 +1,4 @@
+import { ConditionKind } from '#proto/base/conditions.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
@@ -12,6 +13,7 @@ import type {
   RevisionKey,
   ServiceInfo,
 } from '#proto/types/assignments.ts';
+import { conditionMessage } from '#proto/types/conditions.ts';
 import { ipv6SubnetOf } from '#proto/types/dual-stack.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type {
@@ -23,6 +25,7 @@ import type {
   Service,
   Task,
 } from '#proto/types/objects.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import {
   type ClusterSpec,
@@ -133,13 +136,17 @@ export function nodeSelfOf(node: Node, cluster: Cluster | undefined): NodeSelf {
     meshIndex: node.meshIndex ?? 0,
     dataPathPort: cluster?.dataPathPort ?? 0,
     ...(node.spec.labels === undefined ? {} : { labels: node.spec.labels }),
+    ...(cluster?.wireguard && {
+      wireguard: { port: cluster.wireguard.port, stage: cluster.wireguard.stage },
+    }),
+    ...(node.reboot?.step === 'restarting' && { endsBoot: node.reboot.bootId }),
   };
 }
 
 /** Returns the node as it is described to other nodes; undefined if it has not reported an address. */
 export function networkPeerOf(node: Node): NetworkPeer | undefined {
   if (node.description === undefined || !isPeer(node)) return undefined;
-  const { dataPathAddr, peerAddr, addresses = [], espSession } = node.description;
+  const { dataPathAddr, peerAddr, addresses = [], espSession, wireguard } = node.description;
   return {
     nodeId: node.id,
     meshIndex: node.meshIndex ?? 0,
@@ -148,12 +155,22 @@ export function networkPeerOf(node: Node): NetworkPeer | undefined {
     peerAddr,
     up: isUp(node),
     ...(espSession === undefined ? {} : { espSession }),
+    ...(wireguard && { wireguardKey: wireguard.publicKey }),
+    ...(wireguard &&
+      node.role === 'manager' &&
+      !isAwayForReboot(node) &&
+      isServing(node) && { isRelay: true }),
   };
 }
 
 /** Nodes in state `unknown` count as up: most of them are only reconnecting to another manager. */
 export function isUp(node: Node | undefined): boolean {
   return node !== undefined && node.status.state !== 'down';
+}
+
+/** Whether a node is up, and has not announced that its machine shuts down. */
+export function isServing(node: Node | undefined): boolean {
+  return isUp(node) && conditionMessage(node, ConditionKind.ShuttingDown) === undefined;
 }
 
 export function networkInfo(network: Network): NetworkInfo {
@@ -248,7 +265,7 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 }
 
 /**
- * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down,
+ * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down or shuts down,
  * gets them only if its service has no active task, and never with a traffic check, whose result may be outdated.
  * Only services that need `startPhase` get it, because it costs a message to each node.
  */
@@ -261,7 +278,8 @@ export function balancedAs(
   if (state > TaskState.Running || isAskedToStop(task)) return { active: false };
   if (state === TaskState.Running && passesTraffic !== undefined)
     return { active: passesTraffic && isUp(node) };
-  if (state === TaskState.Running) return isUp(node) ? { active: true } : { active: false, standby: true };
+  if (state === TaskState.Running)
+    return isServing(node) ? { active: true } : { active: false, standby: true };
   if (!hasComposeNames(service)) return { active: false };
   const mayAnswer = state === TaskState.Starting && isUp(node) && !hasTrafficCheck(service);
   return { active: false, startPhase: mayAnswer ? 'starting' : 'preparing' };

@@ -3,6 +3,7 @@ import type { Cluster, ContainerAttachment, Network, Node, Service, Task } from 
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import {
   type EventBatch,
@@ -24,6 +25,7 @@ import {
   isAssigned,
   isEndpoint,
   isPublished,
+  isServing,
   isShut,
   isUp,
   networkInfo,
@@ -308,11 +310,17 @@ function nodeTouches({ id, row, previous }: RowEvent<'node', Node>, view: StoreV
  * Returns the node's fields that affect the endpoints of its tasks. Hostname templates can use its hostname and platform.
  */
 function endpointFactsOf(node: Node | undefined): object {
-  return { isUp: isUp(node), hostname: node?.description?.hostname, platform: node?.description?.platform };
+  return {
+    isUp: isUp(node),
+    isServing: isServing(node),
+    isInTunnel: carriesTraffic(node?.description?.wireguard),
+    hostname: node?.description?.hostname,
+    platform: node?.description?.platform,
+  };
 }
 
 function clusterTouches({ id, row, previous }: RowEvent<'cluster', Cluster>): ChangedRow[] {
   const meshFields = (cluster: Cluster | undefined): object | undefined =>
-    cluster && { pool: cluster.meshPool, port: cluster.dataPathPort };
+    cluster && { pool: cluster.meshPool, port: cluster.dataPathPort, wireguard: cluster.wireguard };
   return sameValue(meshFields(previous), meshFields(row)) ? [] : [{ scope: ALL, topic: 'self', id }];
 }

@@ -9,6 +9,7 @@ import { projectOf } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { healthOf } from '../../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
@@ -57,13 +58,16 @@ function deploymentView({ stack, number, status }: Deployment): DeploymentSummar
   return { Stack: stack, Number: number, Stage: status.stage, Since: timestamp(status.stageSinceMs) };
 }
 
-export function nodeView({ id, description, role, manager, status, spec }: Node): NodeStatusView {
+export function nodeView(node: Node): NodeStatusView {
+  const { id, description, role, manager, status, spec } = node;
+  const Reboot = isRebooting(node) ? 'running' : description?.needsReboot && 'needed';
   return {
     ID: id,
     Name: description?.hostname || id,
     Role: manager?.leader ? 'leader' : manager === undefined && spec.role === 'worker' ? 'worker' : role,
     State: status.state,
     Availability: spec.availability,
+    ...(Reboot && { Reboot }),
   };
 }
 

@@ -2,6 +2,7 @@ import { ACCESS_PORT_ID, hostNamesFrom } from '#proto/types/access/login.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { acmeThumbprintOf } from '../../../orchestrator/certificates/served.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -28,5 +29,5 @@ export function ingressSettingsOf(view: StoreView, node: Node | undefined): Ingr
 }
 
 export function isLeaving(node: Node | undefined): boolean {
-  return node?.spec.availability === 'drain';
+  return node?.spec.availability === 'drain' || isAwayForReboot(node);
 }

@@ -1,9 +1,11 @@
 import type { AssignedTask } from '#proto/types/assignments.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
+import { tunnelAddress } from '#proto/types/mesh.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { type LabelMap, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /* The HTTP routes of a service as they apply to one of its tasks. Pure. */
@@ -42,11 +44,12 @@ export function mayChangeRoutePorts(previous: Service | undefined, row: Service 
 }
 
 /** Returns the address of the task's node if the task is in the host's network; otherwise undefined. */
-export function hostAddrOf({ networks, nodes }: StoreView, task: Task): string | undefined {
+export function hostAddrOf({ networks, nodes, cluster }: StoreView, task: Task): string | undefined {
   const isOnHost = task.networks.some(({ networkId }) => networks.get(networkId)?.spec.driver === 'host');
-  return isOnHost && task.nodeId !== undefined
-    ? nodes.get(task.nodeId)?.description?.dataPathAddr
-    : undefined;
+  const node = isOnHost && task.nodeId !== undefined ? nodes.get(task.nodeId) : undefined;
+  if (cluster === undefined || node?.meshIndex === undefined || !carriesTraffic(node.description?.wireguard))
+    return node?.description?.dataPathAddr;
+  return tunnelAddress(cluster.meshPool, node.meshIndex);
 }
 
 function routesToTasks(service: { readonly spec: { readonly labels?: LabelMap } } | undefined): HttpRoute[] {

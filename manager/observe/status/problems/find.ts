@@ -1,5 +1,6 @@
 import type { Service } from '#proto/types/objects.ts';
 import { PROBLEM_KINDS, type Problem } from '#proto/types/problem.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import { isOneOff } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
@@ -8,7 +9,7 @@ import type { ProblemContext } from './context.ts';
 import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
-import { nodeProblems } from './nodes.ts';
+import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
@@ -33,6 +34,8 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
   }
   const found = [
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(context, node)),
+    ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
+    ...[clearTextProblemOf(view) ?? []].flat(),
     ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
@@ -42,7 +45,8 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...exportProblems(context),
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];
-  return linked(found).sort(byUrgency);
+  const planned = new Set([...view.nodes.all()].filter(isRebooting).map(obstacleKeyOf));
+  return linked(found.filter(({ causedBy }) => !planned.has(causedBy))).sort(byUrgency);
 }
 
 /** `shoal run` reports the failure of a one-off task itself. */

@@ -1,6 +1,9 @@
+import { containsAddress, parseAddress, parseSubnets } from '#proto/base/ip.ts';
 import { ConditionKind, conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
+import { carriesTraffic } from '#proto/types/wireguard.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
 import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -9,6 +12,7 @@ import { nodeKey, type ProblemContext } from './context.ts';
 /** Returns the problems of a node. Conditions that it reported before it went down last until it reports again. */
 export function nodeProblems(context: ProblemContext, node: Node): Problem[] {
   const subject: ProblemSubject = { type: 'node', name: node.description?.hostname || node.id };
+  if (isRebooting(node)) return [];
   const conditions = conditionsIn(node.description?.engine.labels, 'ready');
   const absence = absenceOf(node, subject, conditions);
   if (absence === undefined && node.status.state === 'down') return [];
@@ -95,7 +99,7 @@ function wordFor(id: string, name: string): string {
 
 /** Returns the key of the problem that keeps all new tasks from a node; undefined if it has none. */
 export function obstacleKeyOf(node: Node): string | undefined {
-  if (node.status.state === 'down') return nodeKey(node.id);
+  if (node.status.state === 'down' || isRebooting(node)) return nodeKey(node.id);
   const [condition] = barringConditions(node);
   return condition && conditionKey(node.id, condition);
 }
@@ -103,4 +107,51 @@ export function obstacleKeyOf(node: Node): string | undefined {
 function conditionKey(id: Node['id'], { kind }: NodeCondition): string {
   if (kind === ConditionKind.ShuttingDown) return nodeKey(id);
   return `condition/${id}/${DISK_SUMMARIES.has(kind) ? 'disk' : kind}`;
+}
+
+export function rebootProblemOf({ id, reboot, description }: Node): Problem | undefined {
+  if (reboot?.step !== 'failed') return undefined;
+  const name = description?.hostname || id;
+  return {
+    ...{ key: `reboot/${id}`, kind: 'reboot-failed', level: 'warning', subject: { type: 'node', name } },
+    summary: `the reboot of node ${name} has failed, and no further node was rebooted`,
+    cause: reboot.error ?? '',
+    next: 'shoal node reboot --cancel',
+    sinceMs: reboot.sinceMs,
+  };
+}
+
+/** Warns if the traffic of routes and published ports may cross the Internet unencrypted. */
+export function clearTextProblemOf({ cluster, nodes }: StoreView): Problem | undefined {
+  if (carriesTraffic(cluster?.wireguard) || nodes.size < 2) return undefined;
+  const addresses = [...nodes.all()].map(({ description }) => description?.dataPathAddr ?? '');
+  const [address] = addresses.filter(isPublicAddress).sort();
+  if (address === undefined) return undefined;
+  return {
+    ...{
+      key: 'clear-text',
+      kind: 'clear-text',
+      level: 'warning',
+      subject: { type: 'cluster', name: 'cluster' },
+    },
+    summary: 'the traffic between nodes is not encrypted',
+    cause: `nodes reach each other at public addresses, such as ${address}, also with requests that arrived by HTTPS`,
+    next: 'shoal cluster encrypt',
+  };
+}
+
+/** RFC 1918, carrier NAT (also Tailscale), loopback, link-local, and the range for benchmarks. */
+const NOT_PUBLIC = parseSubnets([
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '198.18.0.0/15',
+]);
+
+function isPublicAddress(text: string): boolean {
+  const address = parseAddress(text);
+  return address !== undefined && !NOT_PUBLIC.some((subnet) => containsAddress(subnet, address));
 }

@@ -1,3 +1,4 @@
+import { isRebooting } from '#proto/types/reboot.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -69,6 +70,8 @@ function hindranceOf(
   if (refusal !== undefined) return { kind: 'blocked', reason: refusal };
   const busy = whyBusy(view, group);
   if (busy !== undefined) return { kind: 'wait', reason: busy };
+  if (lost.some(({ data }) => isRebooting(view.nodes.get(data.nodeId))))
+    return { kind: 'wait', reason: 'the node is being rebooted' };
   const dueMs = Math.max(...lost.map((volume) => lostAtMs(view, volume)));
   const { label } = INHERITED_SETTINGS.nodeLossDelayMs;
   if (dueMs > nowMs) return { kind: 'wait', reason: `the node may still return (${label})`, untilMs: dueMs };

@@ -1,4 +1,5 @@
 import type { NodeId } from '#proto/types/ids.ts';
+import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { releaseOf } from '#proto/types/version.ts';
 import { PAUSES } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -41,6 +42,8 @@ export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
   const loss = lossOf(view, id);
   if (loss !== undefined) return `${loss}: choose another node`;
   const name = nodeNameOf(view.nodes, id);
+  if (isAwayForReboot(view.nodes.get(id)))
+    return `node ${name} is being rebooted: choose another node, or wait`;
   const availability = view.nodes.get(id)?.spec.availability;
   if (availability === 'active') return upgradeNeededBy(view, id);
   return `node ${name} is ${availability === 'drain' ? 'drained' : 'paused'}: choose another node, or run "docker node update --availability active ${name}"`;
