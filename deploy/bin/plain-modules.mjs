@@ -45,9 +45,9 @@ function ownModule(specifier, parent) {
   return specifier.startsWith('#') ? ROOT + specifier.slice(1) : new URL(specifier, parent).href;
 }
 
-/** Returns the cached module. If no cache is writable, strips types here where Node refuses to: below node_modules. */
+/** Returns the cached module. If no cache is writable, as for a user other than root, strips types here. */
 function withoutTypes(text) {
-  return plain(cacheName(text)) ?? (ROOT.includes('/node_modules/') ? stripTypeScriptTypes(text) : undefined);
+  return plain(cacheName(text)) ?? stripTypeScriptTypes(text);
 }
 
 /** Returns a module from the first cache that has it. On the first miss, runs strip-types.mjs to fill the cache. */

@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { connectionsOf } from '#agent/api/connections.ts';
 import { lazyBuildkit } from '#agent/buildkit/upgrade.ts';
 import { hostGatewaysOf } from '#agent/core/containers/bundle.ts';
@@ -7,6 +8,7 @@ import { systemRandom } from '#proto/base/random.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import { serveApi } from '#proto/http/server.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { builderModules, nodeRoutes } from './api.ts';
 import { openAudit } from './audit/open.ts';
 import { ownCallerOf } from './audit/own-callers.ts';
@@ -38,6 +40,7 @@ export async function runDaemon(
   readAgain: () => Pick<ReadOpts, 'opts'>,
 ): Promise<void> {
   const log = openLog(opts.logLevel);
+  nameProcess();
   using _uncaught = watchUncaught(log);
   const ended = Promise.withResolvers<void>();
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ended.resolve());
@@ -52,13 +55,22 @@ export async function runDaemon(
     Promise.reject(explainedStartFailure(error, opts.dataRoot)),
   );
   started.resolve(node);
-  log.info('ready', { hosts: opts.hosts });
+  log.info('ready', { version: SHOAL_VERSION, hosts: opts.hosts });
   notifyServiceManager('READY=1', log);
   using _watchdog = answerWatchdog(systemClock, (state) => notifyServiceManager(state, log));
   await ended.promise;
   const containers = node.countRunning();
-  log.info('stopping: containers keep running', { containers });
+  log.info(containers === 0 ? 'stopping' : 'stopping: containers keep running', { containers });
   notifyServiceManager(`STOPPING=1\nSTATUS=Containers that keep running: ${containers}`, log);
+}
+
+/** Node calls its process MainThread. `process.title` would also hide the arguments from `ps`. */
+function nameProcess(): void {
+  try {
+    writeFileSync('/proc/self/comm', 'shoald');
+  } catch {
+    // /proc is read-only in some containers.
+  }
 }
 
 /** Reloads the configuration. If the new one is invalid, the current one stays in effect. */
@@ -126,12 +138,12 @@ async function startNode(
   wholeApi.resolve(api);
   await maybeServeDashboard(opts, { ...modules, swarm, scrape }, stack);
   stack.use(keepMemorySmall(log));
-  return runningNode(opts, { machine, log }, stack.move());
+  return runningNode(opts, { machine, swarm, log }, stack.move());
 }
 
 function runningNode(
   opts: DaemonOpts,
-  { machine, log }: { readonly machine: Machine; readonly log: DaemonLog },
+  { machine, swarm, log }: { readonly machine: Machine; readonly swarm: LazySwarm; readonly log: DaemonLog },
   running: AsyncDisposableStack,
 ): RunningNode {
   return {
@@ -140,7 +152,7 @@ function runningNode(
       log.setLevel(opts.logLevel);
       machine.engine.modules.events.emit('daemon', 'reload', machine.engine.id, reloadAttributes(opts));
     },
-    stopContainers: () => stopForShutdown(machine),
+    stopContainers: () => stopForShutdown(machine, swarm.node),
     countRunning: () =>
       machine.engine.containers.all().filter(({ run }) => ['running', 'paused'].includes(run.status)).length,
     [Symbol.asyncDispose]: () => running.disposeAsync(),

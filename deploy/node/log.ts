@@ -62,6 +62,13 @@ export function journalLine(line: string): string {
   return `<${PRIORITIES[Number(level)] ?? INFO}>${text}\n`;
 }
 
+/** Errors of these types are faults of the program, which only their stack explains. */
+const PROGRAM_FAULTS = ['TypeError', 'RangeError', 'ReferenceError'];
+
 function formatFieldValue(value: unknown): string {
+  if (typeof value === 'number')
+    return String(Math.abs(value) < 100 ? Number(value.toPrecision(3)) : Math.round(value));
+  const { type = '', message, stack } = (value ?? {}) as Partial<Record<string, string>>;
+  if (stack !== undefined) return JSON.stringify(PROGRAM_FAULTS.includes(type) ? stack : message);
   return typeof value === 'string' && /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value);
 }

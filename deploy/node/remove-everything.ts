@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { entryNames } from '#agent/core/linux/files/maybe-read.ts';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { ACCEPT_LOSS } from '#agent/core/state-file.ts';
-import { removeIngress } from '#agent/ingress/remove.ts';
+import { ingressPlace, removeIngress } from '#agent/ingress/remove.ts';
 import { teardownNodeNetwork } from '#agent/net/open.ts';
 import { systemClock } from '#proto/base/clock.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { askToConfirm } from '../cli/confirm.ts';
 import type { DaemonOpts } from './config/flags.ts';
@@ -32,6 +32,20 @@ export async function removeEverything(opts: DaemonOpts, { yes }: { readonly yes
   for (const each of optsOfEveryRemap(opts)) await removeContainers(each);
   for (const path of ownFiles(opts)) removeTree(path);
   for (const folder of [opts.execRoot, opts.dataRoot]) removeIfEmpty(folder);
+}
+
+/** `shoald --remove-network`. The next daemon makes all of it again. */
+export async function removeNetwork(opts: DaemonOpts): Promise<void> {
+  using _data = lockDataRoot(opts.dataRoot);
+  using _run = lockExecRoot(opts.execRoot);
+  const running = entryNames(join(opts.execRoot, 'netns')).filter((name) => /^[0-9a-f]{64}$/.test(name));
+  if (running.length > 0)
+    throw refused(
+      `${running.length} containers still use the network: stop them first, with shoald --stop-containers`,
+    );
+  const modules = { clock: systemClock, log: openLog('warn') };
+  await removeIngress(ingressPlace(opts.execRoot, instanceOf(opts.dataRoot)), modules);
+  await teardownNodeNetwork({ instance: instanceOf(opts.dataRoot), execRoot: opts.execRoot }, modules);
 }
 
 function belongings(opts: DaemonOpts): string[] {

@@ -25,9 +25,13 @@ async function leaveLoadBalancers(place: IngressPlace, clock: Clock): Promise<vo
 }
 
 /** Stops all containers with their signals and grace periods. Restart policies apply when the next daemon starts. */
-export async function stopForShutdown({ engine, conditions, ingress }: Machine): Promise<void> {
+export async function stopForShutdown(
+  { engine, conditions, ingress }: Machine,
+  node: { leaveBalancing(): Promise<void> } | undefined,
+): Promise<void> {
   await leaveLoadBalancers(ingress, engine.modules.clock);
   conditions.set(ConditionKind.ShuttingDown, 'the machine shuts down, and its containers are being stopped');
+  await node?.leaveBalancing();
   await engine.containers.stopAll();
   await engine.modules.clock.sleep(REPORT_MS);
 }

@@ -7,11 +7,10 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs';
-import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join } from 'node:path';
+import { compiled, compiledManifest, FOLDERS } from '../node/client/compiled.ts';
 
-/** The folders of the program, without what only development needs. */
-const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
+/** What only development needs. */
 const LEFT_OUT =
   /^(manager\/raft\/(test|testing|examples)|deploy\/(package|demo|examples)|deploy\/(check\.ts|setup)$|proto\/generate\.ts)/;
 const KINDS = /\.(ts|mjs|js|sh|css|html|svg|txt)$|^proto\/gen\/|^deploy\/bin\/shoald?$/;
@@ -29,19 +28,8 @@ export function compileProgram(repo: string, target: string): void {
     else copyFileSync(join(repo, path), file);
     if (/^deploy\/bin\/shoald?$/.test(path)) chmodSync(file, 0o755);
   }
-  const { name, version, license } = JSON.parse(readFileSync(join(repo, 'package.json'), 'utf8')) as Manifest;
-  const imports = Object.fromEntries(FOLDERS.map((folder) => [`#${folder}/*`, `./${folder}/*`]));
-  const manifest = { name, version, license, type: 'module', imports: { ...imports, '#raft': RAFT } };
-  writeFileSync(join(target, 'package.json'), `${JSON.stringify(manifest, undefined, 2)}\n`);
+  writeFileSync(join(target, 'package.json'), `${JSON.stringify(compiledManifest(repo), undefined, 2)}\n`);
 }
-
-interface Manifest {
-  readonly name: string;
-  readonly version: string;
-  readonly license: string;
-}
-
-const RAFT = './manager/raft/src/index.js';
 
 /** Paths of the program's files relative to the repository, in order. */
 export function programFiles(repo: string): string[] {
@@ -56,10 +44,4 @@ export function programFiles(repo: string): string[] {
 
 function isText(path: string): boolean {
   return path.endsWith('.ts') || path.startsWith('deploy/bin/');
-}
-
-/** Strips types and changes `.ts` to `.js` in imports and file names. Line numbers stay the same. */
-function compiled(path: string, source: string): string {
-  const plain = path.endsWith('.ts') ? stripTypeScriptTypes(source) : source;
-  return plain.replace(/([\w-])\.ts(['"]|" "\$@)/g, '$1.js$2').replace(/(from\s+)'raft-ts'/g, "$1'#raft'");
 }

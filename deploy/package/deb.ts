@@ -21,7 +21,7 @@ const TEMPLATES = join(import.meta.dirname, 'debian');
 export interface DebOpts {
   readonly architecture?: Architecture;
   /** `none` is much faster: compression takes most of the build time. */
-  readonly compression?: 'xz' | 'none';
+  readonly compression?: 'xz' | 'zstd' | 'none';
 }
 
 /**

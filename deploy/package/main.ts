@@ -1,7 +1,10 @@
 /** `npm run package -- [KIND] [--arch amd64|arm64]`: makes a package in `dist/`. */
+
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { messageOf } from '#proto/base/errors.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { architectureOf } from './architecture.ts';
 
 const REPO = join(import.meta.dirname, '..', '..');
@@ -10,20 +13,33 @@ const DIST = join(REPO, 'dist');
 try {
   const { positionals, values } = parseArgs({
     allowPositionals: true,
-    options: { arch: { type: 'string' } },
+    options: { arch: { type: 'string' }, 'fast-in': { type: 'string' } },
   });
-  const made = await make(positionals[0] ?? 'deb', values.arch);
+  const made = await make(positionals[0] ?? 'deb', values.arch, values['fast-in']);
   console.log(relative(process.cwd(), made));
 } catch (error) {
   console.error(`npm run package: ${messageOf(error)}`);
   process.exitCode = 1;
 }
 
-/** Returns the path of the package. */
-async function make(kind: string, arch: string | undefined): Promise<string> {
+/** Returns the path of the package. `fastIn` is a folder for a Debian package that is larger, but made in a fraction of the time. */
+async function make(kind: string, arch: string | undefined, fastIn: string | undefined): Promise<string> {
   const opts = { architecture: architectureOf(arch) };
-  if (kind === 'deb') return (await import('./deb.ts')).buildDeb(REPO, DIST, opts);
+  if (kind === 'deb')
+    return (await import('./deb.ts')).buildDeb(REPO, fastIn ?? DIST, {
+      ...opts,
+      ...(fastIn && { compression: 'zstd' }),
+    });
   if (kind === 'archive') return (await import('./archive/archive.ts')).buildArchive(REPO, DIST, opts);
   if (kind === 'images') return (await import('./image/image.ts')).packImages(REPO, DIST, opts.architecture);
-  throw new Error(`unknown kind ${kind}: expected deb, archive or images`);
+  if (kind === 'client') return await writeClient();
+  throw new Error(`unknown kind ${kind}: expected deb, archive, images or client`);
+}
+
+async function writeClient(): Promise<string> {
+  const { clientArchive } = await import('../node/client/archive.ts');
+  const path = join(DIST, `shoal-client-${SHOAL_VERSION}.tgz`);
+  mkdirSync(DIST, { recursive: true });
+  writeFileSync(path, await clientArchive());
+  return path;
 }

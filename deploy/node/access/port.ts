@@ -22,8 +22,8 @@ import type { RawRequest } from '#proto/http/types.ts';
 import type { AccessPort } from '#proto/types/access/login.ts';
 import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
 import type { Issued } from '#proto/types/ingress/certificate.ts';
-import { consoleFiles } from '../console/intercept.ts';
 import { Gate, type GateModules } from './gate.ts';
+import { publicFiles } from './public-files.ts';
 
 export interface PortModules extends GateModules {
   readonly api: Api;
@@ -68,7 +68,7 @@ export async function openPort(row: AccessPort, modules: PortModules): Promise<O
   const forBrowsers = {
     headers: { ...ENGINE_HEADERS, ...BROWSER_HEADERS },
     admit: admitBrowser,
-    intercept: consoleFiles(modules.log),
+    intercept: publicFiles(row.root, modules.log),
   };
   stack.use(await serveApi({ ...modules.api, listen, caller, ...forBrowsers }, modules));
   const running = stack.move();

@@ -29,6 +29,7 @@ export interface CommandLine {
   readonly configFile: { readonly path: string; readonly isDefault: boolean };
   readonly validate: boolean;
   readonly removeEverything: boolean;
+  readonly removeNetwork: boolean;
   readonly stopContainers: boolean;
   readonly yes: boolean;
 }
@@ -49,6 +50,7 @@ export function readCommandLine(argv: readonly string[]): CommandLine {
     },
     validate: flags['validate'] === true,
     removeEverything: flags['removeEverything'] === true,
+    removeNetwork: flags['removeNetwork'] === true,
     stopContainers: flags['stopContainers'] === true,
     yes: flags['yes'] === true,
   };
@@ -65,7 +67,12 @@ export function daemonCommand(): { readonly command: Command; readonly keyOf: Re
     .option('--validate', 'check the configuration, then exit', false)
     .option(
       '--remove-everything',
-      'remove all containers, interfaces and files of this daemon, then exit',
+      'remove all containers, interfaces and files of this daemon, then exit; asks only at a terminal',
+      false,
+    )
+    .option(
+      '--remove-network',
+      'remove the interfaces, rules and HAProxy of a stopped daemon without running containers, then exit',
       false,
     )
     .option(

@@ -39,6 +39,7 @@ interface Values {
   readonly init?: boolean;
   readonly 'no-new-privileges'?: boolean;
   readonly 'seccomp-profile'?: string;
+  readonly 'default-apparmor'?: boolean;
 }
 
 /** Returns the settings of the default network `bridge`; undefined if none is given. */
@@ -89,6 +90,7 @@ export function containerOpts(given: Readonly<Record<string, unknown>>): Contain
       ...(shmSize && { shmBytes: bytesOf('default-shm-size', shmSize) }),
       ...(ipcMode && { ipcMode }),
       ...(cgroupnsMode && { cgroupnsMode }),
+      ...(values['default-apparmor'] && { apparmor: true }),
       ...(values.init && { init: true }),
       ...(values['no-new-privileges'] && { noNewPrivileges: true }),
       ...(seccomp && seccomp !== 'builtin' && { seccomp: seccompOf(seccomp) }),

@@ -74,6 +74,7 @@ interface Commands {
   /** Remove every container, interface and file of this daemon and exit. */
   readonly removeEverything: boolean;
   /** Stop all containers and the running daemon, and exit. */
+  readonly removeNetwork: boolean;
   readonly stopContainers: boolean;
   /** Do not ask before removing. */
   readonly yes: boolean;

@@ -290,6 +290,12 @@ const CONTAINERS: readonly Row[] = [
     TEXT,
     'system calls of containers: a file, "builtin" or "unconfined"',
   ],
+  [
+    'default-apparmor',
+    '--default-apparmor [boolean]',
+    SWITCH,
+    'containers that name no AppArmor profile get shoal-default, where the kernel has AppArmor',
+  ],
   ['userns-remap', '--userns-remap <user>', TEXT, 'run containers as other users: default, or user[:group]'],
   [
     'cdi-spec-dirs',

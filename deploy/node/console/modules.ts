@@ -24,7 +24,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   '@xterm/addon-fit': 'addon-fit.mjs',
 };
 /** Matches the imports that remain without types. The groups are the text before the specifier, and the specifier. */
-const IMPORT =
+export const IMPORT =
   /(^(?:import|export)(?! type )[\w\s,*]*(?:\{[^}]*\}\s*)?from\s*|(?<!typeof )\bimport\(\s*)['"]([^'"]+)['"]/gm;
 
 /** Returns the path of a file of a package, given relative to the package's main file. */

@@ -39,6 +39,8 @@ import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
 import { runtimeProgram } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
+import { leaveBalancing } from './leave-balancing.ts';
+import { rebootWhenAsked } from './reboot.ts';
 import { LEASE_TERMS, openLeases } from './volumes/leases.ts';
 import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
@@ -72,6 +74,8 @@ export interface AgentModules
 
 /** The agent of this node: its session with the managers, and its tasks. */
 export interface RunningAgent extends AsyncDisposable {
+  /** For a shutdown of the machine: waits until its tasks get no more requests. */
+  leaveBalancing(): Promise<void>;
   readonly membership: Membership;
   readonly executor: Executor;
   readonly attachments: Pick<ContainerAttachments, 'find' | 'releaseAll'>;
@@ -121,12 +125,12 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const dataPlane = openDataPlane(opts, { ...modules, executor, session: () => membership?.session }, stack);
   const attachments = offerAttachments(manager, modules, stack);
   offerImages(opts, manager, modules, stack);
-  const onAssigned = (assigned: NodeAssignments): void => {
-    dataPlane.update(assigned, (version) => membership?.session.setAppliedVersion(version));
-    attachments.update(assigned);
-    leases.assign(assigned);
-    volumes.assign(assigned);
-    worker.assign(assigned);
+  const maybeReboot = rebootWhenAsked({ conditions, log });
+  const onAssigned = (next: NodeAssignments): void => {
+    maybeReboot(next.self);
+    dataPlane.update(next, (version) => membership?.session.setAppliedVersion(version));
+    attachments.update(next);
+    for (const part of [leases, volumes, worker]) part.assign(next);
   };
   membership = stack.use(
     await openMembership(
@@ -140,9 +144,10 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   stack.defer(reportLoads(opts, executor, session, modules));
   stack.use(keepDescribing(() => session.describe(describe()), modules));
   const running = stack.move();
+  const assigned = (): NodeAssignments => session.assigned();
   return {
-    ...{ membership, executor, attachments, leases, ownership: managers },
-    assigned: () => session.assigned(),
+    ...{ membership, executor, attachments, leases, assigned, ownership: managers },
+    leaveBalancing: () => leaveBalancing({ assigned, worker, clock }),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }
@@ -196,6 +201,7 @@ function keepDescribing(send: () => void, modules: AgentModules): Disposable {
   stack.defer(repeat(clock, DESCRIBE_EVERY_MS, describeAgain));
   stack.defer(identity.onChange(describeAgain));
   stack.defer(machine.conditions.onChange(describeAgain));
+  stack.defer(machine.network.wireguard?.onChange(describeAgain) ?? (() => undefined));
   stack.use(watchPlugins(modules, describeAgain));
   // Conditions may have changed while the membership was opened.
   describeAgain();

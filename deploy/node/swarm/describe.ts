@@ -20,7 +20,7 @@ const PLUGINS = [
 export function describeNode(
   opts: Pick<DaemonOpts, 'hostname' | 'labels' | 'genericResources' | 'release'>,
   reached: { readonly peer: HostPort; readonly dataPathAddr: string },
-  encryption: Pick<NodeDescription, 'encryptionModes' | 'espSession'>,
+  encryption: Pick<NodeDescription, 'encryptionModes' | 'espSession' | 'wireguard'>,
   volumePlugins: readonly string[] = [],
 ): NodeDescription {
   const labels = labelsOf(opts.labels);

@@ -67,6 +67,10 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
     return this.#membership.services?.agent.ownership;
   }
 
+  async leaveBalancing(): Promise<void> {
+    await this.#membership.services?.agent.leaveBalancing();
+  }
+
   /** The cluster's networks as far as a worker knows them. */
   readonly networks: KnownNetworks = {
     used: () => [...(this.#membership.services?.agent.assigned().networks.values() ?? [])],

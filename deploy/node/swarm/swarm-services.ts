@@ -35,6 +35,7 @@ import type { LocalManager, ManagerModules, ManagerStart } from './manager.ts';
 import { machineHost } from './manager-host.ts';
 import { ManagerSwitch } from './manager-switch.ts';
 import type { PeersSwitch } from './peers-switch.ts';
+import { describeBoot } from './reboot.ts';
 import { isBehindNat, type SwarmFolder, type SwarmSettings } from './swarm-settings.ts';
 
 /** The modules of a node that run while it is in a swarm. */
@@ -174,15 +175,19 @@ async function describer(
   peerPort: number,
   modules: SwarmServicesModules,
 ): Promise<AgentModules['describe']> {
-  const reached = {
-    peer: { host: settings.advertiseHost, port: peerPort },
-    dataPathAddr: settings.dataPathAddr,
-  };
   // ESP does not work behind NAT: both ends must see the same addresses.
   const modes = (await encryptionModes(modules)).filter((mode) => mode !== 'esp' || !isBehindNat(settings));
   const { network, engine } = modules.machine;
   const { plugins } = engine.modules.volumeDrivers;
-  return () => describeNode(daemon, reached, encryptionOf(modes, network), plugins.names());
+  const listensEverywhere = ['', '0.0.0.0', '::'].includes(settings.listen.host);
+  return () => {
+    const host = (listensEverywhere && network.wireguard?.address()) || settings.advertiseHost;
+    const reached = { peer: { host, port: peerPort }, dataPathAddr: settings.dataPathAddr };
+    return {
+      ...describeNode(daemon, reached, encryptionOf(modes, network), plugins.names()),
+      ...describeBoot(),
+    };
+  };
 }
 
 /** Offers the other nodes as a source of images until disposed of. */

@@ -1,0 +1,24 @@
+import { readFileSync } from 'node:fs';
+import { stripTypeScriptTypes } from 'node:module';
+import { join } from 'node:path';
+
+/* The program as plain JavaScript, as packages contain it. */
+
+export const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
+export const RAFT = 'manager/raft/src/index.js';
+
+/** Strips types and changes `.ts` to `.js` in imports and file names. Line numbers stay the same. */
+export function compiled(path: string, source: string): string {
+  const plain = /\.ts$/.test(path) ? stripTypeScriptTypes(source) : source;
+  return plain.replace(/([\w-])\.ts(['"]|" "\$@)/g, '$1.js$2').replace(/(from\s+)'raft-ts'/g, "$1'#raft'");
+}
+
+/** Returns the content of package.json, without dependencies. */
+export function compiledManifest(repo: string): object {
+  const { name, version, license } = JSON.parse(readFileSync(join(repo, 'package.json'), 'utf8')) as Record<
+    string,
+    string
+  >;
+  const imports = Object.fromEntries(FOLDERS.map((folder) => [`#${folder}/*`, `./${folder}/*`]));
+  return { name, version, license, type: 'module', imports: { ...imports, '#raft': `./${RAFT}` } };
+}
