@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { ApiError } from '#proto/api/client.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
-import { currentLogin, endpointOf } from './endpoint.ts';
+import { currentLogin, endpointOf, readContext } from './endpoint.ts';
 import { EngineClient } from './engine-client.ts';
 
 export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
@@ -24,11 +24,19 @@ export function addressFor(command: Command): { readonly from: string; readonly 
 export function clientFor(command: Command): EngineClient {
   const { from, address } = addressFor(command);
   try {
-    const { host, tls } = endpointOf(address);
-    return new EngineClient(host, undefined, tls);
+    return clientAt(address);
   } catch (error) {
     throw invalid(`${from}: ${messageOf(error)}`, { cause: error });
   }
+}
+
+/** Creates a client for an address or a Docker context. That of a login goes on with another manager if one is down. */
+export function clientAt(address: string): EngineClient {
+  const { host, tls } = endpointOf(address);
+  const managers = tls && readContext(address, process.env)?.Metadata?.ShoalManagers;
+  const find = async (): Promise<string | undefined> =>
+    await (await import('./access/other-managers.ts')).findManager(address);
+  return new EngineClient(host, undefined, tls, (managers?.length ?? 0) > 1 ? { find } : undefined);
 }
 
 /** Runs a command for each name and reports errors one by one, as Docker does. The exit code is 1 if any failed. */

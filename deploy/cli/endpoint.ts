@@ -114,8 +114,13 @@ export function currentLogin(environment: Environment = process.env): string | u
 
 export interface ContextFile {
   readonly Name?: string;
-  /** `ShoalCredential` is the id of the credential that `shoal login` has stored. */
-  readonly Metadata?: { readonly Description?: string; readonly ShoalCredential?: string };
+  readonly Metadata?: {
+    readonly Description?: string;
+    /** The id of the credential that `shoal login` has stored. */
+    readonly ShoalCredential?: string;
+    /** HOST:PORT of all managers at the time of the login. */
+    readonly ShoalManagers?: readonly string[];
+  };
   readonly Endpoints?: {
     readonly docker?: { readonly Host?: string; readonly SkipTLSVerify?: boolean };
   };

@@ -1,4 +1,4 @@
-import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { ClientRequest, ClientRequestArgs, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import {
@@ -9,11 +9,13 @@ import {
   requestOf,
   type SendOpts,
 } from '#proto/api/client.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
 import type { TlsSettings } from './endpoint.ts';
-import { connectBySsh, sshArguments } from './ssh-connection.ts';
+import { connectBySsh } from './ssh/daemon-line.ts';
+import { parseSshTarget } from './ssh/ssh.ts';
 
 /** Whether the daemon lacks the route, as an older release does. */
 export function isUnknownRoute(error: unknown): boolean {
@@ -33,21 +35,32 @@ export function apiLines<Of extends Line>(
   return client.lines(...requestOf(line, ...args));
 }
 
+/** Opens a connection to a daemon. */
+export type Dial = () => Promise<Duplex>;
+
+export interface OtherManagers {
+  /** Returns HOST:PORT of a manager that answers; undefined if none does. */
+  find(): Promise<string | undefined>;
+}
+
+const CONNECT_MS_MAX = 5_000;
 const SWITCHING_PROTOCOLS = 101;
 const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 
 /** A client for the Engine API over a Unix socket, TCP, TLS or SSH, used by all of Shoal's tools. */
 export class EngineClient {
-  readonly #target: Target;
+  #target: Target;
   readonly #version: string;
+  readonly #others: OtherManagers | undefined;
 
   /**
    * `host` has the format of DOCKER_HOST: unix:///path, tcp://address:port or ssh://user@host. Throws for any other value.
-   * Pass `version` for engines with an older API.
+   * It may also be a function that opens a connection. Pass `version` for engines with an older API.
    */
-  constructor(host: string, version: string = API_VERSION, tls?: TlsSettings) {
+  constructor(host: string | Dial, version: string = API_VERSION, tls?: TlsSettings, others?: OtherManagers) {
     this.#version = version;
-    this.#target = targetOf(host, tls);
+    this.#target = typeof host === 'string' ? targetOf(host, tls) : dialTarget(host);
+    this.#others = others;
   }
 
   /** Whether the daemon is certainly on this machine, so that its files can be read here. */
@@ -98,7 +111,20 @@ export class EngineClient {
     throw new ApiError(status, messageOf(await readBodyText(response), status));
   }
 
-  #send(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
+  /** Goes on with another manager only if no connection was made, so that no request runs twice. */
+  async #send(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
+    try {
+      return await this.#sendOnce(method, path, opts);
+    } catch (error) {
+      if (this.#others === undefined || !isConnectFailure(error)) throw error;
+      const address = await this.#others.find();
+      if (address === undefined) throw error;
+      this.#target = { ...this.#target, ...hostAndPort(address) };
+      return await this.#sendOnce(method, path, opts);
+    }
+  }
+
+  #sendOnce(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const query = opts.query === undefined ? '' : `?${new URLSearchParams(opts.query)}`;
       // An import of node:http would also load Node's fetch, which takes longer than the rest of the client.
@@ -118,7 +144,9 @@ export class EngineClient {
         if (early.length > 0) socket.unshift(early);
         resolve(response);
       });
-      sendBody(call, opts).catch(reject);
+      const send = (): void => void sendBody(call, opts).catch(reject);
+      if (this.#others === undefined) send();
+      else whenConnected(call, send);
     });
   }
 }
@@ -127,12 +155,12 @@ type Target =
   | { readonly socketPath: string }
   | { readonly host: string; readonly port: number }
   | ({ readonly host: string; readonly port: number } & TlsSettings)
-  | { readonly createConnection: () => Duplex };
+  | Pick<ClientRequestArgs, 'createConnection'>;
 
 function targetOf(text: string, tls: TlsSettings | undefined): Target {
   if (text.startsWith('ssh://')) {
-    sshArguments(text);
-    return { createConnection: () => connectBySsh(text) };
+    parseSshTarget(text);
+    return dialTarget(() => connectBySsh(text));
   }
   const [scheme, address = ''] = addressOf(text, tls !== undefined)?.split('://') ?? [];
   if (scheme === 'unix') return { socketPath: address };
@@ -140,6 +168,35 @@ function targetOf(text: string, tls: TlsSettings | undefined): Target {
   throw invalid(
     `invalid host ${JSON.stringify(text)}: expected unix:///PATH, tcp://ADDRESS:PORT or ssh://USER@HOST, such as unix:///run/shoal/docker.sock`,
   );
+}
+
+function dialTarget(dial: Dial): Target {
+  return {
+    createConnection: (_opts, done) => {
+      dial().then(
+        (connection) => done(null, connection),
+        (error: Error) => done(error, undefined as never),
+      );
+      return undefined;
+    },
+  };
+}
+
+function isConnectFailure(error: unknown): boolean {
+  const first = error instanceof AggregateError ? error.errors[0] : error;
+  return ['connect', 'getaddrinfo'].includes((first as NodeJS.ErrnoException).syscall ?? '');
+}
+
+/** Calls `send` after the handshake. A machine that is switched off refuses nothing, so the wait has a limit. */
+function whenConnected(call: ClientRequest, send: () => void): void {
+  call.once('socket', (socket) => {
+    if (call.reusedSocket) return send();
+    const late = Object.assign(new ShoalError('UNAVAILABLE', `${call.host} does not answer`), {
+      syscall: 'connect',
+    });
+    const cancel = systemClock.timer(CONNECT_MS_MAX, () => call.destroy(late));
+    socket.once('close', cancel).once('secureConnect', cancel).once('secureConnect', send);
+  });
 }
 
 async function sendBody(call: ClientRequest, opts: CallOpts): Promise<void> {

@@ -6,6 +6,7 @@ import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/co
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
 import type { EngineClient } from './engine-client.ts';
+import { addServerCommands } from './fleet/commands.ts';
 import { addList, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';
@@ -35,6 +36,7 @@ export function nodeCommand(): Command {
     });
   addNodeLoad(node);
   addChanges(node);
+  addServerCommands(node);
   return node;
 }
 

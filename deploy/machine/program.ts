@@ -6,6 +6,7 @@ import { auditCommand } from '../cli/audit/audit.ts';
 import { backupCommand } from '../cli/backup/backup.ts';
 import { certificateCommand } from '../cli/certificate/certificate.ts';
 import { exportCommand } from '../cli/export/export.ts';
+import { clusterCommand } from '../cli/fleet/commands.ts';
 import { examplesHelp } from '../cli/help/examples.ts';
 import { topCommand } from '../cli/load/top.ts';
 import { logsCommand } from '../cli/logs/logs.ts';
@@ -32,6 +33,7 @@ import { importDockerCommand } from './import-docker/import-docker.ts';
 import { importSwarmCommand } from './import-swarm/import-swarm.ts';
 import { localCommands } from './local.ts';
 import { raftCommand } from './raft.ts';
+import { requireServer } from './server-only.ts';
 import { addBackups } from './swarm-backup.ts';
 
 /** Returns the command `shoal` with its subcommands. */
@@ -66,7 +68,7 @@ function commandGroups(): Readonly<Record<string, readonly Command[]>> {
       alertCommand(),
       logsCommand(),
       exportCommand(),
-      doctorCommand(),
+      requireServer(doctorCommand()),
     ],
     'Traffic and data': [
       routeCommand(),
@@ -77,10 +79,17 @@ function commandGroups(): Readonly<Record<string, readonly Command[]>> {
       secretOrConfigCommand('secret'),
       secretOrConfigCommand('config'),
     ],
-    Cluster: [swarmCommand(addBackups), nodeCommand(), whatIfCommand(), upgradeCommand(), raftCommand()],
+    Cluster: [
+      clusterCommand(),
+      swarmCommand(addBackups),
+      nodeCommand(),
+      whatIfCommand(),
+      upgradeCommand(),
+      requireServer(raftCommand()),
+    ],
     Access: [...accessCommands(), projectCommand(), ssoCommand(), trustCommand(), auditCommand()],
-    'This machine': [...machineCommands(), ...localCommands()],
-    'Getting started': [importSwarmCommand(), importDockerCommand(), completionCommand()],
+    'This machine': [...machineCommands(), ...localCommands().map(requireServer)],
+    'Getting started': [importSwarmCommand(), requireServer(importDockerCommand()), completionCommand()],
   };
 }
 

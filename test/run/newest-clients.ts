@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { shellQuoted } from '#agent/core/linux/processes/spawner.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { findProgram } from '#proto/base/find-program.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 
 const PACKAGES = ['docker-cli', 'docker-compose', 'docker-buildx'];
 

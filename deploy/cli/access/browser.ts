@@ -16,10 +16,11 @@ export function consoleLink(address: string, kind: 'code' | 'invitation', code: 
 /** A failure does not matter, because the address is printed. */
 export function maybeOpenBrowser(url: string): void {
   const { BROWSER, DISPLAY, WAYLAND_DISPLAY } = process.env;
-  if (!BROWSER && !DISPLAY && !WAYLAND_DISPLAY) return;
+  const isMac = process.platform === 'darwin';
+  if (!BROWSER && !DISPLAY && !WAYLAND_DISPLAY && !isMac) return;
   process
     .getBuiltinModule('node:child_process')
-    .spawn(BROWSER || 'xdg-open', [url], { stdio: 'ignore', detached: true })
+    .spawn(BROWSER || (isMac ? 'open' : 'xdg-open'), [url], { stdio: 'ignore', detached: true })
     .on('error', () => undefined)
     .unref();
 }

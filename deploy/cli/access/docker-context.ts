@@ -52,10 +52,21 @@ export function writeContext(
   for (const [file, content] of Object.entries(files)) writePrivate(join(tls, 'docker', file), content);
   const context: ContextFile = {
     Name: name,
-    Metadata: { Description: `Shoal, as ${login.Name}`, ShoalCredential: login.Credential },
+    Metadata: {
+      Description: `Shoal, as ${login.Name}`,
+      ShoalCredential: login.Credential,
+      ShoalManagers: [...new Set([address, ...(login.Managers ?? [])])],
+    },
     Endpoints: { docker: { Host: `tcp://${address}`, SkipTLSVerify: false } },
   };
   writePrivate(join(meta, 'meta.json'), JSON.stringify(context));
+}
+
+/** Points a login to the manager at HOST:PORT. */
+export function moveContext(name: string, address: string, environment: Environment): void {
+  const Endpoints = { docker: { Host: `tcp://${address}`, SkipTLSVerify: false } };
+  const context: ContextFile = { ...readContext(name, environment), Endpoints };
+  writePrivate(join(contextFolders(name, environment).meta, 'meta.json'), JSON.stringify(context));
 }
 
 export function useContext(name: string, environment: Environment): void {

@@ -97,7 +97,7 @@ function chainOf(leaf: DetailedPeerCertificate): DetailedPeerCertificate[] {
 }
 
 /** Connects as docker's client does, and returns why that would refuse the server; undefined if it would not. */
-function verificationFailure(address: string, ca: string): Promise<string | undefined> {
+export function verificationFailure(address: string, ca: string): Promise<string | undefined> {
   const { host } = hostAndPort(address);
   const opts = isIpv4(host) || isIpv6(host) ? { ca } : { ca, servername: host };
   return inspect(address, opts, (socket) =>

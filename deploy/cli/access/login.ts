@@ -34,7 +34,7 @@ export function loginCommand(): Command {
     .action(logIn);
 }
 
-async function logIn(host: string, given: LoginOpts): Promise<void> {
+export async function logIn(host: string, given: LoginOpts): Promise<void> {
   const { env } = process;
   const address = parseLoginAddress(host);
   const context = given.context ?? contextNameOf(address);
@@ -55,7 +55,7 @@ async function logIn(host: string, given: LoginOpts): Promise<void> {
   console.log(usageText(context, opts.use));
 }
 
-function contextNameOf(address: string): string {
+export function contextNameOf(address: string): string {
   const short = address.replace(new RegExp(`:${DEFAULT_ACCESS_PORT}$`), '');
   return `shoal-${short.replaceAll(/[[\]]/g, '').replaceAll(':', '-')}`;
 }

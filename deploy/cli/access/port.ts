@@ -88,6 +88,7 @@ async function enable(client: EngineClient, opts: EnableOpts): Promise<void> {
       }),
     );
     printStatus(status);
+    console.log(`\nFirewalls must allow TCP port ${status.Port} to the managers.`);
     const failed = status.Managers.filter(({ State }) => State !== 'listening').map(
       ({ Hostname }) => Hostname,
     );

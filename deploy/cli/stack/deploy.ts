@@ -10,6 +10,7 @@ import { type LoadedStack, loadStack } from '../compose/load.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
+import { addressForPrograms } from '../ssh/daemon-line.ts';
 import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
@@ -108,7 +109,7 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   const modules = watchModules(new StackClient(read.name, client), opts);
   const prefix = read.uploads.length > 0 ? await modules.stack.imagePrefix() : '';
   const { stack, missing: unsent } = await chooseFolderImages(read, client, prefix);
-  const { address } = addressFor(command);
+  const address = await addressForPrograms(addressFor(command).address);
   return { ...modules, opts, loaded: { ...read, stack }, client, unsent, address, warnings: new Set() };
 }
 

@@ -71,6 +71,7 @@ export function statusLines(status: StatusView, nowMs: number, isAll: boolean): 
         `Deployment ${number} of ${Stack}: ${Stage} for ${age(Since)}`,
     ),
     nodesLine(Nodes),
+    ...rebootLines(Nodes),
     `Services: ${tally(Services.map(({ Health }) => Health))}`,
     ...cut(
       stackLines(Services).map((line) => [line]),
@@ -78,6 +79,19 @@ export function statusLines(status: StatusView, nowMs: number, isAll: boolean): 
       '  ',
     ),
     ...(WithoutBackup ? [`Data:     ${withoutBackupLine(WithoutBackup)}`] : []),
+  ];
+}
+
+function rebootLines(nodes: readonly NodeStatusView[]): string[] {
+  const named = (state: NodeStatusView['Reboot']): string =>
+    nodes
+      .filter(({ Reboot }) => Reboot === state)
+      .map(({ Name }) => Name)
+      .join(', ');
+  const [running, needed] = [named('running'), named('needed')];
+  return [
+    ...(running ? [`Reboot:   running on ${running}`] : []),
+    ...(needed ? [`Reboot:   needed by ${needed}: shoal node reboot --needed`] : []),
   ];
 }
 

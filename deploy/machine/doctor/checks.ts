@@ -7,6 +7,7 @@ import { checkNode, type NodeFacts } from '../../cli/findings/node-checks.ts';
 import type { ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
+import { checkBridgeSubnet } from './overlaps.ts';
 
 /** The properties and capabilities of a machine. A value is undefined if it could not be determined. */
 export interface MachineFacts {
@@ -66,6 +67,7 @@ export function diagnose(facts: MachineFacts): Finding[] {
     checkLimits(facts),
     ...checkSeccomp(facts),
     ...checkMeshRange(facts.routes),
+    ...checkBridgeSubnet(facts.routes),
     checkEncryption(facts),
     ...checkConntrack(facts),
     ...checkDisk(facts),

@@ -32,6 +32,7 @@ async function findAll(dataRoot: string, command: Command): Promise<Finding[]> {
   const { diagnose } = await import('./checks.ts');
   const { findVolumeProblems } = await import('./volumes.ts');
   const { findIngressProblems } = await import('./ingress.ts');
+  const { findProtectionProblems } = await import('./protection.ts');
   const cluster = await readClusterFacts(clientFor(command));
   const facts = {
     ...(await readMachineFacts(dataRoot)),
@@ -40,6 +41,7 @@ async function findAll(dataRoot: string, command: Command): Promise<Finding[]> {
   return [
     ...diagnose(facts),
     ...(await findIngressProblems(clientFor(command))),
+    ...(await findProtectionProblems(clientFor(command))),
     ...(await findConditions(clientFor(command))),
     ...(await findClusterProblems(clientFor(command))),
     ...(await findVolumeProblems(clientFor(command))),

@@ -138,14 +138,20 @@ export async function readClusterFacts(client: EngineClient): Promise<ClusterFac
   const version = info.ServerVersion;
   try {
     const nodes = await callApi(client, 'GET /nodes');
-    return { version, nodes: await Promise.all(nodes.map(factsOf)) };
+    const tunnel = await callApi(client, 'GET /shoal/wireguard').catch(() => undefined);
+    // In the tunnel, nodes check each other and report a condition.
+    const nodePorts = tunnel?.State === 'on' ? [] : NODE_PORTS;
+    return { version, nodes: await Promise.all(nodes.map((node) => factsOf(node, nodePorts))) };
   } catch (error) {
     return { version, nodes: [], failure: messageOf(error) };
   }
 }
 
-async function factsOf({ Spec, Description, Status }: NodeJson): Promise<NodeFacts> {
-  const ports = Spec.Role === 'manager' ? [...NODE_PORTS, ...MANAGER_PORTS] : NODE_PORTS;
+async function factsOf(
+  { Spec, Description, Status }: NodeJson,
+  nodePorts: readonly number[],
+): Promise<NodeFacts> {
+  const ports = Spec.Role === 'manager' ? [...nodePorts, ...MANAGER_PORTS] : nodePorts;
   const answers =
     Status.State === 'ready' ? await Promise.all(ports.map((port) => answersOn(Status.Addr, port))) : [];
   return {

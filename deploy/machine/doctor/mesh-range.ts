@@ -7,7 +7,7 @@ export interface RouteFacts {
   readonly device: string;
 }
 
-const MESH_DEVICE = /^(shoal-mesh|mesh-.+)$/;
+const MESH_DEVICE = /^(shoal-mesh|mesh-.+|shoal-wg|wg-[0-9a-f]{4})$/;
 const TAILSCALE_DEVICE = /^tailscale\d+$/;
 const TAILSCALE_RANGE = '100.64.0.0/10';
 /** Each node has a /20 of the mesh range. */

@@ -26,12 +26,18 @@ export class DebianServer {
   readonly #namespace: string;
   #process: ChildProcess | undefined;
   #init = 0;
+  readonly #reconnect: () => Promise<void>;
+  /** Boots that programs of the server have asked for. */
+  reboots = 0;
+  #isDisposed = false;
+  #rebooting: Promise<void> | undefined;
 
   /** `number` is the last part of its address. */
   private constructor(lan: ServerLan, number: number, namespace: string) {
     this.address = lan.addressOf(number);
     this.#folder = join(lan.folder, `server${number}`);
     this.#namespace = namespace;
+    this.#reconnect = () => lan.reconnect(number);
   }
 
   /** Boots a Debian whose files are those of `root`. */
@@ -51,8 +57,22 @@ export class DebianServer {
     // The signal of `systemctl poweroff` (systemd(1)), which needs no process in the server.
     await runCommand(['kill', '-s', 'RTMIN+4', String(this.#init)]);
     await ended;
-    await this[Symbol.asyncDispose]();
+    await this.#end();
     await this.#boot(root);
+  }
+
+  /** From now on, the server comes back after `reboot`, with a network of which the kernel has kept nothing. */
+  followReboots(root: string): void {
+    this.#process?.once('exit', () => {
+      if (this.#isDisposed) return;
+      this.#rebooting = (async () => {
+        await this.#end();
+        await this.#reconnect();
+        await this.#boot(root);
+        this.reboots++;
+        this.followReboots(root);
+      })();
+    });
   }
 
   async #boot(root: string): Promise<void> {
@@ -102,6 +122,12 @@ export class DebianServer {
 
   /** Ends all its processes. Its files are removed with those of the network. */
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
+    await this.#rebooting?.catch(() => undefined);
+    await this.#end();
+  }
+
+  async #end(): Promise<void> {
     const child = this.#process;
     if (child?.exitCode === null && child.signalCode === null) {
       child.kill('SIGKILL');

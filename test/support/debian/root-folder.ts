@@ -12,13 +12,36 @@ export type DebianRelease = 'bookworm' | 'trixie';
 
 /** Returns a folder with a small Debian and systemd. */
 export function debianRoot(release: DebianRelease): Promise<string> {
-  return bootstrap(`${release}-${hash('sha256', FETCHED).slice(0, 8)}`, release, [
+  return serverRoot(release, '', FETCHED);
+}
+
+/** Returns a folder with Debian 13 as a provider delivers it: with sshd, sudo and ufw, which is off. */
+export function sshRoot(): Promise<string> {
+  return serverRoot(
+    'trixie',
+    ',openssh-server,sudo,ufw',
+    `${FETCHED} rsync restic wireguard-tools wireguard-go apparmor docker.io`,
+  );
+}
+
+/** Returns a folder with Debian 13 and its kernel, in which all that Shoal needs is installed: apt is slow under emulation. */
+export function guestRoot(): Promise<string> {
+  const system = 'linux-image-cloud-amd64 tiny-initramfs udev kmod apparmor openssh-server sudo';
+  return serverRoot(
+    'trixie',
+    ` ${system} ${FETCHED} rsync restic wireguard-tools`.replaceAll(' ', ','),
+    'apparmor',
+  );
+}
+
+function serverRoot(release: DebianRelease, installed: string, fetched: string): Promise<string> {
+  return bootstrap(`${release}-${hash('sha256', fetched + installed).slice(0, 8)}`, release, [
     '--variant=minbase',
-    '--include=systemd-sysv,dbus',
+    `--include=systemd-sysv,dbus${installed}`,
     '--aptopt=APT::Install-Recommends "false"',
     '--aptopt=APT::Get::Assume-Yes "true"',
     '--skip=cleanup/apt',
-    `--customize-hook=chroot "$1" sh -c "apt-get clean && apt-get install --download-only ${FETCHED}"`,
+    `--customize-hook=chroot "$1" sh -c "apt-get clean && apt-get install --download-only ${fetched}"`,
   ]);
 }
 

@@ -39,15 +39,23 @@ export class ServerLan {
     await runCommand(['ip', 'netns', 'add', server]);
     this.#servers.push(server);
     await configure(this.#name, [
-      `link add dev server${number} type veth peer name eth0 netns ${server}`,
+      `link add dev server${number} type veth peer name eth0 address 02:00:00:00:00:${number.toString(16).padStart(2, '0')} netns ${server}`,
       `link set dev server${number} master lan up`,
     ]);
     await configure(server, [
       'link set dev lo up',
       `addr add ${this.addressOf(number)}/24 dev eth0`,
       'link set dev eth0 up',
+      `route add default via ${this.address}`,
     ]);
     return server;
+  }
+
+  /** Replaces a server's namespace by an empty one. */
+  async reconnect(number: number): Promise<void> {
+    await configure(this.#name, [`link del dev server${number}`]);
+    await runCommand(['ip', 'netns', 'del', `${this.#name}-${number}`]);
+    await this.connect(number);
   }
 
   /** Path of the network namespace of the test's own programs. */

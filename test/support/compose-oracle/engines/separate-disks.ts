@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { shellQuoted } from '#agent/core/linux/processes/spawner.ts';
 import { SHOALD } from '#deploy/local/daemon.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
 
 /**
  * Makes the nodes of a local cluster differ as servers do: each finds a folder of its own at `hostFolder`, and none sees

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { endpointOf } from '#deploy/cli/endpoint.ts';
 import { EngineClient } from '#deploy/cli/engine-client.ts';
-import { sshArguments } from '#deploy/cli/ssh-connection.ts';
+import { dialArguments } from '#deploy/cli/ssh/dial-stdio.ts';
+import { parseSshTarget } from '#deploy/cli/ssh/ssh.ts';
 
 /** Returns a folder with files whose text is their own name. */
 function folderWith(t: ExecutionContext, ...names: readonly string[]): string {
@@ -44,11 +45,15 @@ test('endpoint: a name without a scheme is a context of docker if there is one',
 });
 
 test('ssh address: user, port and socket become the arguments of docker’s own client', (t) => {
-  const rest = ['-o', 'ConnectTimeout=30', '-T', '--'];
-  t.deepEqual(sshArguments('ssh://ann@server:2222/run/d.sock'), [
-    ...['-l', 'ann', '-p', '2222', ...rest, 'server'],
-    ...['docker', '--host', 'unix:///run/d.sock', 'system', 'dial-stdio'],
-  ]);
-  t.deepEqual(sshArguments('ssh://server'), [...rest, 'server', 'docker', 'system', 'dial-stdio']);
+  const argumentsOf = (address: string): string =>
+    dialArguments(parseSshTarget(address))
+      .join(' ')
+      .replaceAll(/-o \S+ /g, '');
+  t.is(
+    argumentsOf('ssh://ann@server:2222/run/my%20d.sock'),
+    "-l ann -p 2222 -T -- server docker --host 'unix:///run/my d.sock' system dial-stdio",
+  );
+  t.is(argumentsOf('ssh://[fd00::1]'), '-T -- fd00::1 docker system dial-stdio');
+  t.throws(() => parseSshTarget('-oProxyCommand=x'), { message: /^invalid host/ });
   t.throws(() => new EngineClient('ssh://ann:secret@server'), { message: /without a password/ });
 });

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { planUpgrade, type UpgradeFacts, type UpgradeNode } from '#deploy/cli/upgrade/upgrade.ts';
+import { planUpgrade, type UpgradeFacts, type UpgradeNode } from '#deploy/cli/upgrade/plan.ts';
 
 function node(name: string, role: UpgradeNode['role'], others: Partial<UpgradeNode> = {}): UpgradeNode {
   return { name, role, release: '0.1.0', state: 'ready', isReachable: role !== 'worker', ...others };

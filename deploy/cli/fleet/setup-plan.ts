@@ -1,0 +1,164 @@
+import type { NodeJson } from '#proto/api/docker.ts';
+import { isOlder } from '#proto/types/version.ts';
+import type { HostFacts } from './host-facts.ts';
+
+/* Decides what `cluster create` and `node add` refuse, and what they do. Pure. */
+
+export interface SetupFacts {
+  readonly hosts: readonly HostFacts[];
+  /** The nodes of the cluster; none before it is founded. */
+  readonly nodes: readonly NodeJson[];
+  /** How many of the first hosts become managers. */
+  readonly managers: number;
+  /** The version of the package. */
+  readonly version: string;
+  /** The processors for which there is a package. */
+  readonly architectures: readonly string[];
+  /** Undefined in a cluster without WireGuard. */
+  readonly tunnelPort: number | undefined;
+  readonly accessPort: number;
+}
+
+export interface HostPlan {
+  readonly facts: HostFacts;
+  readonly role: 'manager' | 'worker';
+  readonly action: 'found' | 'join' | 'stay';
+  /** Debian's packages beside Shoal's. */
+  readonly packages: readonly string[];
+  /** The new text of daemon.json; absent if it stays. */
+  readonly settings?: string;
+  /** To allow in its firewall, such as `2377/tcp`. */
+  readonly ports: readonly string[];
+}
+
+const CLOCK_OFF_S_MAX = 60;
+const FREE_BYTES_MIN = 1e9;
+/** Older releases have no crun that is new enough. */
+const SYSTEMS_MIN: Readonly<Record<string, number>> = { debian: 12, ubuntu: 24 };
+const MANAGER_PORTS = ['2377/tcp', '2378/tcp'];
+const CLEAR_TEXT_PORTS = ['7946/tcp', '4789/udp'];
+
+/** Returns why hosts cannot become nodes, each reason after the name of its host. */
+export function findObstacles(setup: SetupFacts): string[] {
+  return setup.hosts.flatMap((host) => {
+    const isMember = setup.nodes.some(({ ID }) => ID === host.member?.nodeId);
+    const reasons = isMember
+      ? []
+      : [membershipFault(host), ...machineFaults(host, setup), ...rivalries(host, setup)];
+    return reasons.filter(Boolean).map((reason) => `${host.name}: ${reason}`);
+  });
+}
+
+function membershipFault({ member }: HostFacts): string | undefined {
+  if (member === undefined) return undefined;
+  const state = member.state === 'active' ? '' : ` (${member.state})`;
+  return `it is a member of another cluster${state}: to give that up, run "shoal swarm leave" there`;
+}
+
+function machineFaults(
+  host: HostFacts,
+  { architectures, version, tunnelPort }: SetupFacts,
+): (string | false)[] {
+  const { system, architecture, kernel, clockAheadS, installed } = host;
+  const [id = '', release] = system.split(' ');
+  if (architecture === '' || !host.hasSystemd || Number.parseInt(release ?? '', 10) < (SYSTEMS_MIN[id] ?? 0))
+    return [
+      `expected Debian 12, Ubuntu 24.04 or later with systemd, found ${system}: install Shoal's archive there, and run "shoal swarm join"`,
+    ];
+  const wanted = [...MANAGER_PORTS, ...CLEAR_TEXT_PORTS, `${tunnelPort}/udp`];
+  const taken = host.member ? [] : wanted.filter((port) => host.openPorts.includes(port));
+  return [
+    !architectures.includes(architecture) &&
+      `there is no package for its processor, ${architecture}: give one with --package`,
+    isOlder(/^[\d.]+/.exec(kernel)?.[0] ?? '', '5.10.0') && `expected Linux 5.10 or later, found ${kernel}`,
+    Math.abs(clockAheadS) > CLOCK_OFF_S_MAX &&
+      `its clock is ${Math.abs(clockAheadS)} s ${clockAheadS > 0 ? 'ahead of' : 'behind'} this machine's, and certificates depend on the time: set the wrong one`,
+    host.address === '' && 'it has no IPv4 address for the other nodes: give one with --address',
+    host.freeBytes < FREE_BYTES_MIN && '/var/lib has less than 1 GB free: make room',
+    host.hasOtherShoal &&
+      'Shoal is installed there without the Debian package: remove it, or run "shoal swarm join" there',
+    installed !== '' &&
+      isOlder(version, installed) &&
+      `it has Shoal ${installed}, which is newer than the package, ${version}`,
+    settingsOf(host) === undefined && '/etc/shoal/daemon.json is no JSON object: correct it',
+    taken.length > 0 &&
+      `another program, such as Docker in swarm mode, has the port ${taken.join(', ')}: stop it`,
+  ];
+}
+
+/** Operators and placement constraints know nodes by their host names; the kernel knows them by their addresses. */
+function rivalries(host: HostFacts, { hosts, nodes }: SetupFacts): string[] {
+  const earlier = hosts.slice(0, hosts.indexOf(host));
+  const twin = earlier.find(({ address }) => address === host.address);
+  if (twin !== undefined)
+    return [
+      `it has the address ${host.address}, as ${twin.name} has: name each server once, or give --address`,
+    ];
+  const namesake = earlier.find(({ hostname }) => hostname === host.hostname)?.name;
+  const node = nodes.find(({ Description }) => Description.Hostname === host.hostname);
+  if (namesake === undefined && node === undefined) return [];
+  const remedy =
+    node?.Status.State === 'down'
+      ? `remove that with "shoal node rm ${node.ID}"`
+      : 'change it with "hostnamectl hostname NAME"';
+  return [`it has the host name ${host.hostname}, as ${namesake ?? `the node ${node?.ID}`} has: ${remedy}`];
+}
+
+function settingsOf({ settings }: HostFacts): object | undefined {
+  try {
+    const parsed: unknown = JSON.parse(settings.trim() || '{}');
+    return parsed instanceof Object && !Array.isArray(parsed) ? parsed : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function planHosts({ hosts, nodes, managers, tunnelPort, accessPort }: SetupFacts): HostPlan[] {
+  return hosts.map((facts, at) => {
+    const node = nodes.find(({ ID }) => ID === facts.member?.nodeId);
+    const settings = settingsOf(facts) ?? {};
+    const tunnel = facts.hasKernelWireguard ? ['wireguard-tools'] : ['wireguard-tools', 'wireguard-go'];
+    return {
+      facts,
+      role: node?.Spec.Role ?? (at < managers ? 'manager' : 'worker'),
+      action: node ? 'stay' : at === 0 && nodes.length === 0 ? 'found' : 'join',
+      packages: ['haproxy', 'rsync', 'restic', ...tunnel, ...(facts.hasAppArmor ? ['apparmor'] : [])],
+      ...(!('default-apparmor' in settings) && {
+        settings: JSON.stringify({ ...settings, 'default-apparmor': true }),
+      }),
+      // Workers too, because any may become a manager. Each of these ports demands a key, a certificate or a token.
+      ports: [
+        ...MANAGER_PORTS,
+        `${accessPort}/tcp`,
+        ...(tunnelPort === undefined ? CLEAR_TEXT_PORTS : [`${tunnelPort}/udp`]),
+      ],
+    };
+  });
+}
+
+/** Returns what will happen on a host, for the user. */
+export function stepsText({ facts, role, action, settings, ports }: HostPlan, version: string): string {
+  if (action === 'stay') return `is a ${role} already`;
+  return [
+    ...(facts.installed === version ? [] : [`install ${version}`]),
+    ...(settings !== undefined && facts.hasAppArmor ? ['turn AppArmor on for containers'] : []),
+    ...(facts.firewall ? [`allow ${ports.join(' ')} in ${facts.firewall}`] : []),
+    ...(facts.user === 'root' ? [] : [`add ${facts.user} to the group shoal`]),
+    action === 'found' ? 'found the cluster' : `join as a ${role}`,
+  ].join(', ');
+}
+
+export function warningsOf(
+  { facts: { name, hasKernelWireguard, openPorts }, action }: HostPlan,
+  hasTunnel: boolean,
+): string[] {
+  const taken = action === 'stay' ? [] : ['80/tcp', '443/tcp'].filter((port) => openPorts.includes(port));
+  return [
+    ...(hasKernelWireguard || !hasTunnel
+      ? []
+      : [`${name}: its kernel has no WireGuard, so it uses wireguard-go, which is several times slower`]),
+    ...(taken.length === 0
+      ? []
+      : [`${name}: another program has the port ${taken.join(' and ')}, so it cannot serve routes`]),
+  ];
+}

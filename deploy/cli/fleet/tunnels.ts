@@ -1,0 +1,76 @@
+import { callApi } from '#proto/api/client.ts';
+import type { WireguardView } from '#proto/api/fleet.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
+import type { EngineClient } from '../engine-client.ts';
+import { printJson, printTable } from '../output.ts';
+import { awaitNothingMissing } from './polling.ts';
+
+/** Enough for a handshake that fails, and for the detour through a manager. */
+const SETTLE_MS_MAX = 45_000;
+
+/** Waits until WireGuard is on and the tunnels of these nodes work, by default of all. Throws with what each lacks. */
+export async function awaitTunnels(client: EngineClient, ids?: readonly string[]): Promise<void> {
+  await awaitNothingMissing(
+    'sending a packet of full size between all nodes',
+    SETTLE_MS_MAX,
+    async (signal) => {
+      const view = await callApi(client, 'GET /shoal/wireguard', { signal });
+      return missingFor('on', view, ids);
+    },
+  );
+}
+
+function missingFor(
+  wanted: WireguardView['State'],
+  { State, Nodes }: WireguardView,
+  ids?: readonly string[],
+): string[] {
+  const problems = Nodes.filter(({ ID, Problem }) => Problem && (ids?.includes(ID) ?? true));
+  if (problems.length > 0) return problems.map(({ Name, Problem }) => `${Name}: ${Problem}`);
+  return State === wanted ? [] : [`WireGuard is ${State}`];
+}
+
+/** `shoal cluster encrypt`. */
+export async function encrypt(
+  client: EngineClient,
+  { off, port }: { readonly off: boolean; readonly port?: number },
+): Promise<void> {
+  if (off) {
+    await callApi(client, 'DELETE /shoal/wireguard');
+    await awaitNothingMissing('switching WireGuard off', SETTLE_MS_MAX, async (signal) =>
+      missingFor('off', await callApi(client, 'GET /shoal/wireguard', { signal })),
+    );
+    return console.log('WireGuard is off. Nodes need UDP port 4789 and TCP port 7946 among themselves.');
+  }
+  await callApi(client, 'POST /shoal/wireguard', { body: port === undefined ? {} : { Port: port } });
+  await awaitTunnels(client).catch((error: unknown) => {
+    const rest =
+      'The switch goes on by itself when that is solved; "shoal cluster encrypt --off" takes it back.';
+    throw refused(`${messageOf(error)}\n${rest}`, { cause: error });
+  });
+  await showTunnels(client, false);
+}
+
+/** `shoal cluster tunnels`. */
+export async function showTunnels(client: EngineClient, asJson: boolean): Promise<void> {
+  const view = await callApi(client, 'GET /shoal/wireguard');
+  const { State, Port, Nodes } = view;
+  if (Nodes.some(({ Problem }) => Problem)) process.exitCode = 1;
+  if (asJson) return printJson(view);
+  if (State === 'off') return console.log('WireGuard is off: "shoal cluster encrypt" turns it on.');
+  console.log(`WireGuard is ${State}, on UDP port ${Port}.\n`);
+  printTable(
+    ['NODE', 'PROGRAM', 'THROUGH A MANAGER', 'PROBLEM'],
+    Nodes.map(({ Name, Program = '', Relayed, Problem = '' }) => [
+      Name,
+      Program,
+      Relayed.join(', '),
+      Problem,
+    ]),
+  );
+  const slow = Nodes.filter(({ Program }) => Program === 'wireguard-go').map(({ Name }) => Name);
+  if (slow.length > 0)
+    console.error(
+      `Warning: the kernel has no WireGuard on ${slow.join(', ')}, and wireguard-go is several times slower.`,
+    );
+}

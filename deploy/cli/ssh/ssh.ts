@@ -1,0 +1,105 @@
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import type { Readable } from 'node:stream';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { shellQuoted } from '#proto/base/shell.ts';
+
+/* Runs the system's `ssh`, so that ssh_config, agents, jump hosts and the user's known hosts apply. */
+
+export interface SshTarget {
+  readonly host: string;
+  readonly user?: string;
+  readonly port?: string;
+  /** Path of the daemon's socket. */
+  readonly socket?: string;
+}
+
+export interface SshProcess {
+  readonly child: ChildProcessWithoutNullStreams;
+  /** Never rejects. */
+  readonly ended: Promise<SshEnd>;
+}
+
+export interface SshEnd {
+  /** 255 if ssh itself has failed; null after a signal. */
+  readonly code: number | null;
+  /** The end of the error output. */
+  readonly message: string;
+}
+
+const MESSAGE_CHARS_MAX = 4096;
+/** What a login may print before the command runs. */
+const GREETING_BYTES_MAX = 1 << 20;
+/** A server that is silent for a minute counts as gone. */
+const OPTIONS = ['ConnectTimeout=30', 'ServerAliveInterval=15', 'ServerAliveCountMax=4'];
+/** A command prints this line first, because start-up files of the login shell may print before it. */
+export const START_MARK = 'shoal-output-begins';
+
+/** Parses `[ssh://][USER@]HOST[:PORT][/SOCKET]`. */
+export function parseSshTarget(address: string): SshTarget {
+  const url = URL.parse(address.startsWith('ssh://') ? address : `ssh://${address}`);
+  if (url === null || !/^[\w[]/.test(url.hostname) || url.password !== '')
+    throw invalid(`invalid host ${address}: expected ssh://[USER@]HOST[:PORT], without a password`);
+  const { username, hostname, port, pathname } = url;
+  return {
+    host: hostname.replace(/^\[|\]$/g, ''),
+    ...(username !== '' && { user: decodeURIComponent(username) }),
+    ...(port !== '' && { port }),
+    ...(pathname.length > 1 && { socket: decodeURIComponent(pathname) }),
+  };
+}
+
+/** Returns the arguments of `ssh` that run a program with these words. */
+export function sshArguments(
+  { user, port, host }: SshTarget,
+  words: readonly string[],
+  flags: readonly string[] = [],
+): string[] {
+  return [
+    ...(user === undefined ? [] : ['-l', user]),
+    ...(port === undefined ? [] : ['-p', port]),
+    ...flags,
+    ...OPTIONS.flatMap((option) => ['-o', option]),
+    ...['-T', '--', host],
+    ...words.map(shellQuoted),
+  ];
+}
+
+export function startSsh(args: readonly string[]): SshProcess {
+  const child = process.getBuiltinModule('node:child_process').spawn('ssh', args);
+  let message = '';
+  // If a write fails, ssh has ended, and its message has the cause.
+  child.stdin.on('error', () => undefined);
+  child.stderr.on('data', (data: Uint8Array) => {
+    message = (message + data).slice(-MESSAGE_CHARS_MAX);
+  });
+  const ended = new Promise<SshEnd>((resolve) => {
+    child.on('error', (error) =>
+      resolve({ code: 255, message: `cannot run ssh (${error.message}): install an OpenSSH client` }),
+    );
+    child.on('close', (code) => resolve({ code, message: message.trim() }));
+  });
+  return { child, ended };
+}
+
+/** Reads `output` up to and including START_MARK, and leaves it paused. Returns false if it ends before. */
+export function skipGreeting(output: Readable): Promise<boolean> {
+  return new Promise((resolve) => {
+    let seen = Buffer.alloc(0);
+    const read = (data: Uint8Array): void => {
+      seen = Buffer.concat([seen, data]);
+      const at = seen.indexOf(`${START_MARK}\n`);
+      if (at < 0) {
+        if (seen.length > GREETING_BYTES_MAX) output.destroy();
+        return;
+      }
+      output.pause().off('data', read);
+      output.unshift(seen.subarray(at + START_MARK.length + 1));
+      resolve(true);
+    };
+    output.on('data', read).on('close', () => resolve(false));
+  });
+}
+
+export function sshFailure({ host }: SshTarget, { code, message }: SshEnd): ShoalError {
+  return new ShoalError('UNAVAILABLE', `ssh to ${host}: ${message || `it ended with status ${code}`}`);
+}

@@ -1,0 +1,127 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { buildDeb } from '#deploy/package/deb.ts';
+import { busyboxContext } from '#test/support/busybox-image.ts';
+import { openFleet } from '#test/support/debian/fleet.ts';
+import { startGuest } from '#test/support/debian/guest.ts';
+import type { Laptop } from '#test/support/debian/laptop.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+import type { Finished } from '../../support/debian/laptop.ts';
+
+const REPO = join(import.meta.dirname, '../../..');
+/** Emulation is slow. */
+const HEARTBEAT = '90s';
+const WRITES = [
+  '/proc/sys/kernel/domainname',
+  '/proc/sys/net/ipv4/ip_default_ttl',
+  '/proc/sys/kernel/shmmni',
+  '/proc/self/comm',
+];
+/** Prints the profile, what it has written, and whether it can mount. */
+const PROBE = `cat /proc/self/attr/current
+  for path in ${WRITES.join(' ')}; do ! echo 64 2>/dev/null >$path || echo wrote $path; done
+  ! mount -t tmpfs none /tmp 2>/dev/null || echo mounted`;
+
+test.serial(
+  "Debian's kernel: its WireGuard meets that of another node, AppArmor confines containers, and limits hold",
+  async (t) => {
+    const fleet = await openFleet(t, 1);
+    const { lan, laptop, hosts } = fleet;
+    const [address, deb] = [lan.addressOf(9), buildDeb(REPO, lan.folder, { compression: 'zstd' })];
+    await using _guest = await startGuest(fleet, address, deb);
+    await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, ...hosts);
+    await laptop.output('docker', 'swarm', 'update', '--dispatcher-heartbeat', HEARTBEAT);
+    await laptop.output(
+      'docker',
+      'build',
+      '-t',
+      'app:1',
+      busyboxContext(
+        join(laptop.home, 'app'),
+        'RUN mkdir -p /tmp /www && head -c 300000 /dev/zero >/www/large\n',
+      ),
+    );
+    const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
+    await waitFor('the guest has booted', () => inGuest('true').then(() => true));
+    t.regex(
+      await laptop.output('shoal', 'node', 'add', '--yes', '--package', deb, `root@${address}`),
+      /turn AppArmor on/,
+    );
+    t.regex(await laptop.output('shoal', 'cluster', 'tunnels'), /^guest +kernel *$/m);
+
+    const create = ['shoal', 'service', 'create', '--constraint', 'node.hostname==guest'];
+    const limited = '--name web -p 8080:80 --limit-memory 32m --limit-cpu 0.5 app:1 httpd -f -h /www';
+    await laptop.output(...create, ...limited.split(' '));
+    t.is(
+      (await laptop.output('curl', '-fsS', `http://${fleet.servers[0].address}:8080/large`)).length,
+      300_000,
+    );
+
+    await checkContainers(t, laptop, address);
+  },
+);
+
+async function checkContainers(t: ExecutionContext, laptop: Laptop, address: string): Promise<void> {
+  const forward = laptop.start(
+    'ssh',
+    '-N',
+    '-L',
+    `${laptop.home}/guest.sock:/run/shoal/docker.sock`,
+    `root@${address}`,
+  );
+  t.teardown(() => void forward.kill());
+  await waitFor('the socket is forwarded', () => existsSync(`${laptop.home}/guest.sock`));
+  const docker = (...args: string[]) =>
+    laptop.run('docker', '-H', `unix://${laptop.home}/guest.sock`, ...args);
+  const [task = '', image = ''] = (await docker('ps', '--format', '{{.ID}} {{.Image}}')).out
+    .trim()
+    .split(' ');
+  const limits = 'cat /proc/self/attr/current /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max';
+  t.is(
+    (await docker('exec', task, 'sh', '-c', limits)).out,
+    'shoal-default (enforce)\n33554432\n50000 100000\n',
+  );
+  t.is((await docker('inspect', '-f', '{{.AppArmorProfile}}', task)).out, 'shoal-default\n');
+  t.is(
+    (
+      await docker(
+        'run',
+        '--rm',
+        '-m',
+        '16m',
+        '--memory-swap',
+        '16m',
+        image,
+        'dd',
+        'if=/dev/zero',
+        'of=/dev/null',
+        'bs=64M',
+        'count=1',
+      )
+    ).code,
+    137,
+  );
+
+  await checkProfile(t, (...args) => docker('run', '--rm', ...args, image, 'sh', '-c', PROBE));
+  t.is((await docker('stop', '-t', '1', task)).code, 0);
+}
+
+async function checkProfile(
+  t: ExecutionContext,
+  run: (...opts: string[]) => Promise<Finished>,
+): Promise<void> {
+  const strong = [
+    '--cap-add',
+    'SYS_ADMIN',
+    '--cap-add',
+    'NET_ADMIN',
+    '--security-opt',
+    'systempaths=unconfined',
+  ];
+  const probe = async (...opts: string[]): Promise<string[]> =>
+    (await run(...strong, ...opts)).out.trim().split('\n');
+  const written = WRITES.map((path) => `wrote ${path}`);
+  t.deepEqual(await probe(), ['shoal-default (enforce)', ...written.slice(2)]);
+  t.deepEqual((await probe('--security-opt', 'apparmor=unconfined')).slice(1), [...written, 'mounted']);
+}

@@ -1,0 +1,93 @@
+import { join } from 'node:path';
+import test from 'ava';
+import { buildDeb } from '#deploy/package/deb.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { COUNTER_HOST, visit, writeCounterApp } from '#test/support/debian/counter-app.ts';
+import type { DebianServer } from '#test/support/debian/debian-server.ts';
+import {
+  brokenPackage,
+  openFleet,
+  releasedPackage,
+  requestThroughBalancer,
+} from '#test/support/debian/fleet.ts';
+import type { Fleet } from '../../support/debian/fleet.ts';
+
+const REPO = join(import.meta.dirname, '../../..');
+
+function versionsOf(servers: readonly DebianServer[]): Promise<string[]> {
+  return Promise.all(
+    servers.map(async (server) => /shoal\.([\d.]+)/.exec(await server.run('shoal info'))?.[1] ?? ''),
+  );
+}
+
+async function formCluster(servers: Fleet['servers'], released: string): Promise<void> {
+  const [first, ...others] = servers;
+  for (const server of servers) {
+    await server.copy(released, 'old.deb');
+    await server.run('apt-get install ./old.deb haproxy rsync restic; rm old.deb');
+  }
+  await first.run('shoal swarm init');
+  const token = await first.run('shoal swarm join-token -q manager');
+  for (const server of others) await server.run(`shoal swarm join --token ${token} ${first.address}`);
+}
+
+test.serial(
+  'upgrade from the last release under requests: a broken package stops at the first node, a good one reaches all',
+  async (t) => {
+    const [released, fleet] = [await releasedPackage(), await openFleet(t, 3)];
+    const { lan, laptop, servers, hosts } = fleet;
+    const [first] = servers;
+    await formCluster(servers, released);
+    await writeCounterApp(laptop);
+    const shoal = ['shoal', '-H', `ssh://${hosts[0]}`];
+    await laptop.output(...shoal, 'deploy', '--yes');
+    t.is(await visit(laptop, first.address), 1);
+    const containers = (): Promise<string[]> =>
+      Promise.all(servers.map((server) => server.run('shoal ps -q | sort')));
+    const running = await containers();
+    const requests = requestThroughBalancer(t, fleet, COUNTER_HOST);
+
+    const good = buildDeb(REPO, lan.folder, { compression: 'zstd' });
+    const applying = (deb: string, named: readonly string[] = hosts) =>
+      laptop.run(...shoal, 'upgrade', 'apply', '--yes', '--package', deb, ...named);
+    t.regex(
+      (await applying(good, hosts.slice(0, 2))).err,
+      /^server3: it is not known how to reach this node by SSH/m,
+    );
+    await servers[2]?.run(`echo '{"no-such-setting": 1}' >/etc/shoal/daemon.json`);
+    t.regex((await applying(good)).err, /^root@10\.0\.0\.3: .*no-such-setting[\s\S]*No node was upgraded/m);
+    await servers[2]?.run('echo {} >/etc/shoal/daemon.json');
+
+    const failed = await applying(await brokenPackage(good, join(lan.folder, 'broken')));
+    t.log(failed.out, failed.err);
+    t.is(failed.code, 1);
+    t.regex(
+      failed.err,
+      /^server2 does not work with [\s\S]*planted fault[\s\S]*It runs 0\.4\.0 again\.\nNo further node was upgraded/m,
+    );
+    t.deepEqual(await versionsOf(servers), ['0.4.0', '0.4.0', '0.4.0']);
+
+    const upgraded = await applying(good);
+    t.log(upgraded.out, upgraded.err);
+    t.is(upgraded.code, 0);
+    t.deepEqual(
+      await versionsOf(servers),
+      servers.map(() => SHOAL_VERSION),
+    );
+    t.deepEqual(await containers(), running);
+    t.is((await applying(good, [])).out, `All nodes run ${SHOAL_VERSION}.\n`);
+    t.regex((await applying(released, [])).err, /which is newer than the package/);
+    const [, backup, keeper] = /^Backup: (\S+) on root@(\S+),/m.exec(upgraded.out) ?? [];
+    await servers
+      .find(({ address }) => address === keeper)
+      ?.run(`shoal swarm restore --dry-run --passphrase-file ${backup}.passphrase ${backup}`);
+
+    for (const server of servers) await server.run('apt-get install wireguard-tools wireguard-go');
+    await laptop.output(...shoal, 'cluster', 'encrypt');
+    t.is(await visit(laptop, first.address), 2);
+    const { answered, failures } = await requests.stop();
+    t.log(`${answered} requests`);
+    t.true(answered > 1_000);
+    t.deepEqual(failures, []);
+  },
+);

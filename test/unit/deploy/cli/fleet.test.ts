@@ -1,0 +1,133 @@
+import test from 'ava';
+import type { HostFacts } from '#deploy/cli/fleet/host-facts.ts';
+import { Packages } from '#deploy/cli/fleet/packages.ts';
+import { findObstacles, planHosts, type SetupFacts, stepsText } from '#deploy/cli/fleet/setup-plan.ts';
+import { mayReturn, type UpgradeNode, whyNoUpgrade } from '#deploy/cli/upgrade/plan.ts';
+import { checkBridgeSubnet } from '#deploy/machine/doctor/overlaps.ts';
+import { checkFirewall } from '#deploy/machine/doctor/protection.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+
+function host(number: number, more: Partial<HostFacts> = {}): HostFacts {
+  return {
+    ...{ name: `root@s${number}`, user: 'root', hostname: `s${number}`, address: `10.0.0.${number}` },
+    ...{
+      system: 'debian 13',
+      kernel: '6.12.4+deb13-amd64',
+      architecture: 'amd64',
+      hasSystemd: true,
+      clockAheadS: 1,
+      freeBytes: 1e10,
+    },
+    ...{
+      installed: '',
+      hasOtherShoal: false,
+      openPorts: ['22/tcp'],
+      hasKernelWireguard: true,
+      hasAppArmor: true,
+      firewall: '',
+      settings: '',
+    },
+    ...more,
+  };
+}
+
+function setup(hosts: HostFacts[], nodes: object[] = []): SetupFacts {
+  return {
+    hosts,
+    nodes: nodes as NodeJson[],
+    managers: 3,
+    version: '0.5.0',
+    architectures: ['amd64'],
+    tunnelPort: 51_820,
+    accessPort: 2443,
+  };
+}
+
+const OBSTACLES: [Partial<HostFacts>, RegExp][] = [
+  [{ system: 'ubuntu 22.04' }, /expected Debian 12, Ubuntu 24.04 or later with systemd, found ubuntu 22.04/],
+  [{ system: 'fedora 43', architecture: '' }, /found fedora 43: install Shoal's archive/],
+  [{ architecture: 'arm64' }, /no package for its processor, arm64/],
+  [{ kernel: '5.4.0-200-generic' }, /expected Linux 5.10 or later/],
+  [{ clockAheadS: -300 }, /clock is 300 s behind/],
+  [{ hostname: 's1' }, /host name s1, as root@s1 has/],
+  [{ address: '10.0.0.1' }, /address 10.0.0.1, as root@s1 has/],
+  [{ openPorts: ['2377/tcp', '4789/udp'] }, /has the port 2377\/tcp, 4789\/udp/],
+  [{ member: { nodeId: 'x', state: 'locked', isManager: false } }, /member of another cluster \(locked\)/],
+  [{ installed: '0.6.0' }, /newer than the package/],
+  [{ settings: '{"debug": true,}' }, /daemon.json is no JSON object/],
+];
+
+test('setup: each obstacle is named with its host', (t) => {
+  t.deepEqual(findObstacles(setup([host(1), host(2, { system: 'debian' })])), []);
+  for (const [facts, expected] of OBSTACLES) {
+    const [obstacle = '', ...others] = findObstacles(setup([host(1), host(2, facts)]));
+    t.regex(obstacle, /^root@s2: /);
+    t.regex(obstacle, expected);
+    t.deepEqual(others, []);
+  }
+});
+
+test('setup: three hosts become managers, a member stays, and the settings of a host are kept', (t) => {
+  const member = { nodeId: 'n1', state: 'active', isManager: true };
+  const hosts = [
+    host(1, { member }),
+    host(2, { firewall: 'ufw', user: 'dev' }),
+    host(3, { settings: '{"default-apparmor": false}' }),
+    host(4, { settings: '{"mtu": 1400}' }),
+  ];
+  const plans = planHosts(setup(hosts, [{ ID: 'n1', Spec: { Role: 'manager' } }]));
+  t.deepEqual(
+    plans.map((plan) => stepsText(plan, '0.5.0')),
+    [
+      'is a manager already',
+      'install 0.5.0, turn AppArmor on for containers, allow 2377/tcp 2378/tcp 2443/tcp 51820/udp in ufw, add dev to the group shoal, join as a manager',
+      'install 0.5.0, join as a manager',
+      'install 0.5.0, turn AppArmor on for containers, join as a worker',
+    ],
+  );
+  t.deepEqual(JSON.parse(plans[3]?.settings ?? ''), { mtu: 1400, 'default-apparmor': true });
+});
+
+test('packages: a name without a version, a missing file and an address without protection are refused', (t) => {
+  const refusal = (...given: string[]) => t.throws(() => new Packages(given)).message;
+  t.regex(refusal('shoal.deb'), /expected the name that "npm run package" gives/);
+  t.regex(refusal('missing/shoal_0.5.0_amd64.deb'), /no such file/);
+  t.regex(refusal('http://example.com/shoal_0.5.0_amd64.deb'), /use https, or append #sha256=/);
+  t.regex(
+    refusal('https://example.com/shoal_0.5.0_amd64.deb', 'https://example.com/shoal_0.4.0_arm64.deb'),
+    /of one version/,
+  );
+});
+
+test('upgrade: only the next release follows, and a node returns while one of its kind has the former', (t) => {
+  for (const target of ['0.4.1', '0.5.0', '0.5.3', '1.0.0']) t.is(whyNoUpgrade('0.4.0', target), undefined);
+  t.regex(whyNoUpgrade('0.4.0', '0.6.0') ?? '', /upgrade to 0.5 first/);
+  t.regex(whyNoUpgrade('0.4.0', '0.3.0') ?? '', /newer than the package/);
+  const node = (role: UpgradeNode['role'], release: string): UpgradeNode => ({
+    name: '',
+    state: 'ready',
+    isReachable: true,
+    role,
+    release,
+  });
+  const [leader, worker] = [node('leader', '0.5.0'), node('worker', '0.5.0')];
+  t.true(mayReturn(leader, [leader, node('manager', '0.4.0')], '0.5.0'));
+  t.false(mayReturn(leader, [leader, node('worker', '0.4.0')], '0.5.0'));
+  t.true(mayReturn(worker, [leader, worker, node('worker', '0.4.0')], '0.5.0'));
+  t.false(mayReturn(worker, [leader, worker], '0.5.0'));
+});
+
+test('doctor: names a second device with the subnet of the bridge, and a firewall that omits the port for users', (t) => {
+  const routes = ['shoal0', 'docker0'].map((device) => ({ to: '172.17.0.0/16', device }));
+  t.regex(checkBridgeSubnet(routes)[0]?.what ?? '', /^docker0 and shoal0 both have 172.17.0.0\/16/);
+  t.deepEqual(checkBridgeSubnet(routes.slice(0, 1)), []);
+  const rules = 'type filter hook input priority filter; policy drop;\ntcp dport { 22, 80 } accept';
+  t.regex(checkFirewall(rules, 2443)[0]?.advice ?? '', /allow TCP port 2443/);
+  t.deepEqual(
+    [
+      ...checkFirewall(rules.replace('80', '2443'), 2443),
+      ...checkFirewall(rules.replace('drop', 'accept'), 2443),
+    ],
+    [],
+  );
+});
