@@ -164,7 +164,7 @@ export class Dispatcher implements Implementation<'Dispatcher'>, AsyncDisposable
     reporter.changed(nodeId);
     this.#modules.log.info('agent session started', {
       node: nodeId,
-      hostname: this.#hostnameOf(nodeId),
+      hostname: description.hostname,
       addr: opts.addr,
       resumed: Boolean(sent),
     });

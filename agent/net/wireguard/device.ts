@@ -23,8 +23,6 @@ export interface DeviceModules {
   readonly log: Log;
 }
 
-/** Bookworm's package names the program `wireguard`. */
-const USERSPACE_PROGRAMS = ['wireguard-go', 'wireguard'];
 const START_MS_MAX = 10_000;
 const END_MS_MAX = 500;
 const POLL_MS = 20;
@@ -98,7 +96,7 @@ export class WireguardDevice {
   }
 
   async #startUserspace(): Promise<void> {
-    const program = USERSPACE_PROGRAMS.map(findProgram).find((path) => path !== undefined);
+    const program = findProgram('wireguard-go');
     if (program === undefined)
       throw refused(
         'the kernel has no WireGuard, and the program wireguard-go is missing: use a kernel with it, or apt install wireguard-go',

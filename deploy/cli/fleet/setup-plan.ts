@@ -43,7 +43,7 @@ export function findObstacles(setup: SetupFacts): string[] {
   return setup.hosts.flatMap((host) => {
     const isMember = setup.nodes.some(({ ID }) => ID === host.member?.nodeId);
     const reasons = isMember
-      ? []
+      ? [twinFault(host, setup)]
       : [membershipFault(host), ...machineFaults(host, setup), ...rivalries(host, setup)];
     return reasons.filter(Boolean).map((reason) => `${host.name}: ${reason}`);
   });
@@ -87,13 +87,11 @@ function machineFaults(
 }
 
 /** Operators and placement constraints know nodes by their host names; the kernel knows them by their addresses. */
-function rivalries(host: HostFacts, { hosts, nodes }: SetupFacts): string[] {
+function rivalries(host: HostFacts, setup: SetupFacts): string[] {
+  const { hosts, nodes } = setup;
   const earlier = hosts.slice(0, hosts.indexOf(host));
-  const twin = earlier.find(({ address }) => address === host.address);
-  if (twin !== undefined)
-    return [
-      `it has the address ${host.address}, as ${twin.name} has: name each server once, or give --address`,
-    ];
+  const twin = twinFault(host, setup);
+  if (twin !== undefined) return [twin];
   const namesake = earlier.find(({ hostname }) => hostname === host.hostname)?.name;
   const node = nodes.find(({ Description }) => Description.Hostname === host.hostname);
   if (namesake === undefined && node === undefined) return [];
@@ -102,6 +100,14 @@ function rivalries(host: HostFacts, { hosts, nodes }: SetupFacts): string[] {
       ? `remove that with "shoal node rm ${node.ID}"`
       : 'change it with "hostnamectl hostname NAME"';
   return [`it has the host name ${host.hostname}, as ${namesake ?? `the node ${node?.ID}`} has: ${remedy}`];
+}
+
+function twinFault(host: HostFacts, { hosts }: SetupFacts): string | undefined {
+  const twin = hosts.slice(0, hosts.indexOf(host)).find(({ address }) => address === host.address);
+  return (
+    twin &&
+    `it has the address ${host.address}, as ${twin.name} has: name each server once, or give --address`
+  );
 }
 
 function settingsOf({ settings }: HostFacts): object | undefined {

@@ -38,7 +38,7 @@ export const START_MARK = 'shoal-output-begins';
 export function parseSshTarget(address: string): SshTarget {
   const url = URL.parse(address.startsWith('ssh://') ? address : `ssh://${address}`);
   if (url === null || !/^[\w[]/.test(url.hostname) || url.password !== '')
-    throw invalid(`invalid host ${address}: expected ssh://[USER@]HOST[:PORT], without a password`);
+    throw invalid(`invalid host ${address}: expected [USER@]HOST[:PORT], without a password`);
   const { username, hostname, port, pathname } = url;
   return {
     host: hostname.replace(/^\[|\]$/g, ''),

@@ -61,7 +61,8 @@ export function whyNotBack(view: StoreView, node: Node, nowMs: number): string |
     return 'its tunnel does not reach all nodes';
   return firstOf(servicesOn(view, node), (state) => {
     const isStarting = (slot: Slot): boolean =>
-      slot.tasks.some(({ nodeId }) => nodeId === node.id) && downUntilMs(state, slot) > nowMs;
+      slot.tasks.some(({ nodeId, status }) => nodeId === node.id && status.startedAtMs !== undefined) &&
+      downUntilMs(state, slot) > nowMs;
     return !node.reboot?.isForced && state.slots.some(isStarting)
       ? `tasks of service ${state.service.spec.name} do not run yet`
       : undefined;

@@ -41,7 +41,7 @@ export function whyRebootWaits(view: StoreView, node: Rebooting, nowMs: number):
   if (step === 'leaving') return whyNotLeft(view, node, nowMs) ?? whyNotSpared(view, node, nowMs);
   if (step === 'restarting') {
     const isBack = node.status.state === 'ready' && node.description?.bootId !== bootId;
-    return isBack ? undefined : 'the machine has not come back';
+    return isBack ? undefined : 'the machine has not booted yet';
   }
   if (step !== 'returning') return undefined;
   return (

@@ -32,7 +32,7 @@ export async function openContainers(
 ): Promise<Containers> {
   const cluster = new Cluster([1, 2]);
   const nodes = topology.nodes.filter(({ number }) => cluster.nodes.has(number));
-  await Promise.all(nodes.map((node) => node.open()));
+  await Promise.all(nodes.map((node) => (encryption === 'wireguard' ? openApart(node) : node.open())));
   if (encryption === 'wireguard') cluster.wireguard = { port: WIREGUARD_PORT, stage: 'require' };
   else if (encryption !== undefined) await encrypt(cluster, nodes, encryption);
   await tellAll(topology, cluster);
@@ -56,6 +56,12 @@ export async function openContainers(
   const [first, second] = clients.map(({ netnsPath }) => netnsPath) as [string, string];
   for (const netns of [topology.ext, topology.node(1).netns, first, second]) await allowManyPorts(netns);
   return { task: task.netnsPath, clients: [first, second], meshAddr: task.meshAddr as string };
+}
+
+/** wireguard-go needs a name for its device that is unique on the machine. Disposing of the network ends it. */
+async function openApart({ driver, opts, number }: TestNode): Promise<void> {
+  await driver.call('open', { ...opts, instance: `bench${number}`, teardown: true }, lanAddress(number));
+  await driver.call('recover', []);
 }
 
 async function encrypt(cluster: Cluster, nodes: readonly TestNode[], mode: EncryptionMode): Promise<void> {

@@ -103,7 +103,9 @@ export class NetworkLab implements AsyncDisposable {
   async #openEncrypted(way: 'encrypted' | 'wireguard'): Promise<Containers> {
     const [mode] = way === 'wireguard' ? [way] : await encryptionModes({ clock: systemClock });
     if (mode === undefined) throw new Error('this machine has neither ESP nor TAP devices for encryption');
-    const containers = await openContainers(this.#stack.use(new Topology(`bench-${way}`, 2)), mode);
+    const topology = this.#stack.use(new Topology(`bench-${way}`, 2));
+    for (const { driver } of topology.nodes) this.#stack.defer(() => driver.call('dispose'));
+    const containers = await openContainers(topology, mode);
     if (way === 'wireguard' && !existsSync('/sys/module/wireguard'))
       console.error(
         "This kernel has no WireGuard: the figure is that of wireguard-go, and says nothing of the kernel's.",

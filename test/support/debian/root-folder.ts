@@ -15,10 +15,10 @@ export function debianRoot(release: DebianRelease): Promise<string> {
   return serverRoot(release, '', FETCHED);
 }
 
-/** Returns a folder with Debian 13 as a provider delivers it: with sshd, sudo and ufw, which is off. */
+/** Returns a folder with Debian 13, or that of SHOAL_TEST_DEBIAN, as a provider delivers it: with sshd, sudo and ufw, which is off. */
 export function sshRoot(): Promise<string> {
   return serverRoot(
-    'trixie',
+    (process.env['SHOAL_TEST_DEBIAN'] ?? 'trixie') as DebianRelease,
     ',openssh-server,sudo,ufw',
     `${FETCHED} rsync restic wireguard-tools wireguard-go apparmor docker.io`,
   );
