@@ -116,7 +116,7 @@ export class WireguardDevice {
       throw refused(
         `the kernel has no WireGuard, and wireguard-go does not start (see ${log}): it needs /dev/net/tun`,
       );
-    this.#modules.log.warn('the kernel has no WireGuard: using wireguard-go, which is slower');
+    this.#modules.log.warn('the kernel has no WireGuard: using wireguard-go, which is slow');
   }
 
   /** The process of a deleted device removes its socket when it ends; one that was killed has left it. */

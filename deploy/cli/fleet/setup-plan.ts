@@ -162,7 +162,7 @@ export function warningsOf(
   return [
     ...(hasKernelWireguard || !hasTunnel
       ? []
-      : [`${name}: its kernel has no WireGuard, so it uses wireguard-go, which is several times slower`]),
+      : [`${name}: its kernel has no WireGuard, so it uses wireguard-go, which is slow`]),
     ...(taken.length === 0
       ? []
       : [`${name}: another program has the port ${taken.join(' and ')}, so it cannot serve routes`]),

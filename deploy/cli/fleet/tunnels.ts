@@ -70,7 +70,5 @@ export async function showTunnels(client: EngineClient, asJson: boolean): Promis
   );
   const slow = Nodes.filter(({ Program }) => Program === 'wireguard-go').map(({ Name }) => Name);
   if (slow.length > 0)
-    console.error(
-      `Warning: the kernel has no WireGuard on ${slow.join(', ')}, and wireguard-go is several times slower.`,
-    );
+    console.error(`Warning: the kernel has no WireGuard on ${slow.join(', ')}, and wireguard-go is slow.`);
 }
