@@ -1,170 +1,302 @@
 import test from 'ava';
-import { endpointInfo, nodeSelfOf } from '#manager/dispatcher/plan/rows.ts';
-import { findProblems } from '#manager/observe/status/problems/find.ts';
-import { nextRebootStep, rebootQueue, whyRebootWaits } from '#manager/orchestrator/nodes/reboot.ts';
-import { nextWireguardStage, whyNotReady } from '#manager/orchestrator/nodes/wireguard.ts';
-import type { StoreView } from '#manager/store/view.ts';
-import { withConditions } from '#proto/types/conditions.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import type { Cluster, ManagerStatus, Node, NodeDescription } from '#proto/types/objects.ts';
-import type { ClusterWireguard, WireguardStage } from '#proto/types/wireguard.ts';
-import { MINUTE_MS, OperatedCluster } from './volumes/operations/operated-cluster.ts';
-import { mount } from './volumes/reporting-cluster.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
-const PUBLISHED = {
-  ports: [{ targetPort: 80, publishedPort: 80, protocol: 'tcp', publishMode: 'ingress' }],
-} as const;
+const DAY_MS = 24 * 3_600_000;
 
-/** Its machines reboot when they are asked to, and take two minutes for it. */
-class RebootingCluster extends OperatedCluster {
-  readonly restarted: string[] = [];
-  returns = true;
-  readonly #backAtMs = new Map<string, number>();
-
-  row(name: string): Node {
-    return this.view.nodes.get(name as NodeId) as Node;
-  }
-
-  describeAs(name: string, change: (description: NodeDescription) => NodeDescription): void {
-    this.node(name, {}, { description: change(this.row(name).description as NodeDescription) });
-  }
-
-  queue(...names: string[]): void {
-    for (const name of names)
-      this.node(name, {}, { reboot: { step: 'queued', sinceMs: this.nowMs, bootId: 'first' } });
-  }
-
-  waitsFor(): string | undefined {
-    const [node] = rebootQueue(this.view);
-    return node && whyRebootWaits(this.view, node, this.nowMs);
-  }
-
-  problems(): string[] {
-    return findProblems({ view: this.view, nowMs: this.nowMs }).map(
-      ({ kind, subject }) => `${kind} ${subject.name}`,
-    );
-  }
-
-  run(ms: number, eachStep = (): void => undefined): void {
-    for (let passedMs = 0; passedMs < ms; passedMs += 5_000) {
-      this.commit(nextRebootStep(this.view, this.nowMs)?.changes ?? []);
-      for (const node of this.view.nodes.all()) this.#followMachine(node);
-      this.advance(5_000);
-      eachStep();
-    }
-  }
-
-  #followMachine(node: Node): void {
-    const { id } = node;
-    if (nodeSelfOf(node, undefined).endsBoot === 'first' && !this.restarted.includes(id)) {
-      this.restarted.push(id);
-      this.#backAtMs.set(id, this.nowMs + 2 * MINUTE_MS);
-      this.nodeState(id, 'down');
-    }
-    if (!this.returns || this.nowMs < (this.#backAtMs.get(id) ?? Infinity)) return;
-    this.#backAtMs.delete(id);
-    this.describeAs(id, (description) => ({ ...description, bootId: 'second' }));
-    this.nodeState(id, 'ready');
-  }
+function cluster(replicas: number): {
+  sim: SimulatedCluster;
+  web: ReturnType<SimulatedCluster['service']>;
+} {
+  const sim = new SimulatedCluster();
+  for (const name of ['a', 'b', 'c']) sim.node(name);
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas } });
+  sim.settle();
+  return { sim, web };
 }
 
-function manager(reachability: ManagerStatus['reachability'], leader = false): Partial<Node> {
-  return { manager: { raftId: 1, addr: '', raftAddr: '', reachability, leader } };
-}
+test('node down: when a node goes down, the leader replaces its tasks without the restart delay', (t) => {
+  const { sim, web } = cluster(3);
+  sim.nodeState('b', 'down');
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@a 3:web:1@c');
+});
 
-test('reboot: nodes go one at a time and the leader last; tasks without data leave first, data stays, and nothing alerts', (t) => {
-  const cluster = new RebootingCluster();
-  const web = cluster.service('web', {
-    mode: { kind: 'replicated', replicas: 3 },
+test('node down: when the node comes back, the leader stops the replaced tasks that it still runs', (t) => {
+  const { sim, web } = cluster(3);
+  sim.nodeState('b', 'down');
+  sim.settle();
+  sim.nodeState('b', 'ready');
+  sim.settle();
+  t.is(sim.running(web).length, 3);
+  t.true(sim.tasks(web).every((task) => task.nodeId !== 'b' || task.status.state === TaskState.Shutdown));
+});
+
+test('node down: when the node returns before successors run, the leader keeps its tasks and drops the successors', (t) => {
+  const { sim, web } = cluster(3);
+  const before = sim.running(web);
+  sim.nodeState('b', 'down');
+  sim.reconcile();
+  t.is(sim.tasks(web).length, 4);
+  sim.nodeState('b', 'ready');
+  sim.settle();
+  t.deepEqual(sim.running(web), before);
+});
+
+test('node down: when all nodes are found down for a moment, no task is replaced', (t) => {
+  const { sim, web } = cluster(3);
+  const agent = sim.service('agent', { mode: { kind: 'global' } });
+  sim.settle();
+  const running = () => [...sim.running(web), ...sim.running(agent)].map(({ id }) => id);
+  const before = running();
+  for (const state of ['down', 'ready'] as const) {
+    for (const name of ['a', 'b', 'c']) sim.nodeState(name, state);
+    sim.settle();
+  }
+  t.deepEqual(running(), before);
+});
+
+test('node down: when the service is updated meanwhile, the leader replaces the old task when the node returns', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web');
+  sim.settle();
+  sim.nodeState('a', 'down');
+  sim.image(web, 'web:2');
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@a');
+  sim.nodeState('a', 'ready');
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:2@a');
+});
+
+test('node down: when the restart condition is none, the leader replaces the tasks all the same', (t) => {
+  const { sim, web } = cluster(3);
+  sim.template(web, { restart: { condition: 'none' } });
+  sim.advance(60_000);
+  sim.nodeState('b', 'down');
+  sim.settle();
+  t.is(sim.running(web).length, 3);
+});
+
+test('node down: when a node is down for a day, the leader frees the addresses of its tasks only then', (t) => {
+  const { sim, web } = cluster(3);
+  sim.nodeState('b', 'down');
+  sim.advance(DAY_MS - 1);
+  const lost = sim.tasks(web).find((task) => task.nodeId === 'b');
+  t.is(lost?.status.state, TaskState.Running);
+  t.is(lost?.desired, TaskState.Shutdown);
+  sim.advance(1);
+  t.is(sim.tasks(web).find((task) => task.nodeId === 'b')?.status.state, TaskState.Orphaned);
+});
+
+test('node removed: when a node with tasks is removed, the leader marks them as orphaned and replaces them', (t) => {
+  const { sim, web } = cluster(3);
+  sim.nodeState('b', 'down');
+  sim.removeNode('b');
+  sim.settle();
+  t.is(sim.running(web).length, 3);
+  t.is(sim.tasks(web).find((task) => task.nodeId === 'b')?.status.state, TaskState.Orphaned);
+});
+
+test('node paused: when a service is scaled up, the leader gives the paused node no new tasks', (t) => {
+  const { sim, web } = cluster(3);
+  sim.node('b', { availability: 'pause' });
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@b 3:web:1@c');
+  sim.scale(web, 6);
+  sim.settle();
+  t.is(sim.running(web).filter((task) => task.nodeId === 'b').length, 1);
+});
+
+test('node unknown or disconnected: when the state is not down, the leader does not replace its tasks', (t) => {
+  for (const state of ['unknown', 'disconnected'] as const) {
+    const { sim, web } = cluster(3);
+    sim.nodeState('b', state);
+    sim.settle();
+    t.is(sim.describeTasks(web), '1:web:1@a 2:web:1@b 3:web:1@c', state);
+  }
+});
+
+test('drain: when the update parallelism is 1, the leader moves the tasks one at a time', (t) => {
+  const { sim, web } = cluster(9);
+  let fewest = 9;
+  sim.invariant = (view) => {
+    const running = view.tasks.byService(web).filter((task) => {
+      return task.status.state === TaskState.Running && task.desired === TaskState.Running;
+    });
+    fewest = Math.min(fewest, running.length);
+  };
+  sim.node('b', { availability: 'drain' });
+  sim.settle();
+  t.is(fewest, 8);
+  t.is(sim.running(web).length, 9);
+  t.true(sim.running(web).every((task) => task.nodeId !== 'b'));
+});
+
+test('drain: when the update order is start-first, the leader never runs fewer tasks than replicas', (t) => {
+  const { sim, web } = cluster(6);
+  sim.service('web', { update: { order: 'start-first', parallelism: 2 } });
+  let fewest = 6;
+  sim.invariant = (view) => {
+    const running = view.tasks.byService(web).filter((task) => {
+      return task.status.state === TaskState.Running && task.desired === TaskState.Running;
+    });
+    fewest = Math.min(fewest, running.length);
+  };
+  sim.node('b', { availability: 'drain' });
+  sim.settle();
+  t.is(fewest, 6);
+  t.is(sim.running(web).length, 6);
+  t.true(sim.running(web).every((task) => task.nodeId !== 'b'));
+});
+
+test('drain: when no other node is available, the leader stops all tasks all the same', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas: 3 } });
+  sim.settle();
+  sim.node('a', { availability: 'drain' });
+  sim.settle();
+  t.is(sim.running(web).length, 0);
+  t.true(sim.tasks(web).every((task) => task.nodeId !== 'a' || task.status.state === TaskState.Shutdown));
+  sim.node('b');
+  sim.settle();
+  t.is(sim.running(web).length, 3);
+});
+
+test('drain: when start-first finds no other node, the leader keeps the tasks until there is one', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web', { update: { order: 'start-first' } });
+  sim.settle();
+  sim.node('a', { availability: 'drain' });
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@a');
+  sim.node('b');
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@b');
+});
+
+test('drain: when one slot fails repeatedly, the leader moves the other slots all the same', (t) => {
+  const { sim, web } = cluster(6);
+  sim.outcome = (task, _spec, step) => (task.slot === 1 && step === 'run' ? 'fails' : 'works');
+  sim.advance(7_000);
+  sim.node('b', { availability: 'drain' });
+  sim.advance(60_000);
+  t.true(sim.running(web).every((task) => task.nodeId !== 'b'));
+  t.is(sim.running(web).filter((task) => task.slot !== 1).length, 5);
+});
+
+test('drain: when the tasks of the node have not started yet, the leader moves them too', (t) => {
+  const { sim, web } = cluster(3);
+  sim.node('b', { availability: 'drain' });
+  sim.reconcile();
+  sim.node('a', { availability: 'drain' });
+  sim.settle();
+  t.is(sim.describeTasks(web), '1:web:1@c 2:web:1@c 3:web:1@c');
+});
+
+test('constraints: when a node loses a required label, the leader moves its tasks or leaves them pending with the reason', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a', { labels: { disk: 'ssd' } });
+  sim.node('b', { labels: { disk: 'ssd' } });
+  const db = sim.service('db', {
+    mode: { kind: 'replicated', replicas: 2 },
+    task: { container: { image: 'db:1' }, placement: { constraints: ['node.labels.disk == ssd'] } },
+  });
+  sim.settle();
+  t.is(sim.describeTasks(db), '1:db:1@a 2:db:1@b');
+  sim.node('a', { labels: { disk: 'hdd' } });
+  sim.settle();
+  t.is(sim.describeTasks(db), '1:db:1@b 2:db:1@b');
+  sim.node('b', { labels: {} });
+  sim.settle();
+  t.is(sim.describeTasks(db), '');
+  t.deepEqual(
+    sim.tasks(db).flatMap(({ status }) => status.error ?? []),
+    Array<string>(2).fill(
+      'no suitable node (scheduling constraints not satisfied on 2 nodes): node.labels.disk == ssd. Possible changes: change the constraint or the labels of a node',
+    ),
+  );
+  sim.node('b', { labels: { disk: 'ssd' } });
+  sim.settle();
+  t.is(sim.describeTasks(db), '1:db:1@b 2:db:1@b');
+});
+
+test('constraints: when no node meets the constraints any more, the leader stops the tasks also with start-first', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a', { labels: { disk: 'ssd' } });
+  const db = sim.service('db', {
     update: { order: 'start-first' },
+    task: { container: { image: 'db:1' }, placement: { constraints: ['node.labels.disk == ssd'] } },
   });
-  cluster.database(['data'], {
-    'shoal.volume.on-node-loss': 'empty',
-    'shoal.volume.on-node-loss.after': '0s',
-  });
-  cluster.advance(MINUTE_MS);
-  const data = cluster.describe('data');
-  cluster.node('a', {}, manager('reachable', true));
-  cluster.queue('a', 'b', 'c');
-  cluster.run(12 * MINUTE_MS, () => {
-    const isUp = ({ nodeId = '' }): boolean => cluster.row(nodeId).status.state === 'ready';
-    t.is(cluster.running(web).filter(({ nodeId }) => isUp({ nodeId })).length, 3);
-    t.true([...cluster.view.nodes.all()].filter(({ status }) => status.state === 'down').length <= 1);
-    t.is(cluster.describe('data'), data);
-    t.deepEqual(cluster.problems(), []);
-  });
-  t.deepEqual(cluster.restarted, ['b', 'c', 'a']);
-  t.deepEqual(rebootQueue(cluster.view), []);
+  sim.settle();
+  sim.node('a', { labels: {} });
+  sim.settle();
+  t.is(sim.describeTasks(db), '');
 });
 
-test('reboot: waits for the quorum and for a member that is down', (t) => {
-  const cluster = new RebootingCluster();
-  cluster.deploy('db', [mount('db-{{.Task.Slot}}')], { mode: { kind: 'replicated', replicas: 3 } });
-  cluster.advance(MINUTE_MS);
-  for (const name of ['a', 'b'])
-    cluster.node(name, { role: 'manager' }, { role: 'manager', ...manager('reachable') });
-  cluster.node('c', { role: 'manager' }, { role: 'manager', ...manager('unreachable') });
-  cluster.lose('c');
-  cluster.queue('a');
-  cluster.run(MINUTE_MS);
-  t.is(cluster.waitsFor(), 'the quorum needs this manager while c is unreachable');
-  cluster.node('c', {}, manager('reachable'));
-  cluster.run(MINUTE_MS);
-  t.regex(cluster.waitsFor() ?? '', /^db\.\d is down/);
-  t.deepEqual(cluster.restarted, []);
-  cluster.nodeState('c', 'ready');
-  cluster.run(MINUTE_MS);
-  t.deepEqual(cluster.restarted, ['a']);
-});
-
-test('reboot: a node that stays away ends the series, and then counts as down', (t) => {
-  const cluster = new RebootingCluster();
-  cluster.returns = false;
-  cluster.queue('a', 'b');
-  cluster.run(25 * MINUTE_MS);
-  t.deepEqual(cluster.restarted, ['a']);
-  t.deepEqual(cluster.problems(), ['node-down a', 'reboot-failed a']);
-  t.is(cluster.row('b').reboot, undefined);
-});
-
-test('shutdown: the tasks of the node get requests only if their service has no others', (t) => {
-  const cluster = new RebootingCluster();
-  const web = cluster.service('web', { endpoint: PUBLISHED });
-  cluster.settle();
-  const [task] = cluster.running(web);
-  const balanced = () => task && endpointInfo(cluster.view, task);
-  t.like(balanced(), { active: true });
-  cluster.describeAs(task?.nodeId ?? '', (description) =>
-    withConditions(description, [{ kind: 'ShuttingDown', message: '' }]),
+test('constraints: when a task has an older spec, the leader checks it against the current constraints', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a', { labels: { zone: 'x' } });
+  const web = sim.service('web', {
+    task: { container: { image: 'web:1' }, placement: { constraints: ['node.labels.zone == x'] } },
+  });
+  sim.settle();
+  sim.template(web, { placement: { constraints: [] } });
+  sim.settle();
+  const [before] = sim.running(web);
+  sim.node('a', { labels: { zone: 'y' } });
+  sim.settle();
+  t.deepEqual(
+    sim.running(web).map(({ id }) => id),
+    [before?.id],
   );
-  t.like(balanced(), { active: false, standby: true });
 });
 
-test('WireGuard: a stage follows when every node has the one before and reaches all; public addresses are a problem until then', (t) => {
-  const cluster = new RebootingCluster();
-  const withStage = (wireguard: ClusterWireguard): StoreView =>
-    Object.create(cluster.view, { cluster: { value: { wireguard } as Cluster } });
-  const next = (stage: WireguardStage, more = {}) =>
-    nextWireguardStage(withStage({ port: 51_820, stage, ...more }))?.changes[0];
-  const tell = (name: string, stage: WireguardStage, ...unreached: string[]): void =>
-    cluster.describeAs(name, (description) => ({
-      ...description,
-      dataPathAddr: '203.0.113.7',
-      wireguard: { publicKey: '', stage, isUserspace: false, unreached: unreached as NodeId[], relayed: [] },
-    }));
-  t.deepEqual(cluster.problems(), []);
-  tell('a', 'accept');
-  tell('b', 'accept', 'c');
-  t.deepEqual(cluster.problems(), ['clear-text cluster']);
-  t.is(next('accept'), undefined);
-  t.regex(
-    whyNotReady(cluster.view, cluster.row('b'), { port: 51_820, stage: 'accept' }) ?? '',
-    /from c: allow UDP port 51820/,
+test('resources: when a node reports less memory than its tasks reserve, the leader stops the newest tasks until the rest fits', (t) => {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web', {
+    mode: { kind: 'replicated', replicas: 3 },
+    task: { container: { image: 'web:1' }, resources: { reservations: { memoryBytes: 2e9 } } },
+  });
+  const small = sim.service('small');
+  sim.settle();
+  const description = sim.view.nodes.get(sim.node('a'))?.description;
+  if (description === undefined) return t.fail();
+  sim.node('a', {}, { description: { ...description, resources: { nanoCpus: 8e9, memoryBytes: 4e9 } } });
+  sim.settle();
+  t.is(sim.running(web).length, 2);
+  t.is(sim.running(small).length, 1);
+  t.is(
+    sim.tasks(web).find(({ status }) => status.state === TaskState.Pending)?.status.error,
+    'no suitable node (insufficient resources on 1 node): 1.86GiB of memory not free. Possible changes: lower --reserve-memory or add a node',
   );
-  t.like(next('accept', { isSwitchingOff: true }), { cluster: { wireguard: undefined } });
-  for (const name of ['b', 'c']) tell(name, 'accept');
-  t.like(next('accept'), { cluster: { wireguard: { stage: 'send' } } });
-  t.is(next('send'), undefined);
-  cluster.nodeState('c', 'down');
-  t.is(next('accept'), undefined);
+});
+
+test('resources: when a node loses a generic resource, the leader stops only the tasks that reserve it', (t) => {
+  const sim = new SimulatedCluster();
+  const resources = { nanoCpus: 8e9, memoryBytes: 8e9 };
+  const id = sim.node('a');
+  const description = sim.view.nodes.get(id)?.description;
+  if (description === undefined) return t.fail();
+  const withGpus = (count: number): void => {
+    const generic = [{ kind: 'gpu', count }];
+    sim.node('a', {}, { description: { ...description, resources: { ...resources, generic } } });
+  };
+  withGpus(2);
+  const reservations = { generic: [{ kind: 'gpu', count: 1 }] };
+  const train = sim.service('train', {
+    mode: { kind: 'replicated', replicas: 2 },
+    task: { container: { image: 'train:1' }, resources: { reservations } },
+  });
+  const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 } });
+  sim.settle();
+  t.is(sim.running(train).length, 2);
+  withGpus(1);
+  sim.settle();
+  t.is(sim.running(train).length, 1);
+  t.is(sim.running(web).length, 2);
 });
