@@ -95,7 +95,7 @@ export function daemonLog(server: Server): Promise<string> {
   return server.run(SHOW_LOG);
 }
 
-/** Makes a package of the installed files: the one that they came from may be gone. */
+/** Makes a package of the installed files: the one that they came from may be gone. It contains daemon.json, so only root can read it. */
 export async function keepInstalled(server: Server): Promise<void> {
   await server.run(`
     mkdir -p ${FOLDER}
@@ -108,6 +108,7 @@ export async function keepInstalled(server: Server): Promise<void> {
     for name in conffiles postinst prerm postrm; do
       [ ! -e /var/lib/dpkg/info/shoal.$name ] || cp -p /var/lib/dpkg/info/shoal.$name "$root/DEBIAN/$name"
     done
+    umask 077
     dpkg-deb -Znone --build "$root" ${FORMER_PACKAGE}.new
     mv ${FORMER_PACKAGE}.new ${FORMER_PACKAGE}`);
 }

@@ -41,7 +41,7 @@ export class Server implements Disposable {
   readonly client = new EngineClient(() => this.#connect());
   /** The user of the login, and the server's address at which the connection arrives. */
   login = { user: '', address: '' };
-  readonly #folder = mkdtempSync(join(tmpdir(), 'shoal-'));
+  readonly #folder: string;
   #master: SshProcess | undefined;
   #sudo: readonly string[] = [];
   #password: string | undefined;
@@ -50,11 +50,11 @@ export class Server implements Disposable {
   private constructor(name: string) {
     this.name = name;
     this.target = parseSshTarget(name);
+    this.#folder = mkdtempSync(join(tmpdir(), 'shoal-'));
   }
 
   /** May ask for a password, or whether to trust the host: call it for one server at a time. */
   static async open(name: string, previous?: Server): Promise<Server> {
-    parseSshTarget(name);
     using stack = new DisposableStack();
     const server = stack.use(new Server(name));
     await server.#logIn();

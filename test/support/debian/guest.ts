@@ -8,7 +8,7 @@ import { guestRoot } from './root-folder.ts';
 
 /** Runs in a copy of the root folder: ADDRESS, then the package and the public key as files in it. */
 const PREPARE = `
-  cd /; dpkg -i shoal.deb; rm shoal.deb
+  unset TMPDIR; cd /; dpkg -i shoal.deb; rm shoal.deb
   systemctl disable shoal.service shoal.socket haproxy.service
   install -D -m 644 key.pub ~root/.ssh/authorized_keys
   echo guest >/etc/hostname; : >/etc/resolv.conf; : >/etc/apt/sources.list
