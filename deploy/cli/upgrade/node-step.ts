@@ -57,7 +57,7 @@ export async function upgradeNode(step: Step, { path, target, managers }: StepOp
   }
 }
 
-/** The package restarts only a daemon that runs, and does not fail with it. */
+/** The package restarts only a daemon that was running, and none if it is installed already. */
 async function startRelease(server: Server, release: string): Promise<void> {
   const isActive = (await server.run('systemctl is-active shoal.service || true')) === 'active';
   if (!isActive || releaseOf((await callApi(server.client, 'GET /info')).ServerVersion) !== release)
