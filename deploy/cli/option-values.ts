@@ -1,5 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { parseByteSize } from '#proto/base/bytes.ts';
+import { parseDurationOrDays } from '#proto/base/duration.ts';
+import { LIMITS } from '#proto/base/limits.ts';
 
 /* Parsers for values of command-line options, in Docker's formats. */
 
@@ -52,4 +54,15 @@ export function availabilityOption(): Option {
     'pause',
     'drain',
   ]);
+}
+
+/** Returns nanoseconds, and 0 for `never`. */
+export function parseExpiry(text: string): number {
+  if (text === 'never') return 0;
+  const ms = parseDurationOrDays(text) ?? 0;
+  if (ms < 1_000 || ms > LIMITS.stackLifetimeDaysMax * 86_400_000)
+    throw new InvalidArgumentError(
+      `a time from 1s to ${LIMITS.stackLifetimeDaysMax}d is expected, such as 12h or 3d, or never.`,
+    );
+  return Math.ceil(ms) * 1e6;
 }

@@ -162,6 +162,7 @@ export class PendingWork {
     else if (event.table === 'service') this.#recordService(event);
     else if (event.table === 'deployment') this.#recordDeployment(event);
     else if (event.table === 'volume') this.#recordVolume(event);
+    else if (event.table === 'stack') this.#queue.addStacks([event.id]);
     else if (event.table === 'node') {
       this.#changedNodes.add(event.id as NodeId);
       if (isGone(event.row) && !isGone(event.previous)) this.#lostNodes.add(event.id as NodeId);
@@ -191,6 +192,7 @@ export class PendingWork {
     const left = previous?.data?.nodeId;
     const nodes = left === undefined || left === row?.data?.nodeId ? [] : [left];
     this.#queue.add([row, previous].flatMap(usersOf), nodes, [id]);
+    if (previous?.createdBy !== undefined) this.#queue.addStacks([previous.createdBy]);
     if (previous?.operation?.kind === 'backup' && row?.operation?.id !== previous.operation.id)
       this.#nodesAfterBackup.add(previous.operation.nodeId);
   }
@@ -200,13 +202,14 @@ export class PendingWork {
    * it, and services whose stopping tasks may wait for it. Also queues the volumes that the node has, and those that may
    * move to it.
    */
-  #queueChangedNodes({ services, tasks, volumes }: StoreView): void {
+  #queueChangedNodes({ services, tasks, volumes, stacks }: StoreView): void {
     for (const id of this.#changedNodes) {
       (this.#lostNodes.has(id) ? this.#urgent : this.#queue).add(tasks.servicesOn(id), [id]);
       this.#queue.add(volumes.byNode(id).flatMap(usersOf), [], namesOf(volumes.byNode(id)));
     }
     this.#queue.add([], [], namesOf([...volumes.all()].filter(({ data }) => data !== undefined)));
     this.#queue.add([...services.all()].filter(usesNewNodes).map(({ id }) => id));
+    this.#queue.addStacks(namesOf([...stacks.all()].filter(({ removal }) => removal)));
     this.add('stopping');
     this.#changedNodes.clear();
     this.#lostNodes.clear();
@@ -214,13 +217,13 @@ export class PendingWork {
 }
 
 /** Returns all services, nodes, volumes and stacks, also removed ones that still have tasks, which controllers must clean up. */
-export function wholeCluster({ services, nodes, tasks, volumes, deployments }: StoreView): Scope {
+export function wholeCluster({ services, nodes, tasks, volumes, deployments, stacks }: StoreView): Scope {
   const withTasks = [...tasks.revisions()].map(({ serviceId }) => serviceId);
   return {
     services: new Set([...[...services.all()].map(({ id }) => id), ...withTasks]),
     nodes: new Set([...[...nodes.all()].map(({ id }) => id), ...tasks.nodeIds()]),
     volumes: new Set(namesOf([...volumes.all()])),
-    stacks: new Set(stacksOf(deployments.all())),
+    stacks: new Set([...stacksOf(deployments.all()), ...namesOf([...stacks.all()])]),
   };
 }
 
@@ -228,8 +231,8 @@ function stacksOf(deployments: Iterable<Deployment>): string[] {
   return [...deployments].map(({ stack }) => stack);
 }
 
-function namesOf(volumes: readonly Volume[]): string[] {
-  return volumes.map(({ id }) => id);
+function namesOf(rows: readonly { readonly id: string }[]): string[] {
+  return rows.map(({ id }) => id);
 }
 
 function usersOf(volume: Volume | undefined): ServiceId[] {

@@ -4,6 +4,7 @@ import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Network, SecretOrConfig, Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { isOneOff } from '#proto/types/settings/read.ts';
 import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -20,13 +21,13 @@ import {
 } from '../orchestrator/policy/violations.ts';
 import { routeFileIdsOf } from '../orchestrator/routes/files.ts';
 import { secretAndConfigIdsOf, versionOf } from '../orchestrator/secret-versions.ts';
-import { leavingServices, stackOf } from '../orchestrator/stacks.ts';
+import { leavingServices, servicesOfStack, stackOf } from '../orchestrator/stacks.ts';
 import type { TableName } from '../store/schema.ts';
 import type { RowEvent, StoreEvent } from '../store/view.ts';
 import { Addresses } from './addresses.ts';
 import type { Claims } from './claims.ts';
 import { isReservedByOthers, nameIsTaken, type RowKind, specsIn } from './names.ts';
-import { checkQuota } from './quota.ts';
+import { checkLifetime, checkQuota } from './quota.ts';
 import { foreignLabels, foreignMounts, isOfSwarm, namedReferencesOf } from './references.ts';
 
 /*
@@ -46,6 +47,7 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   config: (claims, event) => judgeSecretOrConfig(claims, 'config', event),
   volume: judgeVolume,
   deployment: judgeDeployment,
+  stack: judgeStack,
   // A request only asks for the renewal of a host that its caller sees. It puts nothing of its own into these rows.
   certificate: () => undefined,
   issuer: () => undefined,
@@ -135,6 +137,12 @@ function judgeDeployment(claims: Claims, { row, previous }: RowEvent<'deployment
   checkSpecs(claims, subject, services, [...after, ...services]);
 }
 
+function judgeStack(claims: Claims, { id, row, previous }: RowEvent<'stack'>): void {
+  const subject = subjectIn(claims, projectOfName(claims.draft, 'stack', id), `stack ${id}`);
+  const stays = servicesOfStack(claims.draft, id).length > 0;
+  if (row?.expiry !== undefined || (previous?.expiry !== undefined && stays)) checkLifetime(subject, id);
+}
+
 /** An administrator's deployment may have given a service more than the project may have, or taken that away. */
 function checkGoingBack(claims: Claims, subject: Subject, { status }: Deployment): void {
   for (const { serviceId, before } of status.changed) {
@@ -161,6 +169,7 @@ function checkSpecs(
   for (const spec of specs) {
     const stored = before.services.byName(spec.name);
     if (stored === undefined) checkNewName(claims, project, 'service', spec.name);
+    if (stored === undefined && !isOneOff(spec)) checkLifetime(subject, stackOf({ spec }));
     refuseViolations(project, `service ${spec.name}`, [
       ...whyReadOnly(subject, spec),
       ...placementViolations(subject, spec),

@@ -1,8 +1,10 @@
+import { formatDurationOrDays } from '#proto/base/duration.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Quota } from '#proto/types/access/project.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { placementCheckOf } from '../orchestrator/placement.ts';
+import type { Subject } from '../orchestrator/policy/rules.ts';
 import type { StoreView } from '../store/view.ts';
 
 export type Usage = Required<Quota>;
@@ -106,5 +108,17 @@ function checkLimits(
   throw new ShoalError(
     'FORBIDDEN',
     `service ${grown.name} needs a limit, because project ${project} has a quota of ${option}: set --limit-${key === 'nanoCpus' ? 'cpu' : 'memory'}, or deploy.resources.limits.${option} in its file`,
+  );
+}
+
+/** Throws FORBIDDEN if the project limits the life of its stacks, and this one would live longer. */
+export function checkLifetime({ view, project }: Subject, stack: string | undefined): void {
+  const msMax = view.projects.get(project)?.lifetimeMsMax;
+  const expiry = stack === undefined ? undefined : view.stacks.get(stack)?.expiry;
+  if (msMax === undefined || (expiry !== undefined && expiry.lifetimeMs <= msMax)) return;
+  const limit = formatDurationOrDays(msMax);
+  throw new ShoalError(
+    'FORBIDDEN',
+    `project ${project} takes only stacks that expire within ${limit}: use "shoal deploy" with --preview NAME, or with --expires ${limit}`,
   );
 }

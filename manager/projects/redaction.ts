@@ -22,17 +22,26 @@ export const REDACTED = {
     (row: SecretOrConfig): SecretOrConfig => ({ ...row, spec: { ...row.spec, data: new Uint8Array() } }),
   ),
   deployment: once((row: Deployment): Deployment => {
-    const { spec, status } = row;
-    const changed = status.changed.map((each) =>
-      each.before ? { ...each, before: withoutEnv(each.before) } : each,
-    );
+    const { status, ...rest } = withoutSpecsEnv(row);
     return {
-      ...row,
-      spec: { ...spec, services: spec.services.map(withoutEnv) },
-      status: { ...status, changed, ...(status.failure && { failure: { ...status.failure, logLines: [] } }) },
+      ...rest,
+      status: { ...status, ...(status.failure && { failure: { ...status.failure, logLines: [] } }) },
     };
   }),
+  deploymentWithLog: once(withoutSpecsEnv),
 };
+
+function withoutSpecsEnv(row: Deployment): Deployment {
+  const { spec, status } = row;
+  const changed = status.changed.map((each) =>
+    each.before ? { ...each, before: withoutEnv(each.before) } : each,
+  );
+  return {
+    ...row,
+    spec: { ...spec, services: spec.services.map(withoutEnv) },
+    status: { ...status, changed },
+  };
+}
 
 /** Rows are frozen, so each is redacted once for all requests. */
 function once<Row extends object>(redact: (row: Row) => Row): (row: Row) => Row {

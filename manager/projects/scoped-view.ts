@@ -2,9 +2,10 @@ import { memoize } from '#proto/base/memoize.ts';
 import { type Action, mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
+import { hasRole } from '#proto/types/access/rights.ts';
 import type { Alert } from '#proto/types/alert.ts';
 import { HIDDEN_DETAILS } from '#proto/types/conditions.ts';
-import type { Deployment } from '#proto/types/deployment.ts';
+import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { wildcardOf } from '#proto/types/ingress/certificate.ts';
 import type { Network, Revision, SecretOrConfig, Service, Stored } from '#proto/types/objects.ts';
@@ -56,7 +57,8 @@ type OwnedTable =
   | 'secrets'
   | 'configs'
   | 'volumes'
-  | 'deployments';
+  | 'deployments'
+  | 'stacks';
 
 function ownedTables(view: StoreView, scope: Scope): Pick<ReadonlyTables, OwnedTable> {
   const { services, revisions, volumes, deployments } = view;
@@ -83,6 +85,7 @@ function ownedTables(view: StoreView, scope: Scope): Pick<ReadonlyTables, OwnedT
       byStack: (stack: string) => listOf(deployments.byStack(stack), deployment),
       unfinishedOf: (stack: string) => listOf(deployments.unfinishedOf(stack), deployment),
     }),
+    stacks: rowsOf(view.stacks, scope.stack),
   };
 }
 
@@ -125,7 +128,8 @@ function servesHostOf(view: StoreView, name: string): boolean {
   return wanted.has(name) || (isWildcard(name) && wanted.keys().some((host) => wildcardOf(host) === name));
 }
 
-type Sight = 'none' | 'redacted' | 'all';
+/** `logs` is `redacted` with the output of tasks. */
+type Sight = 'none' | 'redacted' | 'logs' | 'all';
 
 /** The projects of services, for as long as no owner changes. A list would otherwise search the owners twice for each row. */
 const projectsOfServices = memoize(new WeakMap<object, WeakMap<Service, string>>(), () => new WeakMap());
@@ -141,7 +145,8 @@ class Scope {
     this.#view = view;
     this.sightOf = memoize(new Map<string, Sight>(), (project): Sight => {
       if (!mayTake(caller, action, project)) return 'none';
-      return mayTake(caller, 'logs', project) ? 'all' : 'redacted';
+      if (hasRole(caller.rights, 'deployer', project)) return 'all';
+      return mayTake(caller, 'logs', project) ? 'logs' : 'redacted';
     });
   }
 
@@ -167,8 +172,13 @@ class Scope {
   readonly volume: Show<Volume> = (row) =>
     shown(this.#sight(row, projectOfName(this.#view, 'volume', row.id)), row);
 
-  readonly deployment: Show<Deployment> = (row) =>
-    shown(this.#sight(row, projectOfName(this.#view, 'stack', row.stack)), row, REDACTED.deployment);
+  readonly deployment: Show<Deployment> = (row) => {
+    const sight = this.#sight(row, projectOfName(this.#view, 'stack', row.stack));
+    return shown(sight, row, sight === 'logs' ? REDACTED.deploymentWithLog : REDACTED.deployment);
+  };
+
+  readonly stack: Show<Stack> = (row) =>
+    shown(this.#sight(row, projectOfName(this.#view, 'stack', row.id)), row);
 
   readonly network: Show<Network> = (row) => {
     const isOwn = this.#sight(row, projectOf(this.#view, 'network', row)) !== 'none';
@@ -215,5 +225,5 @@ class Scope {
 
 function shown<Row>(sight: Sight, row: Row, redacted?: (row: Row) => Row): Row | undefined {
   if (sight === 'none') return undefined;
-  return sight === 'redacted' && redacted !== undefined ? redacted(row) : row;
+  return sight !== 'all' && redacted !== undefined ? redacted(row) : row;
 }

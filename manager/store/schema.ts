@@ -6,7 +6,7 @@ import { ALERTS, alert, alertReceiver, alertSilence } from '#proto/convert/alert
 import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
-import { deployment } from '#proto/convert/deployment.ts';
+import { deployment, EXPIRING_STACKS, stack } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
 import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
@@ -19,6 +19,7 @@ import type { AccessPort, Credential, User } from '#proto/types/access/login.ts'
 import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oidc.ts';
 import type { Project } from '#proto/types/access/project.ts';
 import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
+import type { Stack } from '#proto/types/deployment.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
@@ -190,6 +191,13 @@ export const SCHEMA = {
     converter: alertSilence,
     rows: RowTable<AlertSilence>,
     since: ALERTS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  stack: {
+    converter: stack,
+    rows: RowTable<Stack>,
+    since: EXPIRING_STACKS,
     waitsFor: 'managers',
     notifies: [],
   },

@@ -27,7 +27,7 @@ const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/;
  * A row has a copy for every node of a global service, and must fit into one log entry. These limits keep it there with
  * 1,000 nodes.
  */
-const LABELLED_COPIES_MAX = 32;
+export const LABELLED_COPIES_MAX = 32;
 const LABELS_CHARS_MAX = 4_096;
 const ASIDES_MAX = 16;
 const UID_CHARS_MAX = 128;

@@ -6,8 +6,15 @@ export interface AmountsView {
   readonly Replicas?: number;
 }
 
+interface PreviewSettings {
+  /** The hosts of previews are directly below it. In a change, the empty text removes it. */
+  readonly PreviewDomain?: string;
+  /** Nanoseconds. Members may create only stacks that expire within this time. In a change, 0 removes the limit. */
+  readonly LongestExpiry?: number;
+}
+
 /** The reply of GET /shoal/projects/{name}. Objects are listed by name. */
-export interface ProjectView {
+export interface ProjectView extends PreviewSettings {
   readonly Name: string;
   readonly Stacks: readonly string[];
   /** The project's deployers cannot create other stacks. */
@@ -34,6 +41,7 @@ type ProjectLists = Lists<'Hosts' | 'Ports' | 'Exceptions'>;
 /** The objects become the project's, the lists are added to its own, and the numbers set its quota. */
 export interface ProjectJson
   extends ProjectLists,
+    PreviewSettings,
     Lists<'Stacks' | 'Services' | 'Networks' | 'Secrets' | 'Configs' | 'Volumes'>,
     Partial<AmountsView> {
   readonly Remove?: ProjectLists;

@@ -34,6 +34,8 @@ export interface RuleView extends RightsView {
   readonly Repository: ClaimView;
   readonly Conditions: readonly ClaimView[];
   readonly CreatedAt: string;
+  /** How the rule accepts more jobs than it seems to. */
+  readonly Warning?: string;
 }
 
 /** The random values that tie the end of a code flow to its start. */
@@ -109,7 +111,9 @@ export const SINGLE_SIGN_ON_ROUTES = {
   /** Lists the rules for CI jobs. */
   'GET /shoal/access/trust': operation<{ reply: readonly RuleView[] }>('administer'),
   /** Adds a rule that gives roles to the CI jobs of a repository, and returns its audience. */
-  'POST /shoal/access/trust': operation<{ body: RuleJson; reply: { Audience: string } }>('administer'),
+  'POST /shoal/access/trust': operation<{ body: RuleJson; reply: Pick<RuleView, 'Audience' | 'Warning'> }>(
+    'administer',
+  ),
   /** Removes a rule, and ends the logins of its jobs. */
   'DELETE /shoal/access/trust/{name}': operation('administer'),
   /** Starts a code flow at the provider; with `Device`, a device flow. */

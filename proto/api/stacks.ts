@@ -63,6 +63,17 @@ export interface DeploymentRequest extends StackJson {
   readonly IgnoreRequests?: boolean;
   readonly Message?: string;
   readonly GitCommit?: string;
+  /** Nanoseconds after which the stack is removed with its volumes, unless it is deployed again; 0 for never. Default: as before. */
+  readonly Expires?: number;
+  /** The stack expires, and is refused if it uses anything of another one. */
+  readonly Preview?: PreviewJson;
+}
+
+export interface PreviewJson {
+  /** Any text, such as the name of a branch. */
+  readonly Name: string;
+  /** The name of the stack in production. */
+  readonly Of: string;
 }
 
 /** The reply of POST /shoal/stacks/{name}/plan. With `Problems`, a deployment would be refused. */
@@ -88,6 +99,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly Dangers: readonly StackProblem[];
   /** Whether the stack already runs as requested. */
   readonly Unchanged: boolean;
+  /** The nanoseconds until the stack expires, also if it is unchanged; 0 if it no longer does. Absent if it has no expiry. */
+  readonly Expires?: number;
 }
 
 export interface FieldChange {
@@ -168,6 +181,29 @@ export interface StackView {
   readonly Stage?: DeploymentStage;
   readonly Result?: DeploymentResult;
   readonly UpdatedAt: string;
+  readonly ExpiresAt?: string;
+  readonly Preview?: PreviewJson & { readonly Address?: string };
+  /** Its volumes are being deleted. */
+  readonly Removing?: boolean;
+}
+
+export interface RemovedObjectView {
+  readonly Kind: 'service' | 'network' | 'secret' | 'config' | 'volume';
+  readonly Name: string;
+  readonly SizeBytes?: number;
+  readonly Reason?: string;
+}
+
+/** The reply of GET /shoal/stacks/{name}/removal and DELETE /shoal/stacks/{name}. */
+export interface StackRemovalView {
+  readonly Objects: readonly RemovedObjectView[];
+  /** What stays, each with its reason. */
+  readonly Kept: readonly RemovedObjectView[];
+  /** What was removed, and is not gone yet. An object with a reason will not go soon. */
+  readonly Pending: readonly RemovedObjectView[];
+  /** The leader has not ended an earlier removal. */
+  readonly Removing?: boolean;
+  readonly Preview?: PreviewJson;
 }
 
 /** The answer of `GET /shoal/stacks/{name}/images`. */
@@ -297,6 +333,18 @@ export const STACK_ROUTES = {
   /** Returns the last log lines of the task that has failed a deployment. */
   'GET /shoal/stacks/{name}/deployments/{number}/log': operation<{ reply: { Lines: readonly string[] } }>(
     'logs',
+  ),
+  /** Returns the project that a preview of this name has or would get, and what its address is made of. */
+  'GET /shoal/stacks/{name}/preview': operation<{
+    reply: { Project: string; Domain?: string; HttpsPort: number };
+  }>('deploy'),
+  /** Returns what the removal of a stack would take, and what an earlier one still waits for. */
+  'GET /shoal/stacks/{name}/removal': operation<{ query: { volumes?: boolean }; reply: StackRemovalView }>(
+    'deploy',
+  ),
+  /** Removes a stack with its history. With `volumes`, the leader then deletes the volumes that it has created. */
+  'DELETE /shoal/stacks/{name}': operation<{ query: { volumes?: boolean }; reply: StackRemovalView }>(
+    'deploy',
   ),
   /** Makes the unfinished deployments of a stack go back, or only one. */
   'POST /shoal/stacks/{name}/abort': operation<{ query: { deployment?: number }; reply: AbortedView }>(

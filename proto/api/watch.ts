@@ -46,7 +46,8 @@ export type ObjectKind =
   | 'spentToken'
   | 'alert'
   | 'alertReceiver'
-  | 'alertSilence';
+  | 'alertSilence'
+  | 'stack';
 
 /** A message without fields shows that the connection works. */
 export interface WatchMessage {

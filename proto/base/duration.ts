@@ -32,6 +32,13 @@ export function parseDurationOrDays(text: string): number | undefined {
   return days === undefined ? parseDuration(text) : Number(days) * 86_400_000;
 }
 
+/** Returns a time in the largest unit that it is a multiple of, as `parseDurationOrDays` takes it. */
+export function formatDurationOrDays(ms: number): string {
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 });
+  const [unit, size] = units.find(([, each]) => ms % each === 0) ?? ['ms', 1];
+  return `${ms / size}${unit}`;
+}
+
 /** RFC 3339 has no later time. A node can report one, on which `Date` would throw. */
 const LAST_MS = 253_402_300_799_999;
 

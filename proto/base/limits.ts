@@ -5,6 +5,8 @@ const MIB = 1024 * KIB;
 
 /** Limits shared by several modules, with their reasons. Limits of one module are defined there. */
 export const LIMITS = {
+  /** In nanoseconds, as the API has it, this is still an exact number. */
+  stackLifetimeDaysMax: 100,
   /** Time between two heartbeats of an agent. */
   heartbeatPeriodMs: 5_000,
   /** Missed heartbeats after which a node is down. */

@@ -1,6 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type * as types from '../types/deployment.ts';
 import type { NetworkId, SecretOrConfigId, ServiceId } from '../types/ids.ts';
+import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
 import { networkSpec } from './network.ts';
 import { failedTask, serviceSpec } from './service.ts';
@@ -103,4 +104,19 @@ export const deployment = rowConverter<types.Deployment, wire.Deployment>('deplo
   spec,
   status: deploymentStatus,
   author: optional(text),
+});
+
+export const EXPIRING_STACKS: Need = { release: '0.5.0', what: 'the expiry and removal of stacks' };
+
+export const stack = rowConverter<types.Stack, wire.Stack>('stack', {
+  id: text,
+  expiry: optional(
+    messageConverter<types.StackExpiry, wire.StackExpiry>('expiry', {
+      lifetimeMs: uint64,
+      atMs: uint64,
+      isVacant: optional(flag),
+    }),
+  ),
+  preview: optional(messageConverter('preview', { name: text, of: text })),
+  removal: optional(messageConverter('removal', { volumes: list(text) })),
 });

@@ -183,6 +183,8 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   lastBackup: optional(backup),
   backupSchedule: optional(backupSchedule),
   wasRemoved: optional(flag),
+  // Without `since`: if an older leader drops it, the volume outlives its stack.
+  createdBy: optional(text),
 });
 
 export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {

@@ -45,7 +45,7 @@ export const ACTIONS = {
     text: 'read the version and the description of a node, which every client needs',
   },
   view: { role: 'viewer', changesNothing: true, text: 'list and inspect objects; read events and metrics' },
-  logs: { role: 'deployer', changesNothing: true, text: 'read the output of containers' },
+  logs: { role: 'log-viewer', changesNothing: true, text: 'read the output of containers' },
   deploy: {
     role: 'deployer',
     text: 'change services, networks, secrets and configs; ask registries about images',

@@ -19,3 +19,15 @@ export function humanAge(sinceMs: number, nowMs: number): string {
   }
   return `${seconds} second${seconds === 1 ? '' : 's'}`;
 }
+
+/** Returns how long a stack has left, such as `in 3 days`; empty if it does not expire. */
+export function expiryText(
+  { ExpiresAt, Removing }: { readonly ExpiresAt?: string; readonly Removing?: boolean },
+  nowMs: number,
+): string {
+  if (Removing) return 'being removed';
+  if (ExpiresAt === undefined) return '';
+  // Just after a deployment with 3d, "2 days" would be misleading.
+  const leftMs = Date.parse(ExpiresAt) - nowMs;
+  return `in ${humanAge(0, leftMs * 1.01).toLowerCase()}`;
+}

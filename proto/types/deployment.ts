@@ -1,6 +1,7 @@
 import type { Id, NetworkId, SecretOrConfigId, ServiceId } from './ids.ts';
 import type { ErrorCounts } from './ingress/measured-requests.ts';
 import type { Stored } from './objects.ts';
+import type { Preview } from './previews.ts';
 import type { NetworkSpec, ServiceSpec } from './specs.ts';
 import type { FailedTask } from './verdict.ts';
 
@@ -119,4 +120,22 @@ export interface DeploymentFailure {
 /** Returns the status with which a deployment is stored. */
 export function firstStatus(nowMs: number): DeploymentStatus {
   return { stage: 'waiting', stageSinceMs: Math.floor(nowMs), changed: [] };
+}
+
+/** What the store has of a stack apart from its objects. Only a stack that expires, or whose volumes are being removed, has a row. */
+export interface Stack extends Stored {
+  /** The stack's name. */
+  readonly id: string;
+  readonly expiry?: StackExpiry;
+  readonly preview?: Preview;
+  /** The stack's other objects are gone. No deployment is accepted until these volumes are, too. */
+  readonly removal?: { readonly volumes: readonly string[] };
+}
+
+export interface StackExpiry {
+  /** Each deployment sets `atMs` this far ahead. */
+  readonly lifetimeMs: number;
+  readonly atMs: number;
+  /** It has lost all services. If another command than `shoal deploy` creates some, they are another stack, which does not expire. */
+  readonly isVacant?: boolean;
 }

@@ -81,6 +81,12 @@ viewer:
   - GET /version
   - GET /volumes
   - GET /volumes/{name}
+log-viewer:
+  - GET /containers/{id}/logs
+  - GET /services/{id}/logs
+  - GET /shoal/logs
+  - GET /shoal/stacks/{name}/deployments/{number}/log
+  - GET /tasks/{id}/logs
 deployer:
   - POST /auth
   - POST /build
@@ -89,7 +95,6 @@ deployer:
   - DELETE /configs/{id}
   - POST /configs/{id}/rotate
   - POST /configs/{id}/update
-  - GET /containers/{id}/logs
   - GET /distribution/{name*}/json
   - POST /grpc
   - POST /networks/create
@@ -101,22 +106,22 @@ deployer:
   - POST /secrets/{id}/update
   - POST /services/create
   - DELETE /services/{id}
-  - GET /services/{id}/logs
   - POST /services/{id}/update
   - POST /session
   - GET /shoal/access-log
   - POST /shoal/certificates/{name}/renew
   - POST /shoal/folders
-  - GET /shoal/logs
   - POST /shoal/plan
   - POST /shoal/services/{id}/promote
   - POST /shoal/services/{id}/rebalance
   - POST /shoal/services/{id}/rollback
   - POST /shoal/services/{id}/run
+  - DELETE /shoal/stacks/{name}
+  - GET /shoal/stacks/{name}/preview
+  - GET /shoal/stacks/{name}/removal
   - POST /shoal/stacks/{name}/abort
   - POST /shoal/stacks/{name}/builds
   - POST /shoal/stacks/{name}/deployments
-  - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /shoal/stacks/{name}/images
   - POST /shoal/stacks/{name}/plan
   - POST /shoal/stacks/{name}/rollback
@@ -127,7 +132,6 @@ deployer:
   - POST /shoal/volumes/{name}/move
   - POST /shoal/volumes/{name}/reset
   - POST /shoal/volumes/{name}/restore
-  - GET /tasks/{id}/logs
 operator:
   - GET /shoal/audit
   - GET /containers/{id}/archive

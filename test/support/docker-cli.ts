@@ -71,6 +71,17 @@ export class DockerCli implements Disposable {
     return { ...answer, err: answer.err.replace(/^.* \[[\d.m]+s\]$\n?/gm, '') };
   }
 
+  /** Runs a step of a CI job, as the runners of forges do. */
+  step(script: string, opts: RunOpts): Promise<DockerAnswer> {
+    const PATH = [opts.env?.['PATH'] ?? [], dirname(this.#program), dirname(SHOAL), process.env.PATH]
+      .flat()
+      .join(':');
+    return this.#runProgram('bash', '', ['-eo', 'pipefail', '-c', script], {
+      ...opts,
+      env: { ...opts.env, PATH },
+    });
+  }
+
   /** Runs a script that calls `docker` or `shoal`, in a folder and a network namespace. Ends at the first failed command. */
   shell(
     socket: string,

@@ -1,6 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import { mayTake } from '#proto/http/access.ts';
 import { json } from '#proto/http/types.ts';
+import { hasRole } from '#proto/types/access/rights.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { TASK_LABEL } from '../../exec/container/spec.ts';
 import { checkedBody } from '../body-shape.ts';
@@ -52,7 +52,7 @@ interface Inspection {
 
 /** Viewers see neither the environment nor the output of health checks. */
 export const inspectContainer = onContainer((scope) => {
-  if (mayTake(scope.request.caller, 'logs', scope.project)) return scope.handle(scope.request);
+  if (hasRole(scope.request.caller.rights, 'deployer', scope.project)) return scope.handle(scope.request);
   return changedReply<Inspection>(scope, ({ Config, State, ...rest }) => ({
     ...rest,
     Config: { ...Config, Env: [] },

@@ -69,7 +69,7 @@ async function pruneNames(store: ImageStore, { id }: StoredImage, removals: Remo
 }
 
 /** Removes an image, unless it came into use after the selection. */
-async function removeUnused(store: ImageStore, name: string): Promise<Removal[]> {
+export async function removeUnused(store: ImageStore, name: string): Promise<Removal[]> {
   try {
     return await removeImage(store, name, { force: false, prune: true });
   } catch (error) {

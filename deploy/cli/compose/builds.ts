@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { type ComposeBuild, type ComposeDataReference, entryOf } from './model.ts';
 import { type ServiceContext, serviceNameOf } from './project.ts';
 import { readFile, readVariable } from './secrets-and-configs.ts';
@@ -44,7 +45,12 @@ function secretOf(
   const refuse = (message: string): void => context.refuse('build.secrets', `${source}: ${message}`);
   const { file, environment } = entryOf(context.project.model.secrets, source) ?? {};
   if (environment !== undefined) return [{ id, value: readVariable(context.project, environment, refuse) }];
-  if (file === undefined)
+  const plain = context.project.decrypted?.get(file ?? '');
+  if (plain !== undefined && isUtf8(plain) && !plain.includes(0))
+    return [{ id, value: Buffer.from(plain).toString() }];
+  if (plain !== undefined)
+    refuse('a build gets a decrypted secret as a variable, so it must be text: encode it, as with base64');
+  else if (file === undefined)
     refuse('a build cannot read secrets of the cluster: give it a `file` or `environment`');
   else if (readFile(context.project, file, refuse)) return [{ id, file }];
   return [];

@@ -13,6 +13,8 @@ const SHOAL_EXTENSIONS = [
   'services.*.secrets.x-shoal-environment',
   'services.*.volumes.x-shoal-path',
   'services.*.volumes.x-shoal-labels',
+  'secrets.*.x-shoal-decrypt',
+  'configs.*.x-shoal-decrypt',
 ];
 
 /** Reports the keys that the table refuses, warns of or does not know. */
@@ -49,7 +51,7 @@ function checkExtension(name: string, { path, key }: Place, report: Report): voi
   if (name.startsWith('x-shoal') && !SHOAL_EXTENSIONS.includes(path))
     report.warn(
       key,
-      "has no effect: Shoal's extensions are `x-shoal-environment` in an item of a service's `secrets`, and `x-shoal-path` and `x-shoal-labels` in an item of its `volumes`",
+      "has no effect: Shoal's extensions are `x-shoal-environment` in an item of a service's `secrets`, `x-shoal-path` and `x-shoal-labels` in an item of its `volumes`, and `x-shoal-decrypt` in a secret or config",
     );
 }
 

@@ -1,6 +1,6 @@
 import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { invalid } from '#proto/base/errors.ts';
 import { fetchedPlugin } from '../docker-programs.ts';
@@ -10,30 +10,10 @@ import { type ComposeOutput, type ComposeProgram, findCompose } from './compose-
 import { type ComposeModel, entryOf } from './model.ts';
 import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
+import type { LoadOpts } from './project-files.ts';
+import { defaultFilesOf, directoryOf, withAbsolutePaths } from './project-files.ts';
 
-/** The options of `docker compose` that choose the files and their variables. */
-export interface LoadOpts {
-  /** `-` is the standard input. Without files, Compose looks for compose.yaml in `cwd` and the folders above. */
-  readonly files?: readonly string[] | undefined;
-  /** The name of the stack. By default, it is the project's name in Compose. */
-  readonly name?: string | undefined;
-  readonly profiles?: readonly string[] | undefined;
-  readonly envFiles?: readonly string[] | undefined;
-  readonly projectDirectory?: string | undefined;
-  /** Every variable that is not set is a problem. */
-  readonly isStrict?: boolean;
-  readonly cwd: string;
-  readonly env: NodeJS.ProcessEnv;
-}
-
-/** Compose reads the first file of each list that exists. */
-const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-const OVERRIDE_FILES = ['compose', 'docker-compose'].flatMap((name) => [
-  `${name}.override.yml`,
-  `${name}.override.yaml`,
-]);
-/** A source such as `oci://…`, which Compose fetches. */
-const REMOTE = /^([a-z]+:\/\/|git@)/;
+const PREVIEW_FILES = ['compose.preview.yaml', 'compose.preview.yml'];
 
 /** Asks Docker Compose about the files of one project. */
 export class ComposeFiles {
@@ -43,13 +23,14 @@ export class ComposeFiles {
   readonly #program: ComposeProgram;
   readonly #input: Uint8Array | undefined;
 
-  static async open(opts: LoadOpts): Promise<ComposeFiles> {
-    const program = await findCompose(opts, fetchedPlugin('compose'));
-    return new ComposeFiles(
-      opts,
-      program,
-      opts.files?.includes('-') ? await buffer(process.stdin) : undefined,
-    );
+  static async open(given: LoadOpts): Promise<ComposeFiles> {
+    const program = await findCompose(given, fetchedPlugin('compose'));
+    const input = given.files?.includes('-') ? await buffer(process.stdin) : undefined;
+    const files = new ComposeFiles(given, program, input);
+    const extra = PREVIEW_FILES.map((name) => join(files.directory, name)).find((path) => existsSync(path));
+    if (given.preview === undefined || extra === undefined) return files;
+    const opts = { ...given, files: [...(await files.#files()), extra], projectDirectory: files.directory };
+    return new ComposeFiles(opts, program, input);
   }
 
   private constructor(opts: LoadOpts, program: ComposeProgram, input: Uint8Array | undefined) {
@@ -113,10 +94,7 @@ export class ComposeFiles {
     if (files.length > 0) return files;
     const listed = (await this.variables(['COMPOSE_FILE'])).get('COMPOSE_FILE');
     if (listed) return listed.split(':').map((file) => resolve(cwd, file));
-    const folder = directoryOf({ ...this.#opts, cwd: this.directory, projectDirectory: undefined });
-    return [DEFAULT_FILES, OVERRIDE_FILES].flatMap(
-      (names) => names.map((name) => join(folder, name)).find((path) => existsSync(path)) ?? [],
-    );
+    return defaultFilesOf(this.directory);
   }
 
   /** Returns by service the targets of the binds whose source is a relative path in the files. */
@@ -192,31 +170,4 @@ function options(name: string, values: readonly string[] = []): string[] {
 function printed({ succeeded, stdout, stderr }: ComposeOutput): string {
   if (!succeeded) throw invalid(`Docker Compose cannot read the files: ${readMessages(stderr).error}`);
   return stdout;
-}
-
-/** Also turns the variables of Compose that name files into options, so that it can run in another folder. */
-function withAbsolutePaths(opts: LoadOpts): LoadOpts {
-  const { cwd, env, files, envFiles, projectDirectory } = opts;
-  const absolute = (path: string): string => (path === '-' || REMOTE.test(path) ? path : resolve(cwd, path));
-  const listed = (text: string | undefined, separator: string): string[] =>
-    text ? text.split(separator) : [];
-  return {
-    ...opts,
-    files: (files?.length ? files : listed(env['COMPOSE_FILE'], env['COMPOSE_PATH_SEPARATOR'] || ':')).map(
-      absolute,
-    ),
-    envFiles: (envFiles?.length ? envFiles : listed(env['COMPOSE_ENV_FILES'], ',')).map(absolute),
-    projectDirectory: projectDirectory === undefined ? undefined : resolve(cwd, projectDirectory),
-  };
-}
-
-/** Compose does not print the project's folder, so this follows its rules. */
-function directoryOf({ cwd, files = [], projectDirectory }: LoadOpts): string {
-  if (projectDirectory !== undefined) return projectDirectory;
-  const first = files.find((file) => file.startsWith('/'));
-  if (files.length > 0) return first === undefined ? cwd : dirname(first);
-  for (let folder = cwd; ; folder = dirname(folder)) {
-    if (DEFAULT_FILES.some((name) => existsSync(join(folder, name)))) return folder;
-    if (folder === dirname(folder)) return cwd;
-  }
 }

@@ -80,7 +80,7 @@ function environmentOf(context: ServiceContext): string[] {
     .sort(compareText);
 }
 
-const SWARM_TEMPLATE = /\{\{[^}]*(?<![\w)])\.(Service|Node|Task)\./;
+export const SWARM_TEMPLATE = /\{\{[^}]*(?<![\w)])\.(Service|Node|Task)\./;
 
 /** Nodes expand variables as Go templates. Returns the value such that a template for another program stays text. */
 function templateOf({ service, refuse }: ServiceContext, name: string, value: string): string {

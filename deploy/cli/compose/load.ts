@@ -4,7 +4,7 @@ import { adviseRoutes } from '../route/traefik-advice.ts';
 import type { StackBuild } from './builds.ts';
 import { buildsOf } from './builds.ts';
 import { checkKeys, findValues, refuseAt } from './check-keys.ts';
-import { ComposeFiles, type LoadOpts } from './compose-files.ts';
+import { ComposeFiles } from './compose-files.ts';
 import { readMessages } from './compose-messages.ts';
 import { seccompFileOf } from './container.ts';
 import { startsOf } from './deploy.ts';
@@ -16,9 +16,13 @@ import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
 import { externalVolumesOf } from './mounts.ts';
 import { networksOf } from './networks.ts';
 import { parseModel } from './parse-output.ts';
+import { previewVariablesOf } from './preview/hosts.ts';
+import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
 import { Findings, type Project, serviceNameOf, servicesOf } from './project.ts';
+import type { LoadOpts } from './project-files.ts';
 import { dataObjectsOf } from './secrets-and-configs.ts';
 import { serviceOf } from './service.ts';
+import { Decrypted, unreadableEnvFile } from './sops/decrypted.ts';
 import { checkUnsetVariables, readAssignments, variablesWithNestedDefaults } from './variables/unset.ts';
 
 export interface LoadedStack extends Translation {
@@ -28,28 +32,41 @@ export interface LoadedStack extends Translation {
   /** The folders that mounts name as images. */
   readonly uploads: readonly Upload[];
   readonly running: StackState;
+  readonly decrypted: Decrypted;
 }
 
 type StateReader = (stack: string, withVolumes: boolean) => Promise<StackState>;
 
 /** Reads Compose files through Docker Compose and translates them. Throws if Compose is missing or cannot read them. */
 export async function loadStack(
-  opts: LoadOpts,
+  given: LoadOpts,
   stateOf: StateReader = async () => NEW_STACK,
 ): Promise<LoadedStack> {
+  const decrypted = new Decrypted(given);
+  const opts = await decrypted.withVariables({
+    ...given,
+    env: { ...given.env, ...previewVariablesOf(given) },
+  });
   const files = await ComposeFiles.open(opts);
   const [{ succeeded, stdout, stderr }, all] = await Promise.all([files.config(), files.allServices()]);
   const { unsetVariables, warnings, error } = readMessages(stderr);
   const model = succeeded ? parseModel(stdout) : undefined;
   const findings = new Findings();
   const UnsetVariables = await checkVariables(unsetVariables, { files, opts, model }, findings);
-  if (model === undefined) throw unreadable(explained(error, files), findings.problems);
+  if (model === undefined)
+    throw unreadable(
+      decrypted.hide((await unreadableEnvFile(files)) ?? explained(error, files)),
+      findings.problems,
+    );
   const notText = findValues(model, (value) => value instanceof Uint8Array);
   for (const path of notText)
     refuseAt(findings, path, 'is not UTF-8 text: save the file that sets it as UTF-8');
   if (notText.length > 0) throw unreadable('a value has another encoding', findings.problems);
-  const { project, uploads } = await projectOf(files, await files.withRouteFiles(model), opts, stateOf);
-  const translation = translate(project);
+  const whole = await files.withRouteFiles(withPreviewServices(model, opts, findings));
+  const plain = await decrypted.apply(withPreviewObjects(whole, opts, findings), files, findings);
+  const { project, uploads } = await projectOf(files, plain, opts, stateOf);
+  const variables = new Map([...project.variables, ...decrypted.variables]);
+  const translation = translate({ ...project, variables, decrypted: decrypted.files });
   const Inactive = all
     .filter((name) => entryOf(model.services, name) === undefined)
     .map((name) => serviceNameOf(project, name));
@@ -66,8 +83,13 @@ export async function loadStack(
     directory: project.directory,
     uploads,
     running: project.running,
-    problems: [...findings.problems, ...translation.problems],
-    warnings: [...warnings.map((Message) => ({ Message })), ...findings.warnings, ...translation.warnings],
+    decrypted,
+    problems: [...findings.problems, ...translation.problems].map(decrypted.hideInProblem),
+    warnings: [
+      ...warnings.map((Message) => ({ Message })),
+      ...findings.warnings,
+      ...translation.warnings,
+    ].map(decrypted.hideInProblem),
   };
 }
 

@@ -263,6 +263,7 @@ export interface ComposeData extends ComposeObject {
   readonly content?: string;
   readonly driver?: string;
   readonly template_driver?: string;
+  readonly 'x-shoal-decrypt'?: unknown;
 }
 
 /** Returns the entry with this name. Unlike an index, it does not find `constructor` or `toString`. */

@@ -22,6 +22,8 @@ export interface Project {
   readonly running: StackState;
   /** The variables that secrets and configs name, if they are set. */
   readonly variables: ReadonlyMap<string, string>;
+  /** The plain text of the secrets and configs that SOPS has encrypted, by absolute path. */
+  readonly decrypted?: ReadonlyMap<string, Uint8Array>;
   /** The value of `create_host_path` where Compose has printed `bind` without it. */
   readonly createsHostPaths: boolean;
 }

@@ -53,6 +53,8 @@ export function dataFieldsOf(data: Uint8Array): Json {
 /** Data that is refused counts as empty, so that the managers can still check the services that use it. */
 function dataOf(project: Project, key: string, object: ComposeData, report: Report): Uint8Array {
   const { file, environment, content = '' } = object;
+  const plain = object['x-shoal-decrypt'] === false ? undefined : project.decrypted?.get(file ?? '');
+  if (plain !== undefined) return plain;
   if (file !== undefined)
     return readFile(project, file, (message) => report.refuse(`${key}.file`, message)) ?? new Uint8Array();
   if (environment === undefined) return Buffer.from(content);

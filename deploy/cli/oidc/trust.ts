@@ -26,6 +26,7 @@ export function trustCommand(): Command {
         row: rowOf,
         key: ({ Name }) => Name,
       });
+      for (const { Warning } of rules) if (Warning) console.error(`Warning: ${Warning}`);
     });
   trust
     .command('rm <name...>')
@@ -49,6 +50,7 @@ function addCreation(trust: Command): void {
     .option('--audience <text>', 'the audience of the tokens (default: shoal:HOST)')
     .option('--ref <branch>', 'only jobs of this branch, or of refs/tags/NAME; it may end in *')
     .option('--environment <name>', 'only jobs of this environment')
+    .option('--unprotected', 'also jobs of branches and tags that are not protected')
     .option(
       '--claim <claim=value>',
       'only tokens with this claim; it may end in * (repeatable)',
@@ -62,8 +64,9 @@ function addCreation(trust: Command): void {
         Audience: opts.audience,
         Authority: opts.ca,
       };
-      const { Audience } = await callApi(clientFor(trust), 'POST /shoal/access/trust', { body });
+      const { Audience, Warning } = await callApi(clientFor(trust), 'POST /shoal/access/trust', { body });
       console.log(Name);
+      if (Warning) console.error(`Warning: ${Warning}`);
       console.error(`A job runs "shoal login HOST --ci". Its token must have the audience ${Audience}.`);
     });
 }
@@ -83,6 +86,7 @@ export interface ClaimOpts {
   readonly repository?: string;
   readonly ref?: string;
   readonly environment?: string;
+  readonly unprotected?: boolean;
   readonly claim?: readonly string[];
 }
 
@@ -145,9 +149,11 @@ function ofSystem(
     ...others,
   ];
   if (Conditions.length === 0)
-    throw invalid(
-      "say which jobs the rule is for: give --ref BRANCH or --environment NAME, or --ref '*' for all branches",
-    );
+    throw invalid("say which jobs the rule is for: give --ref BRANCH, or --ref '*' for all branches");
+  // Any branch can name an environment. Before GitLab 18.2.2, the `main` of a fork could pass for the project's.
+  const isOpen = ref === undefined || (system === 'gitlab' && fullRef(ref) !== 'refs/heads/*');
+  if (isOpen && !opts.unprotected && !others.some(({ Claim }) => Claim === 'ref_protected'))
+    Conditions.push({ Claim: 'ref_protected', Value: 'true' });
   const Repository = { Claim: claims.id, Value: id };
   return {
     Issuer: opts.issuer ?? issuer,

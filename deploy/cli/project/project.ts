@@ -3,13 +3,15 @@ import { callApi } from '#proto/api/client.ts';
 import type { AmountsView, ProjectView } from '#proto/api/projects.ts';
 import { clientFor, collectValues, runForEachName } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
-import { parseBytes, parseCpus, parseWhole } from '../option-values.ts';
+import { parseBytes, parseCpus, parseExpiry, parseWhole } from '../option-values.ts';
 import { printJson } from '../output.ts';
 
 type Lists = 'stack' | 'service' | 'network' | 'secret' | 'config' | 'volume' | 'domain' | 'port' | 'allow';
 
 type ChangeOpts = Partial<Readonly<Record<Lists | 'domainRm' | 'portRm' | 'allowRm', string[]>>> & {
   readonly newStacks?: boolean;
+  readonly previewDomain?: string;
+  readonly longestExpiry?: number;
   readonly cpus?: number;
   readonly memory?: number;
   readonly replicas?: number;
@@ -75,6 +77,14 @@ function changeOptions(): Option[] {
     repeated('--domain <name>', 'reserve a host name for its routes; *.example.com for all names below'),
     repeated('--port <ports>', 'let it publish a port or a range, such as 8080 or 9000-9099/udp'),
     repeated('--allow <exception>', 'allow more than the allowed fields, such as managers or bind=/srv/data'),
+    new Option(
+      '--preview-domain <name>',
+      "put its previews below this host name, and reserve those; '' for none",
+    ),
+    new Option(
+      '--longest-expiry <duration>',
+      'let its deployers create only stacks that expire within this time, such as 7d; never for no limit',
+    ).argParser(parseExpiry),
     new Option('--cpus <number>', 'quota of processors; 0 for none').argParser(parseCpus),
     new Option('--memory <size>', 'quota of memory, such as 8g; 0 for none').argParser(parseBytes),
     new Option('--replicas <count>', 'quota of replicas; 0 for none').argParser(parseWhole),
@@ -108,6 +118,8 @@ async function change(
     Ports: opts.port,
     Exceptions: opts.allow,
     Remove: { Hosts: opts.domainRm, Ports: opts.portRm, Exceptions: opts.allowRm },
+    PreviewDomain: opts.previewDomain,
+    LongestExpiry: opts.longestExpiry,
     NanoCPUs: opts.cpus,
     MemoryBytes: opts.memory,
     Replicas: opts.replicas,

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { DeploymentStatusView, DeploymentView, StackView } from '#proto/api/stacks.ts';
-import { humanAge } from '#proto/text/age.ts';
+import { expiryText, humanAge } from '#proto/text/age.ts';
 import { clientFor, errorText } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
 import { type ListOpts, printList } from '../list.ts';
@@ -25,9 +25,21 @@ export async function listStacks(opts: ListOpts, command: Command): Promise<void
   const stacks = await callApi(clientFor(command), 'GET /shoal/stacks').catch((error: unknown) => {
     throw isUnknownRoute(error) ? tooOld() : error;
   });
+  const hasEnds = stacks.some(({ ExpiresAt, Removing }) => ExpiresAt ?? Removing);
   printList(opts, stacks, {
-    headings: ['NAME', 'SERVICES', 'TASKS', 'DEPLOYMENT', 'RESULT', 'UPDATED'],
-    row: stackRow,
+    headings: [
+      'NAME',
+      'SERVICES',
+      'TASKS',
+      'DEPLOYMENT',
+      'RESULT',
+      'UPDATED',
+      ...(hasEnds ? ['EXPIRES', 'PREVIEW'] : []),
+    ],
+    row: (stack) => [
+      ...stackRow(stack),
+      ...(hasEnds ? [expiryText(stack, Date.now()), harmless(stack.Preview?.Name ?? '')] : []),
+    ],
     key: ({ Name }) => Name,
   });
 }

@@ -2,10 +2,11 @@ import { existsSync, statSync } from 'node:fs';
 import { Command } from 'commander';
 import { collectValues } from '../context.ts';
 import { addList, type ListOpts } from '../list.ts';
-import { parseWhole } from '../option-values.ts';
+import { parseExpiry, parseWhole } from '../option-values.ts';
 import { planStackDeploy } from '../plan/plan.ts';
 import { parseNanoseconds } from '../service/options/values.ts';
 import type { DeployOpts } from './deploy.ts';
+import type { RemoveOpts } from './remove.ts';
 
 /* The actions are loaded on demand, so that other commands do not wait for the translation of Compose files. */
 
@@ -49,7 +50,16 @@ function withFileOptions(command: Command): Command {
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
     .option('--strict', 'refuse every variable that is not set, instead of warning of it', false)
-    .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false);
+    .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false)
+    .option(
+      '--preview <name>',
+      'deploy a copy with its own address and data, for this branch or other name; it expires',
+    )
+    .option(
+      '--expires <duration>',
+      'remove the new stack with its volumes this long after its last deployment, such as 3d; or never',
+      parseExpiry,
+    );
 }
 
 /** `shoal stack …`. */
@@ -92,7 +102,25 @@ export function stackCommand(): Command {
     .option('-d, --detach', 'do not wait until the services have converged', false)
     .option('--dry-run', 'show what would change, and change nothing', false)
     .action(async (...args: StackArguments) => (await import('./rollback.ts')).rollBackStack(...args));
+  addRemove(stack);
   return stack;
+}
+
+function addRemove(stack: Command): void {
+  stack
+    .command('rm [stack]')
+    .description('Remove a stack: its services, networks, secrets, configs and history')
+    .option('--volumes', 'also delete the volumes that it has created', false)
+    .option(
+      '--preview <name>',
+      "remove this preview of the stack, by default of this folder's, with its volumes",
+    )
+    .option('--dry-run', 'show what would go, and change nothing', false)
+    .option('-y, --yes', 'do not ask', false)
+    .option('--json', 'print the plan as JSON, and all text to standard error', false)
+    .action(async (name: string | undefined, opts: RemoveOpts, command: Command) =>
+      (await import('./remove.ts')).removeStack(name, opts, command),
+    );
 }
 
 type StackArguments = [
@@ -131,7 +159,8 @@ function addPlan(stack: Command): void {
           opts.envFile ||
           opts.projectDirectory ||
           opts.keepOrphans ||
-          opts.strict
+          opts.strict ||
+          (opts.preview ?? opts.expires) !== undefined
         )
           plan.error(`error: name the file with -f, as for "shoal deploy": -f ${first}`);
         await planStackDeploy(first, second, opts, plan);

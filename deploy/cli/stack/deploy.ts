@@ -3,10 +3,12 @@ import type { Command } from 'commander';
 import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { expiryLine } from '#proto/text/plans/stack-plan-lines.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
-import type { LoadOpts } from '../compose/compose-files.ts';
+import { type Preview, previewImagePrefixOf, previewStackOf } from '#proto/types/previews.ts';
 import type { Upload } from '../compose/folders/places.ts';
 import { type LoadedStack, loadStack } from '../compose/load.ts';
+import type { LoadOpts } from '../compose/project-files.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
@@ -23,7 +25,8 @@ import { stackStateOf } from './folders/stack-state.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
-import { addressLines, printStackPlan } from './plan-text.ts';
+import { addressLines, mainAddressOf, printStackPlan } from './plan-text.ts';
+import { placeOf, previewOf, tooOldForExpiry } from './preview.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import { StackClient } from './stack-client.ts';
 import { agrees, counted } from './terminal.ts';
@@ -54,12 +57,16 @@ export interface DeployOpts {
   /** Nanoseconds. */
   readonly observe?: number;
   readonly ignoreRequests?: boolean;
+  readonly preview?: string;
+  /** Nanoseconds; 0 for never. */
+  readonly expires?: number;
 }
 
 interface Run extends WatchModules {
   readonly opts: DeployOpts;
   readonly loaded: LoadedStack;
   readonly client: EngineClient;
+  readonly preview: Preview | undefined;
   /** The folders that the cluster lacks. */
   readonly unsent: readonly Upload[];
   /** The daemon's address, for buildx. */
@@ -95,6 +102,7 @@ function printAddresses({ out, opts }: Run, { plan, status }: RunOutcome): void 
   const isRunning = status === undefined ? plan?.Unchanged && !opts.dryRun : status.Result === 'succeeded';
   const lines = plan && isRunning ? addressLines(plan) : [];
   if (lines.length > 0) out.print(['Addresses:', ...lines]);
+  if (plan?.Unchanged && plan.Expires !== undefined) out.print([expiryLine(plan.Expires)]);
 }
 
 async function openRun(name: string | undefined, opts: DeployOpts, command: Command): Promise<Run> {
@@ -102,15 +110,30 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   const checked = requireManager(client);
   // An error in the files comes first: it needs no daemon.
   checked.catch(() => undefined);
-  const read = await loadStack(loadOptsOf(name, opts), (stack, withVolumes) =>
+  const given = loadOptsOf(name, opts);
+  const preview = opts.preview === undefined ? undefined : previewOf(opts.preview, name, given);
+  const placed = preview && {
+    name: previewStackOf(preview),
+    preview: await checked.then(() => placeOf(preview, client)),
+  };
+  const read = await loadStack({ ...given, ...placed }, (stack, withVolumes) =>
     checked.then(() => stackStateOf(stack, withVolumes, client)),
   );
   await checked;
   const modules = watchModules(new StackClient(read.name, client), opts);
-  const prefix = read.uploads.length > 0 ? await modules.stack.imagePrefix() : '';
+  const prefix = read.uploads.length > 0 ? await prefixOf(modules.stack, preview) : '';
   const { stack, missing: unsent } = await chooseFolderImages(read, client, prefix);
   const address = await addressForPrograms(addressFor(command).address);
-  return { ...modules, opts, loaded: { ...read, stack }, client, unsent, address, warnings: new Set() };
+  return {
+    ...modules,
+    opts,
+    loaded: { ...read, stack },
+    client,
+    preview,
+    unsent,
+    address,
+    warnings: new Set(),
+  };
 }
 
 function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
@@ -134,6 +157,7 @@ function reportOf(
   const Builds = loaded.builds.map(({ fullName }) => fullName);
   return {
     Stack: loaded.name,
+    URL: plan && mainAddressOf(loaded.name, plan),
     Builds,
     ...plan,
     // Without a build it is unknown whether an image changes.
@@ -156,7 +180,7 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const prefix = known.length > 0 ? '' : await imagePrefixOf(run);
   const images = new StackImages({ order, prefix, rebuild });
   if (known.length === 0) await images.compare(request, stack);
-  const plan = await stack.plan(images.planned(request)).catch((error: unknown) => {
+  const plan = await planOf(run, images.planned(request)).catch((error: unknown) => {
     // The problems of the files are worth more than the reason why there is no plan.
     if (known.length === 0) throw error;
   });
@@ -168,18 +192,29 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const results = await build(run, images.order, prefix);
   if (!(results instanceof Map)) return results;
   const built = images.built(request, results);
-  return offer(run, built, await stack.plan(built));
+  return offer(run, built, await planOf(run, built));
 }
 
 /** Returns the start of the names that the user may give to images; empty if no name needs one. */
-async function imagePrefixOf({ loaded, stack }: Run): Promise<string> {
+async function imagePrefixOf({ loaded, stack, preview }: Run): Promise<string> {
   const names = loaded.builds.flatMap(({ image, build }) => [image, ...(build.tags ?? [])]);
-  return names.every((name) => name.startsWith(`${CLUSTER_DOMAIN}/`)) ? '' : await stack.imagePrefix();
+  return names.every((name) => name.startsWith(`${CLUSTER_DOMAIN}/`)) ? '' : await prefixOf(stack, preview);
+}
+
+async function prefixOf(stack: StackClient, preview: Preview | undefined): Promise<string> {
+  const prefix = await stack.imagePrefix();
+  return preview ? previewImagePrefixOf(stack.name, prefix) : prefix;
+}
+
+async function planOf({ stack, loaded }: Run, request: DeploymentRequest): Promise<StackPlanView> {
+  const plan = await stack.plan(request);
+  if (request.Expires && plan.Expires === undefined && plan.Problems.length === 0) throw tooOldForExpiry();
+  return loaded.decrypted.hideInPlan(plan);
 }
 
 async function requestOf(run: Run): Promise<DeploymentRequest> {
   const { stack, builds, directory } = run.loaded;
-  const { keepOrphans, replace = false, observe, ignoreRequests, message } = run.opts;
+  const { keepOrphans, replace = false, observe, ignoreRequests, message, expires } = run.opts;
   const pulled = stack.Services.filter((service) => buildFor(service, builds) === undefined);
   const [credentials, commit] = await Promise.all([
     credentialsFor(pulled.map(imageOf)),
@@ -199,6 +234,8 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
     ...(ignoreRequests && { IgnoreRequests: true }),
     ...(message && { Message: message }),
     ...(commit && { GitCommit: commit }),
+    ...(expires !== undefined && { Expires: expires }),
+    ...(run.preview && { Preview: { Name: run.preview.name, Of: run.preview.of } }),
   };
 }
 
@@ -257,6 +294,7 @@ async function offer(
   warn(run, plan.Warnings ?? []);
   if (plan.Problems.length > 0) return refuse(run, plan.Problems);
   if (opts.dryRun) showDryRun(run, plan, unbuilt);
+  else if (plan.Unchanged && plan.Expires !== undefined) return { ...(await submit(run, request)), plan };
   else if (plan.Unchanged) out.print([`${stack.name} is up to date. Nothing changes.`]);
   if (opts.dryRun || plan.Unchanged) return { exitCode: EXIT.deployed, plan, unbuilt };
   printStackPlan(out, `Plan for ${stack.name}`, plan);
@@ -308,7 +346,7 @@ async function submit(run: Run, request: DeploymentRequest): Promise<RunOutcome>
   );
   if (!('reply' in sent)) return sent;
   const { Deployment, Warnings } = sent.reply;
-  warn(run, Warnings);
+  warn(run, Warnings.map(run.loaded.decrypted.hide));
   if (Deployment !== undefined) return await followDeployment(Deployment, run.opts, run, interrupt.signal);
   run.out.print([`${run.stack.name} is up to date. Nothing changes.`]);
   return { exitCode: EXIT.deployed };

@@ -19,3 +19,12 @@ export function addressLines({ Routes = [] }: StackPlanView): string[] {
   const width = Math.max(...routes.map(({ Address }) => Address.length));
   return routes.map(({ Address, Service }) => `  ${Address.padEnd(width)}   ${Service}`);
 }
+
+/** Returns the address that a link to the stack should have: that of a preview, or else the shortest. */
+export function mainAddressOf(stack: string, { Routes = [] }: StackPlanView): string | undefined {
+  const addresses = Routes.flatMap(({ Action, Address }) =>
+    Action === 'remove' || Address.includes('*') ? [] : Address,
+  );
+  const sorted = addresses.sort((a, b) => a.length - b.length);
+  return sorted.find((address) => address.includes(`//${stack}.`)) ?? sorted[0];
+}

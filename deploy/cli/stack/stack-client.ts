@@ -22,7 +22,7 @@ export interface WaitOpts {
   readonly onRetry?: (error: unknown) => void;
 }
 
-type StackLine = Extract<Line, `${string} /shoal/stacks/{name}/${string}`>;
+type StackLine = Extract<Line, `${string} /shoal/stacks/{name}${string}`>;
 type StackArgs<Of extends Line> = Omit<Args<Of>, 'name' | 'signal'> & Pick<SendOpts, 'signal'>;
 
 /** How long a request is repeated before anything was submitted: longer than an election. */

@@ -1,5 +1,6 @@
 import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
+import { PreviewImages } from '#agent/core/image/cluster/preview-images.ts';
 import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import {
@@ -257,7 +258,8 @@ function offerImages(
   { machine: { images }, dialer, peerServer }: AgentModules,
   stack: AsyncDisposableStack,
 ): void {
-  stack.use(images.kept.connect(imageUsesFromManagers({ dialer, manager })));
+  const previews = stack.use(new PreviewImages(images, imageUsesFromManagers({ dialer, manager })));
+  stack.use(images.kept.connect(previews.findUses));
   peerServer.add('NodeImages', 'manager', nodeImagesService({ runsContainers: executor !== 'mock' }, images));
   stack.defer(() => peerServer.remove('NodeImages'));
 }

@@ -29,3 +29,16 @@ export function listClaim(claims: Claims, name: string): string[] | undefined {
 export function printable(text: string, charsMax = NAME_CHARS_MAX): string {
   return text.slice(0, charsMax).replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?');
 }
+
+/** Whether roles would depend on an e-mail address that the provider has not verified. Many let users enter any. */
+export function lacksProof(claims: Claims, groupsClaim: string): boolean {
+  return groupsClaim === 'email' && textClaim(claims, 'email_verified') !== 'true';
+}
+
+/** Whether the provider has left the groups out because there are too many, as Entra does above 200. */
+export function hasTooManyGroups(claims: Claims, groupsClaim: string): boolean {
+  return (
+    textClaim(claims, `_claim_names.${groupsClaim}`) !== undefined ||
+    textClaim(claims, 'hasgroups') === 'true'
+  );
+}

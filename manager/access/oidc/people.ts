@@ -7,7 +7,7 @@ import type { SsoProvider } from '#proto/types/access/oidc.ts';
 import type { Certified, LoginClient } from '../login/clients.ts';
 import { requirePort } from '../login/rows.ts';
 import type { Redirect } from './bodies.ts';
-import { type Claims, listClaim, printable, textClaim } from './claims.ts';
+import { type Claims, hasTooManyGroups, lacksProof, listClaim, printable, textClaim } from './claims.ts';
 import { REASON_CHARS_MAX } from './issuer.ts';
 import type { OidcModules } from './modules.ts';
 import { PersonFlows } from './person-flows.ts';
@@ -76,7 +76,9 @@ export class People {
     const subject = String(claims['sub']);
     const name = `sso:${printable(textClaim(claims, provider.nameClaim) ?? textClaim(claims, 'email') ?? subject)}`;
     note({ user: name });
-    const all = listClaim(claims, provider.groupsClaim);
+    const all = lacksProof(claims, provider.groupsClaim)
+      ? undefined
+      : listClaim(claims, provider.groupsClaim);
     const external = { source: provider.source, subject, groups: keptGroups(provider, all ?? []) };
     return mutex.run(async () => {
       const outdated = logoutsOf(
@@ -88,7 +90,10 @@ export class People {
       );
       if (rightsOfGroups(provider, external.groups) === undefined) {
         if (outdated.length > 0) await store.update({ changes: outdated });
-        throw withoutRole(name, provider, all);
+        throw new ShoalError(
+          'FORBIDDEN',
+          `${name} has no role in this cluster: ${whyWithoutRole(provider, claims)}`,
+        );
       }
       const expiresAtMs = clock.wallMs() + provider.loginMs;
       return await logins.issue(
@@ -110,14 +115,13 @@ function keptGroups(provider: SsoProvider, groups: readonly string[]): string[] 
   });
 }
 
-function withoutRole(
-  name: string,
-  { groupsClaim }: SsoProvider,
-  groups: readonly string[] | undefined,
-): ShoalError {
-  const reason =
-    groups === undefined
-      ? `the provider has sent no claim "${groupsClaim}": an administrator must add it there, or change --groups-claim or --scope of "shoal sso set"`
-      : `an administrator grants one with "shoal sso grant GROUP --role ROLE --project NAME". Your groups: ${printable(groups.join(', '), REASON_CHARS_MAX) || 'none'}`;
-  return new ShoalError('FORBIDDEN', `${name} has no role in this cluster: ${reason}`);
+function whyWithoutRole({ groupsClaim }: SsoProvider, claims: Claims): string {
+  const groups = listClaim(claims, groupsClaim);
+  if (groups !== undefined && lacksProof(claims, groupsClaim))
+    return 'roles go by e-mail address, and the provider does not say that yours is verified (claim "email_verified"): verify it there';
+  if (groups !== undefined)
+    return `an administrator grants one with "shoal sso grant GROUP --role ROLE --project NAME". Your groups: ${printable(groups.join(', '), REASON_CHARS_MAX) || 'none'}`;
+  if (hasTooManyGroups(claims, groupsClaim))
+    return 'you are in more groups than the provider puts into a token: an administrator must have it send only the groups that are assigned to the application, or use its roles with --groups-claim roles';
+  return `the provider has sent no claim "${groupsClaim}": an administrator must add it there, or change --groups-claim or --scope of "shoal sso set". Google has no groups: use --groups-claim email, or hd for a whole domain`;
 }

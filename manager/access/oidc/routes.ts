@@ -14,6 +14,7 @@ import { rightsView } from '../login/views.ts';
 import { codeBody, deviceBody, groupBody, jobBody, providerBody, ruleBody, startBody } from './bodies.ts';
 import type { Oidc } from './oidc.ts';
 import { requireProvider } from './rows.ts';
+import { weaknessOf } from './weak-rules.ts';
 
 interface OidcHandlers extends Pick<Handlers<AccessManager>, 'reads'> {
   writes<Own extends Reply>(handle: (oidc: Oidc, request: ApiRequest) => Promise<Own>): ApiHandler<Own>;
@@ -67,18 +68,22 @@ function ruleRoutes({ reads, writes }: OidcHandlers): Route[] {
   return [
     implement(
       'GET /shoal/access/trust',
-      reads(({ trustRules }) =>
-        json([...trustRules.all()].sort((a, b) => a.id.localeCompare(b.id)).map(ruleView)),
+      reads((view) =>
+        json(
+          [...view.trustRules.all()]
+            .sort((a, b) => a.id.localeCompare(b.id))
+            .map((rule) => ruleView(rule, weaknessOf(view, rule))),
+        ),
       ),
     ),
     implement(
       'POST /shoal/access/trust',
       writes(async ({ rules }, request) => {
         const body = await bodyOf(request, ruleBody);
-        const rule = await rules.add(body);
+        const { rule, weakness } = await rules.add(body);
         request.note({ object: body.id });
         noteRoles(request, rule.rights);
-        return json({ Audience: rule.audience }, 201);
+        return json({ Audience: rule.audience, ...(weakness && { Warning: weakness }) }, 201);
       }),
     ),
     implement(
@@ -146,7 +151,7 @@ function providerView(provider: SsoProvider): ProviderView {
   };
 }
 
-function ruleView(rule: TrustRule): RuleView {
+function ruleView(rule: TrustRule, weakness: string | undefined): RuleView {
   return {
     Name: rule.id,
     Issuer: rule.issuer,
@@ -156,6 +161,7 @@ function ruleView(rule: TrustRule): RuleView {
     Conditions: rule.conditions.map(claimView),
     ...rightsView(rule.rights),
     CreatedAt: timestamp(rule.createdAtMs),
+    ...(weakness && { Warning: weakness }),
   };
 }
 

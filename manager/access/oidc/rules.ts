@@ -8,6 +8,7 @@ import { changedRights } from '../login/users.ts';
 import type { RuleRequest } from './bodies.ts';
 import type { OidcModules } from './modules.ts';
 import { logoutsOf } from './rows.ts';
+import { weaknessOf } from './weak-rules.ts';
 
 const RULES_MAX = 1_000;
 
@@ -22,14 +23,16 @@ export class Rules {
   }
 
   /** Adds a rule, if its issuer answers, and returns it. */
-  async add(request: RuleRequest): Promise<NewRule> {
+  async add(
+    request: RuleRequest,
+  ): Promise<{ readonly rule: NewRule; readonly weakness: string | undefined }> {
     const { store, issuers, mutex } = this.#modules;
     // Checked before the issuer is asked, and again because that takes time.
     await issuers.fresh(this.#ruleOf(request)).check();
     return await mutex.run(async () => {
       const trustRule = this.#ruleOf(request);
       await store.update({ changes: [{ kind: 'putTrustRule', trustRule }] });
-      return trustRule;
+      return { rule: trustRule, weakness: weaknessOf(store.view(), trustRule) };
     });
   }
 

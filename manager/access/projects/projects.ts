@@ -1,3 +1,4 @@
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import { parseException } from '#proto/types/access/exceptions.ts';
@@ -25,6 +26,10 @@ export interface ProjectLists {
 export interface ProjectChange extends Adopted, ProjectLists, Quota {
   readonly remove?: ProjectLists;
   readonly hasFixedStacks?: boolean;
+  /** The empty text removes it. */
+  readonly previewDomain?: string;
+  /** 0 removes the limit. */
+  readonly lifetimeNsMax?: number;
 }
 
 export interface ProjectsModules {
@@ -152,13 +157,29 @@ function changed(project: ProjectSettings, change: ProjectChange): ProjectSettin
   const limits = (['nanoCpus', 'memoryBytes', 'replicas'] as const).map(
     (key) => [key, change[key] ?? project.quota[key]] as const,
   );
+  const previews = previewSettingsOf(project, change);
   return {
     id: project.id,
-    hosts: listOf('hosts'),
+    ...previews,
+    hosts: [
+      ...new Set([...listOf('hosts'), ...(previews.previewDomain ? [`*.${previews.previewDomain}`] : [])]),
+    ].sort(),
     ports: listOf('ports'),
     exceptions: listOf('exceptions'),
     quota: Object.fromEntries(limits.filter(([, limit]) => limit)),
     ...((change.hasFixedStacks ?? project.hasFixedStacks) && { hasFixedStacks: true }),
+  };
+}
+
+function previewSettingsOf(
+  project: ProjectSettings,
+  { previewDomain = project.previewDomain, lifetimeNsMax }: ProjectChange,
+): Pick<Project, 'previewDomain' | 'lifetimeMsMax'> {
+  const lifetimeMsMax =
+    lifetimeNsMax === undefined ? project.lifetimeMsMax : Math.ceil(lifetimeNsMax / NS_PER_MS);
+  return {
+    ...(previewDomain && { previewDomain: parseHost(previewDomain).replace(/^\*\./, '') }),
+    ...(lifetimeMsMax && { lifetimeMsMax }),
   };
 }
 
@@ -201,6 +222,7 @@ function objectsOf(view: StoreView, project: string): string[] {
         .map(({ spec }) => `${kind} ${spec.name}`),
     ),
     ...[...view.volumes.all()].filter(({ id }) => isOwn('volume', id)).map(({ id }) => `volume ${id}`),
+    ...[...view.stacks.all()].filter(({ id }) => isOwn('stack', id)).map(({ id }) => `stack ${id}`),
     ...[...view.deployments.unfinished.all()]
       .filter(({ stack }) => isOwn('stack', stack))
       .map(({ stack }) => `a deployment of stack ${stack}`),

@@ -5,10 +5,12 @@ import {
   decodeBody,
   givenBooleanField,
   givenCountField,
+  givenTextField,
   objectField,
   textField,
   textListField,
 } from '#proto/api/specs/fields.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { ADMINISTRATOR, mayTake } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
@@ -45,6 +47,8 @@ const projectChange = objectField<ProjectChange & { readonly name?: string }, Bo
     configs: ['Configs', textListField],
     volumes: ['Volumes', textListField],
     hasFixedStacks: ['FixedStacks', givenBooleanField],
+    previewDomain: ['PreviewDomain', givenTextField],
+    lifetimeNsMax: ['LongestExpiry', givenCountField],
     nanoCpus: ['NanoCPUs', givenCountField],
     memoryBytes: ['MemoryBytes', givenCountField],
     replicas: ['Replicas', givenCountField],
@@ -110,7 +114,15 @@ function projectViews(view: StoreView, names: readonly string[]): ProjectView[] 
   );
   const specs = Map.groupBy(specsIn(view), ({ project }) => project);
   return names.map((name) => {
-    const { hosts, ports, exceptions, quota, hasFixedStacks = false } = findProject(view, name);
+    const {
+      hosts,
+      ports,
+      exceptions,
+      quota,
+      hasFixedStacks = false,
+      previewDomain,
+      lifetimeMsMax,
+    } = findProject(view, name);
     return {
       Name: name,
       Stacks: stacks(name),
@@ -123,6 +135,8 @@ function projectViews(view: StoreView, names: readonly string[]): ProjectView[] 
       Hosts: hosts,
       Ports: ports,
       Exceptions: exceptions,
+      ...(previewDomain && { PreviewDomain: previewDomain }),
+      ...(lifetimeMsMax && { LongestExpiry: lifetimeMsMax * NS_PER_MS }),
       Quota: amountsView(quota),
       Usage: amountsView(usageOf(view, specs.get(name)?.map(({ spec }) => spec) ?? [])),
     };

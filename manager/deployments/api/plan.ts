@@ -1,5 +1,6 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
 import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -18,6 +19,7 @@ import { lacksBackup, unsavedHostFolders } from '../../orchestrator/volumes/reco
 import { refuseUnreadable } from '../../store/releases.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
+import { expiryChangeOf } from '../control/prepare.ts';
 import { isRotated } from '../control/rotated.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
@@ -75,7 +77,14 @@ export async function planStack(
     ],
     Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
     Unchanged: isIdle,
+    ...expiryOf(prepared),
   };
+}
+
+function expiryOf(prepared: PreparedStack): Pick<StackPlanView, 'Expires'> {
+  const change = expiryChangeOf(prepared);
+  if (change === undefined) return {};
+  return { Expires: change.kind === 'putStack' ? (change.stack.expiry?.lifetimeMs ?? 0) * NS_PER_MS : 0 };
 }
 
 function changesContainers({ before, spec }: Pick<ServiceWrite, 'before' | 'spec'>): boolean {

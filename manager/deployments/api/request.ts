@@ -3,6 +3,7 @@ import {
   booleanField,
   decodeBody,
   type Field,
+  givenCountField,
   givenIntegerField,
   listField,
   objectField,
@@ -10,13 +11,15 @@ import {
   textListField,
 } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import type { DeploymentRequest } from '#proto/api/stacks.ts';
-import { NS_PER_MS } from '#proto/base/duration.ts';
+import type { DeploymentRequest, PreviewJson } from '#proto/api/stacks.ts';
+import { formatDurationOrDays, NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import { LIMITS } from '#proto/base/limits.ts';
 import { parseAuthObject } from '#proto/http/registry-auth.ts';
 import { Findings, type Place } from '#proto/text/deployment-problems.ts';
 import { OBSERVE_DEFAULT_MS } from '#proto/types/deployment.ts';
+import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { checkStackName, STACK_LABEL, shortName } from '#proto/types/stacks.ts';
 import { networkRequest } from '../../api/convert/network.ts';
@@ -42,7 +45,9 @@ type Body = {
       ? unknown
       : Key extends 'UnsetVariables'
         ? readonly Partial<UnsetVariable>[]
-        : DeploymentRequest[Key];
+        : Key extends 'Preview'
+          ? Partial<PreviewJson>
+          : DeploymentRequest[Key];
 };
 
 const unsetVariable = objectField<Partial<UnsetVariable>>({
@@ -71,6 +76,11 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Observe: ['Observe', givenIntegerField],
   Message: ['Message', textField],
   GitCommit: ['GitCommit', textField],
+  Expires: ['Expires', givenCountField],
+  Preview: [
+    'Preview',
+    objectField<Partial<PreviewJson>>({ Name: ['Name', textField], Of: ['Of', textField] }),
+  ],
 });
 
 interface Annotated {
@@ -95,7 +105,7 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
   if (body.Services === undefined)
     decoder.findings.add(
       { key: 'services' },
-      `the stack has no services: to remove it, run "docker stack rm ${stack}"`,
+      `the stack has no services: to remove it, run "shoal stack rm ${stack}"`,
     );
   const requestId = bounded('RequestID', body.RequestID, ID_CHARS_MAX);
   return {
@@ -109,6 +119,8 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     unbuilt: body.Unbuilt ?? [],
     undecoded: decoder.undecoded,
     ...(requestId !== undefined && { requestId }),
+    lifetimeMs: lifetimeOf(body),
+    preview: previewOf(body),
     settings: settingsOf(body),
     problems: decoder.findings.problems,
     warnings: [],
@@ -121,6 +133,23 @@ function unsetVariablesOf({ UnsetVariables = [] }: Body): UnsetVariable[] {
       `unset variables are used in ${UnsetVariables.length} places, expected at most ${UNSET_VARIABLES_MAX}: set them`,
     );
   return UnsetVariables.map((variable) => ({ name: '', key: '', ...variable }));
+}
+
+function lifetimeOf({ Expires }: Body): number | undefined {
+  const ms = Expires && Math.ceil(Expires / NS_PER_MS);
+  if (ms === undefined || ms <= LIMITS.stackLifetimeDaysMax * 86_400_000) return ms;
+  throw invalid(
+    `invalid expiry ${formatDurationOrDays(ms)}: expected at most ${LIMITS.stackLifetimeDaysMax}d`,
+  );
+}
+
+function previewOf({ Preview }: Body): Preview | undefined {
+  if (Preview === undefined) return undefined;
+  const { Of: of = '' } = Preview;
+  checkStackName(of);
+  const name = bounded('the name of the preview', Preview.Name, MESSAGE_CHARS_MAX);
+  if (!name) throw invalid('the name of the preview is empty: expected that of a branch, or any other');
+  return { name, of };
 }
 
 function serviceOf(stack: string, json: unknown, credentials: unknown): ServiceSpec {

@@ -1,27 +1,19 @@
 import { type Answer, implement } from '#proto/api/routes.ts';
 import { booleanField, decodeBody, listField, objectField, textField } from '#proto/api/specs/fields.ts';
-import type { BaseJson, StackPlanView, StackView } from '#proto/api/stacks.ts';
+import type { BaseJson, StackPlanView } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
-import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
+import { ownerKey } from '#proto/types/access/project.ts';
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import type { Node, Service } from '#proto/types/objects.ts';
-import { isJob } from '#proto/types/specs.ts';
-import { TaskState } from '#proto/types/states.ts';
-import { timestamp } from '../../api/convert/time.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { type Handlers, numberQuery } from '../../api/handlers.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
-import { imagePrefixFor } from '../../control/images/names.ts';
-import { nextDeploymentNumber } from '../../control/revisions.ts';
-import { idlenessOf } from '../../orchestrator/explain/service-health.ts';
-import { taskCounts } from '../../orchestrator/explain/task-counts.ts';
-import { stateOf } from '../../orchestrator/in-scope.ts';
+import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
-import { hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
-import { stackOf } from '../../orchestrator/stacks.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { DeploymentManager } from '../control/control.ts';
@@ -32,7 +24,9 @@ import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
 import type { WantedBase } from '../history/built-images.ts';
 import { loginsIn } from './logins.ts';
 import { planStack } from './plan.ts';
+import { removalRoutes } from './removal.ts';
 import { decodeStackRequest } from './request.ts';
+import { listStacks } from './stack-list.ts';
 import { findDeployment, nextStatus } from './status.ts';
 import { withSurvey } from './survey.ts';
 
@@ -50,11 +44,17 @@ export function deploymentRoutes(
       reads(async (view) => json(await listStacks(view))),
     ),
     imagesRoute({ reads }),
+    previewRoute({ reads }),
     buildsRoute({ reads }),
     implement(
       'POST /shoal/stacks/{name}/plan',
-      reads(async (_view, request, manager) => {
-        const { plan } = await planned({ ...manager, clock }, await stackRequestOf(request), request, plans);
+      reads(async (view, request, manager) => {
+        const { plan } = await planned(
+          { ...manager, clock },
+          await stackRequestOf(view, request),
+          request,
+          plans,
+        );
         return json(plan);
       }),
     ),
@@ -80,6 +80,7 @@ export function deploymentRoutes(
       reads((view, request) => json({ Lines: deploymentOf(view, request).status.failure?.logLines ?? [] })),
     ),
     implement('POST /shoal/stacks/{name}/abort', writes(abort)),
+    ...removalRoutes({ reads, writes }, { clock }),
   ];
 }
 
@@ -90,8 +91,32 @@ function imagesRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Rou
   );
 }
 
-async function stackRequestOf(request: ApiRequest): Promise<StackRequest> {
-  return decodeStackRequest(request.ref, await request.json<unknown>());
+function previewRoute({ reads }: Pick<Handlers<DeploymentManager>, 'reads'>): Route {
+  return implement(
+    'GET /shoal/stacks/{name}/preview',
+    reads((view, { ref, caller }) => {
+      const Project = projectOfPreview(view, ref, caller);
+      const Domain = view.projects.get(Project)?.previewDomain;
+      return json({
+        Project,
+        ...(Domain && { Domain }),
+        HttpsPort: swarmSettingsOf(view.cluster?.spec).httpsPort,
+      });
+    }),
+  );
+}
+
+function projectOfPreview(view: StoreView, stack: string, caller: Caller): string {
+  const ofAdministrator = (): string =>
+    view.owners.get(ownerKey('stack', stack))?.project ?? caller.project ?? DEFAULT_PROJECT;
+  return buildProjectFor(view, stack, caller) ?? ofAdministrator();
+}
+
+async function stackRequestOf(view: StoreView, request: ApiRequest): Promise<StackRequest> {
+  const wanted = decodeStackRequest(request.ref, await request.json<unknown>());
+  return wanted.preview
+    ? { ...wanted, project: projectOfPreview(view, wanted.stack, request.caller) }
+    : wanted;
 }
 
 /** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
@@ -126,7 +151,7 @@ async function submit(
   plans: Mutex,
 ): Promise<Answer<'POST /shoal/stacks/{name}/deployments'>> {
   const { deployments } = manager.control;
-  const wanted = await stackRequestOf(request);
+  const wanted = await stackRequestOf(manager.store.view(), request);
   if (wanted.unbuilt.length > 0)
     throw invalid(
       `the images of ${wanted.unbuilt.join(', ')} are not built: only a plan can do without them`,
@@ -138,6 +163,7 @@ async function submit(
   // The first request with this id may have been stored meanwhile.
   if (deployments.repeated(wanted) === undefined) {
     refuseProblems(wanted.stack, plan.Problems);
+    if (plan.Unchanged && plan.Expires !== undefined) await deployments.renew(pinned);
     if (plan.Unchanged) return json({ Warnings });
   }
   return json({ Deployment: await deployments.submit(pinned), Warnings }, 201);
@@ -186,62 +212,4 @@ function basesIn(body: unknown): WantedBase[] {
     throw invalid(`the builds read ${Bases.length} images, expected at most ${BASES_MAX}: split the stack`);
   const logins = loginsIn(body);
   return Bases.map(({ Image = '', Pull = false }) => ({ image: Image, pull: Pull, auth: logins.get(Image) }));
-}
-
-/** Returns the stacks that have a service or an unfinished deployment, in order of name. */
-export async function listStacks(view: StoreView): Promise<StackView[]> {
-  const present = [...view.services.all()].filter(({ pendingDelete }) => !pendingDelete);
-  const services = Map.groupBy(present, stackOf);
-  const names = new Set([
-    ...services.keys(),
-    ...[...view.deployments.unfinished.all()].map(({ stack }) => stack),
-  ]);
-  const nodes = new Map([...view.nodes.all()].map((node) => [node.id, node]));
-  const stacks: StackView[] = [];
-  for (const name of [...names].filter((each) => each !== undefined).sort()) {
-    stacks.push(stackView(view, nodes, name, services.get(name) ?? []));
-    await yieldToEventLoop();
-  }
-  return stacks;
-}
-
-function stackView(
-  view: StoreView,
-  nodes: ReadonlyMap<NodeId, Node>,
-  name: string,
-  services: readonly Service[],
-): StackView {
-  const counted = services.map((service) => ({ service, ...taskCounts(view, nodes, service) }));
-  const completed = counted.filter((each) => idlenessOf(view, each.service, each) === 'completed').length;
-  const counts = counted
-    .filter(({ service }) => !isJob(service.spec.mode))
-    .map(({ service, running, desired }) => ({
-      running,
-      desired: running < desired ? desired - succeededSlots(view, service) : desired,
-    }));
-  const number = nextDeploymentNumber(view, name) - 1;
-  // The newest deployment has no row if `docker stack deploy` has made it.
-  const newest = view.deployments.byStack(name).find((each) => each.number === number);
-  const { stage, result } = newest?.status ?? {};
-  return {
-    Name: name,
-    Services: services.length,
-    ...(completed > 0 && { CompletedServices: completed }),
-    RunningTasks: counts.reduce((sum, { running }) => sum + running, 0),
-    DesiredTasks: counts.reduce((sum, { desired }) => sum + desired, 0),
-    ...(number > 0 && { Deployment: number }),
-    ...(stage !== undefined && { Stage: stage }),
-    ...(result !== undefined && { Result: result }),
-    UpdatedAt: timestamp(
-      Math.max(newest?.updatedAtMs ?? 0, ...services.map(({ updatedAtMs }) => updatedAtMs)),
-    ),
-  };
-}
-
-/** Counts the slots whose task has ended as it should, such as that of a setup step. They lack no task. */
-function succeededSlots(view: StoreView, service: Service): number {
-  if (service.spec.mode.kind !== 'replicated') return 0;
-  return stateOf(view, service)
-    .slotsWhere((tasks) => tasks.some(({ state }) => state === TaskState.Complete))
-    .filter((slot) => hasSucceeded(service, newestOf(slot))).length;
 }

@@ -10,9 +10,10 @@ import { secretAndConfigIdsOf } from '../../orchestrator/secret-versions.ts';
 import type { Change, Expectation } from '../../store/changes.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreView } from '../../store/view.ts';
+import { type Removal, removalChanges, removalOf } from '../removal/objects.ts';
 import { withImageVolumes } from './image-volumes.ts';
 import { type Lookup, withPinnedImages } from './images.ts';
-import { type PreparedStack, prepareStack } from './prepare.ts';
+import { expiryChangeOf, type PreparedStack, prepareStack } from './prepare.ts';
 import type { StackRequest } from './request.ts';
 
 /** The deployment in progress, and those that wait for it. */
@@ -64,6 +65,31 @@ export class Deployments {
       return put.deployment.number;
     };
     return mutex.run(() => retryOutOfSequence(attempt));
+  }
+
+  /** Renews or removes the expiry of a stack that already runs as requested. */
+  renew(request: StackRequest): Promise<void> {
+    const { store, mutex } = this.#modules;
+    const attempt = async (): Promise<void> => {
+      const expects = [rowExpectationOf(store.view(), request.stack)];
+      const prepared = this.prepare(request);
+      refuseProblems(prepared.stack, prepared.problems);
+      const change = expiryChangeOf(prepared);
+      if (change !== undefined) await store.update({ expects, changes: [change] });
+    };
+    return mutex.run(() => retryOutOfSequence(attempt));
+  }
+
+  /** Removes a stack in one transaction, and returns what went. The leader then deletes the volumes. */
+  remove(stack: string, withVolumes: boolean): Promise<Removal> {
+    const { store, mutex } = this.#modules;
+    return mutex.run(async () => {
+      const view = store.view();
+      const removal = removalOf(view, stack, withVolumes);
+      const changes = removalChanges(view, removal);
+      if (changes.length > 0) await store.update({ changes });
+      return removal;
+    });
   }
 
   /**
@@ -127,17 +153,23 @@ export function newDeployment(
 }
 
 /** Returns the versions of the stored networks, secrets and configs that a deployment uses. */
-function expectationsOf(view: StoreView, { spec }: PreparedStack): Expectation[] {
+function expectationsOf(view: StoreView, { stack, spec }: PreparedStack): Expectation[] {
   const tasks = spec.services.map(({ task }) => task);
   const networks = new Set([...spec.networks, ...tasks.flatMap(networkIdsOf)]);
   const files = new Set([...spec.secrets, ...spec.configs, ...tasks.flatMap(secretAndConfigIdsOf)]);
   const expecting = (table: Expectation['table'], row?: { id: string; version: number }): Expectation[] =>
     row === undefined ? [] : [{ table, id: row.id, version: row.version }];
   return [
+    // Managers of earlier releases do not know the table.
+    ...(view.stacks.get(stack) ? [rowExpectationOf(view, stack)] : []),
     ...[...networks].flatMap((id) => expecting('network', view.networks.get(id))),
     ...[...files].flatMap((id) => [
       ...expecting('secret', view.secrets.get(id)),
       ...expecting('config', view.configs.get(id)),
     ]),
   ];
+}
+
+function rowExpectationOf({ stacks }: StoreView, id: string): Expectation {
+  return { table: 'stack', id, version: stacks.get(id)?.version ?? 0 };
 }

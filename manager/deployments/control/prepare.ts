@@ -14,8 +14,10 @@ import { checkReplicas } from '../../control/service-checks.ts';
 import { checkIngress } from '../../control/service-networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
+import { prepareExpiry } from './expiry.ts';
 import { prepareNetworks } from './networks.ts';
 import { withPlaces } from './places/prepare.ts';
+import { asPreview } from './preview.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 import { prepareVersions } from './secrets-and-configs.ts';
 import { checkDependencies, prepareServices, warnOfJoiners } from './services.ts';
@@ -32,7 +34,7 @@ export interface PreparedStack {
   readonly stack: string;
   /** With `problems`, it has only the parts that are valid. */
   readonly spec: DeploymentSpec;
-  /** The networks, secrets and configs to write with the deployment. */
+  /** The networks, secrets and configs to write with the deployment, and the stack's row. */
   readonly changes: readonly Change[];
   readonly problems?: readonly StackProblem[];
   readonly warnings?: readonly string[];
@@ -45,13 +47,14 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const { stack, settings } = request;
   const findings = new Findings(stack);
   const draft: StackDraft = { ...context, stack, view, changes: [], findings };
+  prepareExpiry(draft, request);
   const networks = prepareNetworks(draft, request.networks);
   const secret = prepareVersions(draft, 'secret', request.secrets);
   const config = prepareVersions(draft, 'config', request.configs);
   const wanted = prepareServices(draft, request, { secret: secret.used, config: config.used });
   const { services: storable, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
-  const services = withPlaces(draft, storable, staying, request);
+  const services = withPlaces(draft, asPreview(draft, request, storable), staying, request);
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);
@@ -184,4 +187,11 @@ function conflictText({ publishedPort, protocol }: PortConfig, holder: ServiceSp
   const stack = ownerOf(holder);
   const owner = stack === undefined ? '' : ` of stack ${stack}`;
   return `port ${publishedPort}/${protocol} is already published by service ${holder.name}${owner}: choose another port`;
+}
+
+/** Returns the change of the stack's expiry, which also a deployment without other changes makes. */
+export function expiryChangeOf({ changes }: PreparedStack): Change | undefined {
+  return changes.find(
+    (change) => change.kind === 'putStack' || (change.kind === 'delete' && change.table === 'stack'),
+  );
 }

@@ -1,5 +1,6 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
+import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Survey } from './places/survey.ts';
@@ -28,6 +29,11 @@ export interface StackRequest {
   /** By the name and digest of each image; absent until the images are pinned. */
   readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;
+  /** 0 removes the stack's expiry. If absent, an expiry is renewed. */
+  readonly lifetimeMs?: number | undefined;
+  readonly preview?: Preview | undefined;
+  /** The project that has the stack, or would get it. Only previews need it. */
+  readonly project?: string;
   readonly settings: Pick<
     DeploymentSpec,
     'keepsOthers' | 'replaces' | 'observeMs' | 'ignoresRequests' | 'message' | 'gitCommit'

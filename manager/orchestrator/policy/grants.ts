@@ -1,13 +1,15 @@
 import { refused } from '#proto/base/errors.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import { mayUseManagers } from '#proto/types/access/confinement.ts';
 import { READ_ONLY, valuesOf } from '#proto/types/access/exceptions.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import { networkIdsOf } from '#proto/types/specs.ts';
+import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hasWorker } from './placement.ts';
-import { exceptionsOf } from './rules.ts';
+import { exceptionsOf, type Violation } from './rules.ts';
+import { SERVICE } from './service.ts';
 import { allowCommand } from './violations.ts';
 
 /* Checks an administrator's change of a project. `view` has the change applied. */
@@ -82,4 +84,14 @@ export function projectPolicyWarnings(view: StoreView, project: string): string[
       .filter(isRisky)
       .map((each) => `with ${each}, the deployers of project ${project} may be able to take over a node`),
   ];
+}
+
+/** Returns the settings, apart from mounts and networks, with which the tasks of a spec could take over their node. */
+export function powersOverNode(view: StoreView, spec: ServiceSpec, caller: Caller): Violation[] {
+  // No project has the empty name, so no exception applies.
+  return SERVICE.check(spec, '', { view, project: '', caller }).filter(({ exception = '' }) =>
+    /^(privileged|capability=)/.test(exception)
+      ? ROOT_EXCEPTION.test(exception)
+      : exception.startsWith('device=/'),
+  );
 }

@@ -1,6 +1,7 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../store/changes.ts';
@@ -9,9 +10,10 @@ import type { StoreView } from '../../store/view.ts';
 import type { Controller, Plan, Scope } from '../controller.ts';
 import { volumesInScope } from '../in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
+import { stackOf } from '../stacks.ts';
 import { hasStarted } from './adoption.ts';
 import { boundTasksOf, isOnNode } from './bindings.ts';
-import { dataOf, newerCopyOf } from './data.ts';
+import { dataOf, knowsVolumes, newerCopyOf } from './data.ts';
 import { labelsOf, usersOf } from './users.ts';
 import { type Use, usesOf } from './uses.ts';
 
@@ -72,22 +74,38 @@ export function rowOf({ version: _, createdAtMs: _created, updatedAtMs: _updated
 }
 
 function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
-  const { labels: _labels, data: _data, wasRemoved: _wasRemoved, operation, ...kept } = before;
+  const {
+    labels: _labels,
+    data: _data,
+    wasRemoved: _wasRemoved,
+    createdBy: _createdBy,
+    operation,
+    ...kept
+  } = before;
   const copies = before.copies.filter(({ nodeId }) => view.nodes.get(nodeId) !== undefined);
   const labels = labelsOf({ ...before, copies }, uses);
   const wasRemoved = hasTracesOfRemoved({ ...before, copies }, uses);
   const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
   const data = dataOf(view, known, uses);
+  const createdBy = isEmpty(before) ? creatorOf(view, uses) : before.createdBy;
   return {
     ...kept,
     copies,
     users: usersOf(view, known, uses, data),
     ...(labels && { labels }),
     ...(data && { data }),
+    ...(createdBy !== undefined && { createdBy }),
     ...(wasRemoved && data?.nodeId === undefined && { wasRemoved }),
     // An operation on a generation that has been replaced must not commit.
     ...(operation && newerCopyOf(known) === undefined && { operation }),
   };
+}
+
+/** Returns the stack that declares a volume which no node has. An external volume lacks the stack's label. */
+function creatorOf({ nodes }: StoreView, [first]: readonly Use[]): string | undefined {
+  const stack = first && stackOf(first.service);
+  if (stack === undefined || first?.mount.volume?.labels?.[STACK_LABEL] !== stack) return undefined;
+  return [...nodes.all()].every(knowsVolumes) ? stack : undefined;
 }
 
 /** Whether a user has removed the data, and there are still copies or tasks from which it could be adopted again. */
@@ -99,7 +117,8 @@ function hasTracesOfRemoved({ wasRemoved, data, users, copies }: Row, uses: read
   );
 }
 
-function isEmpty({ users, copies, data, operation }: Row): boolean {
+/** Whether a row has nothing but the outcomes of operations. */
+export function isEmpty({ users, copies, data, operation }: Row): boolean {
   return users.length === 0 && copies.length === 0 && data === undefined && operation === undefined;
 }
 

@@ -1,4 +1,4 @@
-import type { Deployment } from '#proto/types/deployment.ts';
+import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
 import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
@@ -18,6 +18,8 @@ export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTim
     writer.change('volume', id, (volume) => shiftedVolume(volume, shift));
   for (const { id } of [...writer.tables.deployments.unfinished.all()])
     writer.change('deployment', id, (deployment) => shiftedDeployment(deployment, shift));
+  for (const { id } of writer.tables.stacks.all())
+    writer.change('stack', id, (stack) => shiftedStack(stack, shift));
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {
@@ -87,4 +89,14 @@ function shiftedDeployment(deployment: Deployment, shift: Shift): Deployment {
   const { status } = deployment;
   const changed = status.changed.map((entry) => ({ ...entry, atMs: shift(entry.atMs) }));
   return { ...deployment, status: { ...status, stageSinceMs: shift(status.stageSinceMs), changed } };
+}
+
+/** An expiry is always ahead, so the time of its renewal decides whether it is shifted. */
+function shiftedStack(stack: Stack, shift: Shift): Stack {
+  const { expiry } = stack;
+  if (expiry === undefined) return stack;
+  return {
+    ...stack,
+    expiry: { ...expiry, atMs: shift(expiry.atMs - expiry.lifetimeMs) + expiry.lifetimeMs },
+  };
 }

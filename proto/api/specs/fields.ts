@@ -86,6 +86,7 @@ export const wrappingCountField: Field<number> = {
   encode: countField.encode,
 };
 /** A boolean for which the API distinguishes false from absent. */
+export const givenTextField = plain('a string', isText, never);
 export const givenBooleanField = plain('true or false', isFlag, never);
 export const givenIntegerField = plain(WHOLE, isWhole, never);
 export const givenCountField = plain(COUNT, isCount, never);

@@ -1,7 +1,8 @@
 import type * as wire from '../../gen/shoal.ts';
 import type { Owner, Project, Quota } from '../../types/access/project.ts';
 import { rowConverter } from '../common.ts';
-import { flag, list, messageConverter, optional, text, uint64 } from '../shape.ts';
+import { EXPIRING_STACKS } from '../deployment.ts';
+import { flag, list, messageConverter, optional, since, text, uint64 } from '../shape.ts';
 
 const quota = messageConverter<Quota, wire.Quota>('quota', {
   nanoCpus: optional(uint64),
@@ -16,6 +17,8 @@ export const project = rowConverter<Project, wire.Project>('project', {
   exceptions: list(text),
   quota,
   hasFixedStacks: optional(flag),
+  previewDomain: optional(since(EXPIRING_STACKS, text)),
+  lifetimeMsMax: optional(since(EXPIRING_STACKS, uint64)),
 });
 
 export const owner = rowConverter<Owner, wire.Owner>('owner', { id: text, project: text });

@@ -1,6 +1,7 @@
 import type { RoutePlan } from '../../api/ingress.ts';
 import type { ServicePlan, TaskPlan } from '../../api/plans.ts';
 import type { FieldChange, StackPlanView } from '../../api/stacks.ts';
+import { formatDurationOrDays } from '../../base/duration.ts';
 import { withShortDigests } from '../../base/text.ts';
 import { withoutBackupLine } from '../volumes.ts';
 import { inFileWords } from './file-words.ts';
@@ -25,7 +26,15 @@ export function changeLines(plan: StackPlanView): string[] {
     ...(plan.WithoutBackup ? [withoutBackupLine(plan.WithoutBackup)] : []),
     ...(Complete ? [] : [INCOMPLETE]),
   ];
-  return lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run'];
+  return [
+    ...(lines.length > 0 ? lines : ['no setting changes; the deployment waits until all services run']),
+    ...(plan.Expires === undefined ? [] : [expiryLine(plan.Expires)]),
+  ];
+}
+
+export function expiryLine(nanoseconds: number): string {
+  if (nanoseconds === 0) return 'the stack no longer expires';
+  return `the stack expires in ${formatDurationOrDays(nanoseconds / 1e6)}, with its volumes, unless it is deployed again`;
 }
 
 function routeLine({ Address, Service, Action, From }: RoutePlan): string {

@@ -13,6 +13,10 @@ export interface Project extends Stored {
   readonly quota: Quota;
   /** Only an administrator can give it another stack. */
   readonly hasFixedStacks?: boolean;
+  /** The hosts of its previews are directly below this one. */
+  readonly previewDomain?: string;
+  /** Its members may create only stacks that expire within this time. */
+  readonly lifetimeMsMax?: number;
 }
 
 /** Upper limits for the sum over a project's services. Absent: no limit. */

@@ -1,5 +1,5 @@
 /** The roles in a project. Each has the rights of those before it. */
-export const ROLES = ['viewer', 'deployer', 'operator'] as const;
+export const ROLES = ['viewer', 'log-viewer', 'deployer', 'operator'] as const;
 export type Role = (typeof ROLES)[number];
 
 /** Owns all objects that no other project owns. It exists without a row. */

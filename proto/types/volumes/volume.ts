@@ -27,6 +27,8 @@ export interface Volume extends Stored {
   readonly standby?: StandbyCopy;
   /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */
   readonly wasRemoved?: boolean;
+  /** The stack that declared the volume when no node had it. Only the removal of that stack deletes it. */
+  readonly createdBy?: string;
 }
 
 /** A copy of the data on another node, as a loss of power would have left it. */

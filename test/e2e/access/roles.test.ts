@@ -14,7 +14,7 @@ import { waitFor } from '#test/support/wait-for.ts';
 
 /* Tries every route, before a release with every role. The expected roles are written by hand, so that a route cannot change its own. */
 
-const LEVELS = ['anyone', 'user', 'viewer', 'deployer', 'operator', 'administrator'] as const;
+const LEVELS = ['anyone', 'user', 'viewer', 'log-viewer', 'deployer', 'operator', 'administrator'] as const;
 type Level = (typeof LEVELS)[number];
 
 const TABLE = parse(readFileSync(join(import.meta.dirname, '../../data/route-roles.yaml'), 'utf8')) as Record<
@@ -73,7 +73,7 @@ async function callersOf(access: Access): Promise<TestCaller[]> {
     { name: 'no credential', level: 'anyone', client: (node) => access.client(node) },
     { name: 'a revoked administrator', level: 'anyone', client: revoked.client },
   ];
-  for (const level of ['user', 'viewer', 'deployer', 'operator', 'administrator'] as const) {
+  for (const level of ['user', 'viewer', 'log-viewer', 'deployer', 'operator', 'administrator'] as const) {
     const roles = level === 'administrator' ? level : level === 'user' ? {} : { shop: level };
     callers.push({ name: level, level, client: (await access.user(`the-${level}`, roles)).client });
   }

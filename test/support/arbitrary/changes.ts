@@ -15,7 +15,7 @@ import { TaskState } from '#proto/types/states.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyAlert, anyAlertReceiver, anyAlertSilence } from './alerts.ts';
 import { anyCertificate, anyIssuer } from './certificates.ts';
-import { anyDeployment, anyDeploymentStatus } from './deployments.ts';
+import { anyDeployment, anyDeploymentStatus, anyStack } from './deployments.ts';
 import { anyAccessPort, anyCredential, anyOwner, anyProject, anyUser } from './logins.ts';
 import {
   anyAttachment,
@@ -132,6 +132,7 @@ const puts: fc.Arbitrary<Change>[] = [
   anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
   anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
   anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),
+  anyStack.map((row) => ({ kind: 'putStack', stack: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
   anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),
   anyProject.map((row) => ({ kind: 'putProject', project: unstored(row) })),

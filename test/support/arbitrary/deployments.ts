@@ -76,3 +76,12 @@ export const anyDeployment = object<types.Deployment>(
   },
   { author: text },
 );
+
+export const anyStack = object<types.Stack>(
+  { id: text, version: count, createdAtMs: count, updatedAtMs: count },
+  {
+    expiry: object<types.StackExpiry>({ lifetimeMs: count, atMs: count }, { isVacant: flag }),
+    preview: fc.record({ name: text, of: text }, { noNullPrototype: true }),
+    removal: shortList(text).map((volumes) => ({ volumes })),
+  },
+);

@@ -52,6 +52,6 @@ const texts = fc.array(text, { maxLength: 3 });
 const quota = object<Quota>({}, { nanoCpus: count, memoryBytes: count, replicas: count });
 export const anyProject = object<Project>(
   { ...stored, id, hosts: texts, ports: texts, exceptions: texts, quota },
-  { hasFixedStacks: flag },
+  { hasFixedStacks: flag, previewDomain: text, lifetimeMsMax: count },
 );
 export const anyOwner = object<Owner>({ ...stored, id, project: text }, {});

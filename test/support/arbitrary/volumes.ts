@@ -73,6 +73,7 @@ export const anyVolume = object<types.Volume>(
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
     wasRemoved: flag,
+    createdBy: text,
   },
 );
 

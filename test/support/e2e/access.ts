@@ -125,6 +125,10 @@ export class Laptop implements Disposable {
     return this.#cli.start('', args, this.env);
   }
 
+  step(script: string, opts: RunOpts): Promise<DockerAnswer> {
+    return this.#cli.step(script, this.#withEnv(opts));
+  }
+
   tryShoal(args: readonly string[], opts?: RunOpts): Promise<DockerAnswer> {
     return this.#cli.runShoal('', args, this.#withEnv(opts));
   }

@@ -28,6 +28,10 @@ export interface IdentityProvider extends AsyncDisposable {
   readonly requests: string[];
   /** Answers in the provider's place while it is set. */
   fault: RequestListener | undefined;
+  /** Further claims of each person. */
+  readonly claims: Map<string, object>;
+  /** Answers as the provider does, for a `fault` that changes only some requests. */
+  handle: RequestListener;
   /** Returns a token that is valid for 5 minutes, unless `claims` say otherwise. */
   sign(claims: object): Promise<string>;
   /** Submits the provider's forms from `url` on, as a person. Returns the last address, which may be the redirect URI. */
@@ -42,7 +46,16 @@ export async function startIdentityProvider(address: string, redirectUri: string
   await once(server.listen(0, address), 'listening');
   const issuer = `https://${address}:${(server.address() as AddressInfo).port}`;
   const provider: IdentityProvider = {
-    ...{ issuer, ca, caFile: files.certificate, groups: new Map(), requests: [], fault: undefined },
+    ...{
+      issuer,
+      ca,
+      caFile: files.certificate,
+      groups: new Map(),
+      claims: new Map(),
+      requests: [],
+      fault: undefined,
+    },
+    handle: (request, reply) => void handle(request, reply),
     sign: (claims) =>
       new SignJWT({ iss: issuer, jti: randomUUID(), exp: Math.floor(Date.now() / 1_000) + 300, ...claims })
         .setProtectedHeader({ alg: 'RS256', kid: 'key' })
@@ -54,9 +67,7 @@ export async function startIdentityProvider(address: string, redirectUri: string
       rmSync(folder, { recursive: true, force: true });
     },
   };
-  const handle = quietly(
-    () => new Provider(issuer, configurationOf(redirectUri, provider.groups)),
-  ).callback();
+  const handle = quietly(() => new Provider(issuer, configurationOf(redirectUri, provider))).callback();
   server.on('request', (request: IncomingMessage, reply: ServerResponse) => {
     provider.requests.push(request.url ?? '');
     if (provider.fault) provider.fault(request, reply);
@@ -76,7 +87,7 @@ function quietly<T>(make: () => T): T {
   }
 }
 
-function configurationOf(redirectUri: string, groups: IdentityProvider['groups']): Configuration {
+function configurationOf(redirectUri: string, { groups, claims }: IdentityProvider): Configuration {
   const client = {
     redirect_uris: [redirectUri],
     grant_types: ['authorization_code', 'urn:ietf:params:oauth:grant-type:device_code'],
@@ -93,13 +104,17 @@ function configurationOf(redirectUri: string, groups: IdentityProvider['groups']
     ],
     jwks: { keys: [{ ...KEY.export({ format: 'jwk' }), kid: 'key' }] },
     cookies: { keys: ['test'] },
-    claims: { profile: ['preferred_username'], groups: ['groups'] },
+    claims: {
+      profile: ['preferred_username', 'hasgroups'],
+      email: ['email', 'email_verified'],
+      groups: ['groups'],
+    },
     features: { deviceFlow: { enabled: true } },
     pkce: { required: () => true },
     ttl: { AccessToken: 600, DeviceCode: 600, Grant: 600, IdToken: 600, Interaction: 600, Session: 600 },
     findAccount: (_context, id) => ({
       accountId: id,
-      claims: () => ({ sub: id, preferred_username: id, groups: groups.get(id) }),
+      claims: () => ({ sub: id, preferred_username: id, groups: groups.get(id), ...claims.get(id) }),
     }),
   };
 }

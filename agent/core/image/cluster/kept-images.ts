@@ -158,7 +158,7 @@ function isInRegistry(table: ImageTable, { references }: ImageUse): boolean {
 type Target = Pick<ImageName, 'target' | 'image' | 'manifest' | 'content'>;
 
 /** Returns the manifest or index with this digest, and the image that it leads to on this node. */
-function targetOf(table: ImageTable, digest: Digest): Target | undefined {
+export function targetOf(table: ImageTable, digest: Digest): Target | undefined {
   const named = [...table.names(), ...table.kept()].find(({ target }) => target.digest === digest);
   if (named !== undefined)
     return { target: named.target, image: named.image, manifest: named.manifest, content: named.content };

@@ -1,11 +1,11 @@
-import { readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { unsetVariableText } from '#proto/text/deployment-problems.ts';
-import type { LoadOpts } from '../compose-files.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
 import { type Findings, withoutDots } from '../project.ts';
+import type { LoadOpts } from '../project-files.ts';
+import { textOf } from '../project-files.ts';
 
 /* Decides what becomes of the variables that Compose has replaced by empty text. */
 
@@ -187,25 +187,25 @@ export function readAssignments(opts: LoadOpts, directory: string, written: unkn
     ...(given.length > 0 ? given : [join(directory, '.env')]).flatMap(assignmentsIn),
     ...Object.entries(services).flatMap(([service, keys]) =>
       envFilesOf(keys)
-        .flatMap((file) => assignmentsIn(resolve(directory, file)))
+        .flatMap(({ path }) => assignmentsIn(resolve(directory, path)))
         .map((assignment) => ({ ...assignment, service })),
     ),
   ];
 }
 
-function envFilesOf(service: unknown): string[] {
-  return [isJsonObject(service) ? service['env_file'] : []]
-    .flat()
-    .map((item: unknown) => (isJsonObject(item) ? item['path'] : item))
-    .filter((path) => typeof path === 'string');
+export interface EnvFile {
+  readonly path: string;
+  readonly isRaw: boolean;
 }
 
-/** A file that cannot be read has none: it is optional, or Compose has reported it. */
+/** Returns the `env_file` of a service in the model before the interpolation. */
+export function envFilesOf(service: unknown): EnvFile[] {
+  return [isJsonObject(service) ? service['env_file'] : []].flat().flatMap((item: unknown) => {
+    const { path, format } = isJsonObject(item) ? item : { path: item, format: undefined };
+    return typeof path === 'string' ? { path, isRaw: format === 'raw' } : [];
+  });
+}
+
 function assignmentsIn(path: string): Assignment[] {
-  try {
-    const lines = statSync(path).isFile() ? readFileSync(path, 'utf8').matchAll(ASSIGNMENT) : [];
-    return [...lines].map(([, name = '', text = '']) => ({ name, text }));
-  } catch {
-    return [];
-  }
+  return [...textOf(path).matchAll(ASSIGNMENT)].map(([, name = '', text = '']) => ({ name, text }));
 }

@@ -27,7 +27,15 @@ function isStillFailed({ view, nowMs }: ProblemContext, { stack, status }: Deplo
   const isChangedSince = (service: Service): boolean =>
     (view.revision(service.id, service.specVersion)?.createdAtMs ?? 0) > endedAtMs &&
     !isBeingDeployed(view, service);
-  return !servicesOfStack(view, stack).some(isChangedSince);
+  const services = servicesOfStack(view, stack);
+  // A first deployment that fails leaves no services. Otherwise a user has removed them.
+  return services.length === 0 ? !hasEverRun(view, stack) : !services.some(isChangedSince);
+}
+
+function hasEverRun({ deployments }: StoreView, stack: string): boolean {
+  return deployments
+    .byStack(stack)
+    .some(({ number, status }, at) => status.result === 'succeeded' || (at === 0 && number > 1));
 }
 
 function deploymentProblem({ view }: ProblemContext, { id, stack, number, status }: Deployment): Problem {

@@ -1,3 +1,6 @@
+import { createHash } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
 import test from 'ava';
 import type { CodeFlowView, DeviceFlowView } from '#proto/api/single-sign-on.ts';
 import { anonymousAt } from '#proto/http/access.ts';
@@ -139,7 +142,7 @@ test('invalid settings change nothing, and no reply has the secret', async (t) =
   const before = await lab.administer('GET', 'sso');
   t.like(before.body, {
     HasClientSecret: true,
-    Scopes: ['openid', 'profile', 'groups'],
+    Scopes: ['openid', 'profile', 'email', 'groups'],
     LifetimeSeconds: 43_200,
   });
   const answers = [];
@@ -161,8 +164,71 @@ test('invalid settings change nothing, and no reply has the secret', async (t) =
 test('a wrong client secret and a failing provider are told apart', async (t) => {
   await using lab = await openLab();
   await setProvider(lab, { ClientSecret: 'wrong' });
-  t.regex(refusalOf(await logIn(lab)), /^401 .*invalid_client/);
+  t.regex(refusalOf(await logIn(lab)), /^401 .*must check the client id and secret/);
   const body = await redirected(lab, 'ann');
   lab.provider.fault = (_request, reply) => reply.writeHead(502).end();
   t.regex(refusalOf(await lab.logIn('sso/code', body)), /^503 .*status 502/);
+});
+
+/** What providers do with a request to their endpoints for devices and tokens, by the reports of their users. */
+const BEHAVIOURS: Record<
+  string,
+  (form: URLSearchParams, request: IncomingMessage) => [number, object] | undefined
+> = {
+  google: (_form, { url }) =>
+    url === '/token'
+      ? [428, { error: 'authorization_pending' }]
+      : [200, { ...DEVICE, verification_url: 'https://id.test/confirm' }],
+  keycloak(form, { url }) {
+    if (url !== '/token') challenges.push(form.get('code_challenge'));
+    const proof = createHash('sha256')
+      .update(form.get('code_verifier') ?? '')
+      .digest('base64url');
+    const isProven =
+      url === '/token'
+        ? challenges.includes(proof) && form.get('device_code') === DEVICE.device_code
+        : form.has('code_challenge');
+    return isProven ? undefined : [400, { error: 'invalid_request' }];
+  },
+  authelia: (form, { headers }) =>
+    headers.authorization && !form.has('client_secret') ? undefined : [401, { error: 'invalid_client' }],
+};
+const DEVICE = { device_code: 'a.b', user_code: 'ABCD', expires_in: 60 };
+const challenges: (string | null)[] = [];
+
+for (const [name, behaviour] of Object.entries(BEHAVIOURS))
+  test(`device flow: starts and waits with the behaviour of ${name}`, async (t) => {
+    await using lab = await openLab();
+    lab.provider.fault = async (request, reply) => {
+      if (request.method !== 'POST') return lab.provider.handle(request, reply);
+      const usual =
+        request.url === '/token'
+          ? [400, { error: 'authorization_pending' }]
+          : [200, { ...DEVICE, verification_uri: 'https://id.test/confirm' }];
+      const [status, body] = behaviour(new URLSearchParams(await text(request)), request) ?? usual;
+      reply.writeHead(Number(status), { 'content-type': 'application/json' }).end(JSON.stringify(body));
+    };
+    const flow = (await lab.logIn('sso/start', { Device: true })).body as DeviceFlowView;
+    t.like(flow, { Url: 'https://id.test/confirm', UserCode: 'ABCD' });
+    t.is((await lab.logIn('sso/device', { DeviceCode: flow.DeviceCode })).status, 202);
+  });
+
+test('code flow: works with a client that may send its secret only as a header', async (t) => {
+  await using lab = await openLab();
+  lab.provider.fault = (request, reply) => {
+    if (request.url !== '/token' || request.headers.authorization) lab.provider.handle(request, reply);
+    else reply.writeHead(401, { 'content-type': 'application/json' }).end('{"error":"invalid_client"}');
+  };
+  t.like((await logIn(lab)).body, { Name: 'sso:ann', ...DEPLOYER });
+});
+
+test('roles go to an e-mail address only if it is verified, and groups that did not fit are named as the cause', async (t) => {
+  await using lab = await openLab();
+  lab.provider.claims.set('bob', { hasgroups: true, email: 'bob@team.test', email_verified: false });
+  t.regex(refusalOf(await logIn(lab, 'bob')), /^403 .*more groups than the provider puts into a token/);
+  await setProvider(lab, { GroupsClaim: 'email' });
+  await changeGroup(lab, 'bob@team.test', DEPLOYER);
+  t.regex(refusalOf(await logIn(lab, 'bob')), /^403 .*email_verified/);
+  lab.provider.claims.set('bob', { email: 'bob@team.test', email_verified: true });
+  t.like((await logIn(lab, 'bob')).body, DEPLOYER);
 });

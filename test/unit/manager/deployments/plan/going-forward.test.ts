@@ -1,5 +1,5 @@
 import test from 'ava';
-import { listStacks } from '#manager/deployments/api/routes.ts';
+import { listStacks } from '#manager/deployments/api/stack-list.ts';
 import type { ImageFetch } from '#manager/orchestrator/controller.ts';
 import { keptDeployments } from '#manager/orchestrator/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';

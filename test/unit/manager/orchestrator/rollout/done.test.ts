@@ -1,5 +1,5 @@
 import test from 'ava';
-import { listStacks } from '#manager/deployments/api/routes.ts';
+import { listStacks } from '#manager/deployments/api/stack-list.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { SimulatedStack, START_FIRST, spec } from '../../deployments/plan/simulated-stack.ts';
 

@@ -1,0 +1,113 @@
+import type { Command } from 'commander';
+import { ApiError } from '#proto/api/client.ts';
+import type { StackRemovalView } from '#proto/api/stacks.ts';
+import { humanSize } from '#proto/base/bytes.ts';
+import { systemClock } from '#proto/base/clock.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
+import { previewStackOf } from '#proto/types/previews.ts';
+import { askToConfirm } from '../confirm.ts';
+import { clientFor } from '../context.ts';
+import { printJson } from '../output.ts';
+import { requireManager } from './manager-check.ts';
+import { needsExpiry, previewOf } from './preview.ts';
+import { StackClient } from './stack-client.ts';
+import { agrees, outputFor } from './terminal.ts';
+
+export interface RemoveOpts {
+  readonly volumes: boolean;
+  readonly preview?: string;
+  readonly dryRun: boolean;
+  readonly yes: boolean;
+  readonly json: boolean;
+}
+
+const POLL_MS = 200;
+/** Longer than the usual times in which a task drains and stops. */
+const WAIT_MS_MAX = 5 * 60_000;
+
+/** `shoal stack rm`: shows what goes, asks, removes, and waits until it is gone. */
+export async function removeStack(
+  given: string | undefined,
+  opts: RemoveOpts,
+  command: Command,
+): Promise<void> {
+  const preview =
+    opts.preview === undefined
+      ? undefined
+      : previewOf(opts.preview, given, { cwd: process.cwd(), env: process.env });
+  const name = preview
+    ? previewStackOf(preview)
+    : (given ?? command.error("error: missing required argument 'stack'"));
+  const client = clientFor(command);
+  await requireManager(client);
+  const stack = new StackClient(name, client);
+  const out = outputFor(opts);
+  const query = { volumes: opts.volumes || preview !== undefined };
+  const plan = await planOf(stack, query);
+  if (plan === undefined && preview === undefined)
+    throw new ShoalError('NOT_FOUND', `stack ${name} not found: see "shoal stack ls"`);
+  if (opts.json) printJson({ Stack: name, Objects: [], Kept: [], ...plan });
+  if (plan === undefined) return out.print([`There is no preview ${name}. Nothing changes.`]);
+  if (preview && (plan.Preview?.Name !== preview.name || plan.Preview.Of !== preview.of))
+    throw refused(`stack ${name} is not that preview. Nothing was removed`);
+  out.print([`Plan for ${name}`], 'bold');
+  out.print(removalLines(plan).map((line) => `  ${line}`));
+  if (opts.dryRun) return;
+  if (!(await isAgreed(name, plan, opts))) throw refused('Nothing was removed');
+  // A repeated request finds nothing if the first has been carried out.
+  await stack.ask('DELETE /shoal/stacks/{name}', { query }).catch((error: unknown) => maybeGone(error));
+  await awaitEnd(stack);
+  out.print([`${name} is removed.`]);
+}
+
+function planOf(
+  stack: StackClient,
+  query: { readonly volumes?: boolean },
+): Promise<StackRemovalView | undefined> {
+  return stack.ask('GET /shoal/stacks/{name}/removal', { query }).catch(maybeGone);
+}
+
+function maybeGone(error: unknown): undefined {
+  return error instanceof ApiError && error.status === 404 ? undefined : needsExpiry(error);
+}
+
+/** Data of a stack that is no preview is deleted only after a "yes", also without a terminal. */
+function isAgreed(
+  name: string,
+  { Objects, Preview }: StackRemovalView,
+  { yes }: RemoveOpts,
+): Promise<boolean> | boolean {
+  if (Preview !== undefined || !Objects.some(({ Kind }) => Kind === 'volume'))
+    return yes || agrees(`Remove ${name}?`);
+  return askToConfirm(`This deletes the data of ${name}.`, yes);
+}
+
+/** Throws if something is left that will not go soon. */
+async function awaitEnd(stack: StackClient): Promise<void> {
+  const untilMs = performance.now() + WAIT_MS_MAX;
+  for (;;) {
+    const { Pending = [], Removing } = (await planOf(stack, {})) ?? {};
+    if (Pending.length === 0 && !Removing) return;
+    if ((Pending.length > 0 && Pending.every(({ Reason }) => Reason)) || performance.now() > untilMs) {
+      const left = Pending.map(
+        ({ Kind, Name, Reason }) => `\n  ${Kind} ${Name}${Reason ? `: ${Reason}` : ''}`,
+      );
+      throw new ShoalError(
+        'UNAVAILABLE',
+        `stack ${stack.name} is removed, except for these, which the leader deletes as soon as it can:${left.join('')}`,
+      );
+    }
+    await systemClock.sleep(POLL_MS);
+  }
+}
+
+function removalLines({ Objects, Kept }: StackRemovalView): string[] {
+  const lines = [
+    ...Objects.map(
+      ({ Kind, Name, SizeBytes = 0 }) =>
+        `${Kind} ${Name}: ${Kind === 'volume' ? `DELETE its data (${humanSize(SizeBytes)})` : 'remove'}`,
+    ),
+    ...Kept.map(({ Kind, Name, Reason }) => `${Kind} ${Name}: keep; ${Reason}`),
+  ];
+  return lines.length > 0 ? lines : ['only its history is left'];
+}

@@ -1,0 +1,74 @@
+import { implement } from '#proto/api/routes.ts';
+import type { StackRemovalView } from '#proto/api/stacks.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import type { Route } from '#proto/http/router.ts';
+import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
+import type { Handlers } from '../../api/handlers.ts';
+import type { ClusterApiModules } from '../../api/manager.ts';
+import { ROW_KINDS } from '../../projects/names.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
+import type { DeploymentManager } from '../control/control.ts';
+import { type Removal, removalOf, stoppingServicesOf } from '../removal/objects.ts';
+import { pendingVolumesOf } from '../removal/volumes.ts';
+
+/** Returns the routes that plan and make the removal of a stack. */
+export function removalRoutes(
+  { reads, writes }: Handlers<DeploymentManager>,
+  { clock }: Pick<ClusterApiModules<DeploymentManager>, 'clock'>,
+): Route[] {
+  return [
+    implement(
+      'GET /shoal/stacks/{name}/removal',
+      reads((view, request) => json(foundRemoval(view, request, clock.wallMs()))),
+    ),
+    implement(
+      'DELETE /shoal/stacks/{name}',
+      writes(async ({ control, store }, request) => {
+        foundRemoval(store.view(), request, clock.wallMs());
+        const removal = await control.deployments.remove(request.ref, boolQuery(request.query, 'volumes'));
+        return json(removalView(store.view(), removal, clock.wallMs()));
+      }),
+    ),
+  ];
+}
+
+/** Throws NOT_FOUND if the caller sees nothing of the stack. */
+function foundRemoval(view: StoreView, request: ApiRequest, nowMs: number): StackRemovalView {
+  const { ref: stack } = request;
+  const removal = removalOf(view, stack, boolQuery(request.query, 'volumes'));
+  const shown = removalView(view, removal, nowMs);
+  const { Objects, Kept, Pending } = shown;
+  const count = Objects.length + Kept.length + Pending.length + removal.deployments.length;
+  if (count > 0 || view.stacks.get(stack) !== undefined) return shown;
+  throw new ShoalError('NOT_FOUND', `stack ${stack} not found: see "shoal stack ls"`);
+}
+
+function removalView(view: StoreView, removal: Removal, nowMs: number): StackRemovalView {
+  const row = view.stacks.get(removal.stack);
+  const named = ROW_KINDS.flatMap((Kind) =>
+    removal[`${Kind}s`].map(({ spec }) => ({ Kind, Name: spec.name })),
+  );
+  const volumes = removal.volumes.map(({ id, copies }) => ({
+    Kind: 'volume' as const,
+    Name: id,
+    SizeBytes: copies.reduce((sum, { folder }) => sum + (folder?.sizeBytes ?? 0), 0),
+  }));
+  const pending = [
+    ...stoppingServicesOf(view, removal.stack).map(({ spec }) => ({
+      Kind: 'service' as const,
+      Name: spec.name,
+    })),
+    ...(row ? pendingVolumesOf(wholeOf(view), row, nowMs) : []).map(({ name, obstacle }) => ({
+      Kind: 'volume' as const,
+      Name: name,
+      ...(obstacle && { Reason: obstacle }),
+    })),
+  ];
+  return {
+    Objects: [...named, ...volumes],
+    Kept: removal.kept.map(({ kind, name, reason }) => ({ Kind: kind, Name: name, Reason: reason })),
+    Pending: pending,
+    ...(row?.removal && { Removing: true }),
+    ...(row?.preview && { Preview: { Name: row.preview.name, Of: row.preview.of } }),
+  };
+}

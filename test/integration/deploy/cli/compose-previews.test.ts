@@ -1,0 +1,108 @@
+import test from 'ava';
+import { ComposeFiles } from '#deploy/cli/compose/compose-files.ts';
+import { loadStack } from '#deploy/cli/compose/load.ts';
+import { parseModel } from '#deploy/cli/compose/parse-output.ts';
+import { projectNameOf } from '#deploy/cli/compose/project-files.ts';
+import { decodeBody } from '#proto/api/specs/fields.ts';
+import { serviceSpec } from '#proto/api/specs/service-spec.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
+import { COMPOSE_ENV, writeProject } from './compose-project.ts';
+
+const PRODUCTION = `
+services:
+  web:
+    build: {context: ., args: {API: "https://api.shop.test/v1"}, cache_to: [shop-cache]}
+    image: shoal.internal/shop/web
+    ports: ["80:80"]
+    environment: {SITE: "https://Shop.test/", FROM: "mail@shop.test", OTHER: "myshop.test"}
+    labels: {shoal.http.host: "shop.test", shoal.http.port: 80, shoal.http.certificate: tls,
+      shoal.http.www.host: www.shop.test, shoal.http.www.redirect-to: "https://shop.test"}
+    deploy: {replicas: 4, labels: {shoal.autoscale.max: 9, shoal.autoscale.requests: 5/s}}
+    depends_on: [api]
+    networks: [default, proxy]
+  api:
+    image: api:1
+    labels: {shoal.http.host: api.shop.test, shoal.http.port: 80}
+    volumes: ["data:/data"]
+    secrets: [stripe, own]
+  report:
+    image: api:1
+    deploy: {mode: replicated-job, labels: {shoal.schedule: "@daily"}}
+networks: {proxy: {external: true}, default: {name: fixed, ipam: {config: [{subnet: 10.9.0.0/24}]}}}
+volumes: {data: {name: shop-data, driver_opts: {type: nfs, o: addr=10.0.0.1, device: ":/data"}}}
+secrets: {stripe: {external: true, name: stripe-live}, own: {name: fixed, file: own}, tls: {file: own}}
+`;
+
+test('preview: the files of production get hosts, data and secrets of their own', async (t) => {
+  const override = 'services: {api: {environment: {SELF: "$SHOAL_PREVIEW_URL/x"}}}';
+  const cwd = writeProject(t, {
+    'compose.yaml': PRODUCTION,
+    'compose.preview.yaml': override,
+    own: 'x',
+    Dockerfile: '',
+  });
+  const preview = { name: 'x', of: 'shop', project: 'default', domain: 'p.test', httpsPort: 443 };
+  const { stack, builds, problems } = await loadStack({ cwd, env: COMPOSE_ENV, name: 'shop-x', preview });
+  t.deepEqual(problems, []);
+  const [api, report, web] = stack.Services.map((json) => decodeBody(serviceSpec, json));
+  t.deepEqual(
+    routesOf(web).map(({ hosts, redirectTo, certificateSecret }) => [hosts, redirectTo ?? certificateSecret]),
+    [
+      [['shop-x.p.test'], undefined],
+      [['shop-x--www.p.test'], 'https://shop-x.p.test'],
+    ],
+  );
+  t.deepEqual(
+    web?.task.container.env?.filter((each) => !each.startsWith('SHOAL')),
+    ['FROM=mail@shop.test', 'OTHER=myshop.test', 'SITE=https://shop-x.p.test/'],
+  );
+  t.like(web, {
+    mode: { replicas: 1 },
+    endpoint: { ports: undefined },
+    labels: { 'shoal.autoscale.idle': '15m', 'shoal.autoscale.max': undefined },
+  });
+  t.like(builds[0], {
+    image: 'shop/web',
+    build: { args: { API: 'https://shop-x--api.p.test/v1' }, cache_to: undefined },
+  });
+  t.like(api, { labels: { 'shoal.autoscale.idle': undefined } }, 'web calls it without a route');
+  t.true(api?.task.container.env?.includes('SELF=https://shop-x.p.test/x'));
+  t.like(api?.task.container.mounts?.[0], { source: 'shop-x_data', volume: { driver: undefined } });
+  t.deepEqual(
+    api?.task.container.secrets?.map(({ name }) => name),
+    ['shop-x_own', 'shop.preview.stripe'],
+  );
+  t.like(report?.labels, { 'shoal.schedule.suspend': 'true' });
+  t.deepEqual(
+    stack.Networks?.map(({ Name, IPAM }) => [Name, IPAM]),
+    [
+      ['shop-x_default', undefined],
+      ['shop-x_proxy', undefined],
+    ],
+  );
+  t.deepEqual(
+    stack.Secrets?.map(({ Name }) => Name),
+    ['shop-x_own'],
+  );
+});
+
+test("project's name: is that of Compose, without running it", async (t) => {
+  const services = 'services: {web: {image: web}}\n';
+  const projects: Record<string, string>[] = [
+    { 'compose.yaml': services },
+    { 'docker-compose.yml': `name: "store" # why\r\n${services}` },
+    { 'compose.yaml': `name: a\n${services}`, 'compose.override.yaml': 'name: b' },
+    { 'compose.yaml': `name: a\n${services}`, '.env': 'export COMPOSE_PROJECT_NAME="from-env"' },
+    { 'compose.yaml': `name: x-$\{STAGE:-dev}-$KIND\n${services}`, '.env': 'KIND=web' },
+    { 'other.yaml': `name: other\n${services}`, '.env': 'COMPOSE_FILE=other.yaml' },
+  ];
+  for (const files of projects) {
+    const opts = { cwd: writeProject(t, files), env: COMPOSE_ENV };
+    t.is(
+      projectNameOf(opts),
+      parseModel((await (await ComposeFiles.open(opts)).config()).stdout).name,
+      JSON.stringify(files),
+    );
+  }
+  t.is(projectNameOf({ cwd: writeProject(t, {}), env: COMPOSE_ENV }), undefined);
+});
