@@ -8,10 +8,10 @@ import { codeOf, invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { Route } from '#proto/http/router.ts';
 import { emptyReply, json, streamReply } from '#proto/http/types.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { hostPathContent } from '../core/files/helpers/host-path-job.ts';
 import { isLocalPath } from '../core/linux/files/local-paths.ts';
 import type { Engine } from '../core/open-engine.ts';
-import { TASK_LABEL } from '../exec/container/spec.ts';
 import { namesOf } from '../volumes/access.ts';
 import { EngineDisk } from '../volumes/engine-disk.ts';
 

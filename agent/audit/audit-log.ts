@@ -2,10 +2,11 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { asciiJson } from '#proto/base/text.ts';
-import { parseAuditLines } from '#proto/convert/access/audit.ts';
-import type { AuditSource } from '#proto/http/audit.ts';
+import type { AuditCopies, AuditSource } from '#proto/http/audit.ts';
 import { type AuditQuery, type AuditRecord, newestRecords } from '#proto/types/access/audit.ts';
+import { Copies } from './copies.ts';
 import { Limiter } from './limiter.ts';
+import { search } from './search.ts';
 import { Series } from './series.ts';
 
 /** Each kind of record has files of its own, so that none pushes out another. */
@@ -37,15 +38,30 @@ interface Part {
 /** The audit records of this node, in rotated files. */
 export class AuditLog implements AuditSource, AsyncDisposable {
   readonly #parts = new Map<string, Part>();
+  readonly #folder: string;
+  readonly #seriesIn: (folder: string) => Map<string, Series>;
+  readonly #writes = new EventTarget();
+  readonly #clock: AuditLogModules['clock'];
+  #copies: { readonly clusterId: string; readonly copies: Copies } | undefined;
   #searches = 0;
 
   constructor(
     { folder, fileBytesMax = FILE_BYTES_MAX }: { readonly folder: string; readonly fileBytesMax?: number },
     modules: AuditLogModules,
   ) {
-    for (const [name, { filesMax, isLimited }] of Object.entries(SERIES)) {
-      const series = new Series({ folder, name, fileBytesMax, filesMax });
-      const writer = new RecordWriter(series, modules);
+    [this.#folder, this.#clock] = [folder, modules.clock];
+    this.#seriesIn = (place) =>
+      new Map(
+        Object.entries(SERIES).map(([name, { filesMax }]) => [
+          name,
+          new Series({ folder: place, name, fileBytesMax, filesMax }),
+        ]),
+      );
+    for (const [name, series] of this.#seriesIn(folder)) {
+      const { isLimited } = SERIES[name as SeriesName];
+      const append: Series['append'] = (lines) =>
+        series.append(lines).then(() => void this.#writes.dispatchEvent(new Event('write')));
+      const writer = new RecordWriter({ append }, modules);
       const write = (record: AuditRecord): void => writer.add(record);
       this.#parts.set(name, {
         series,
@@ -69,11 +85,21 @@ export class AuditLog implements AuditSource, AsyncDisposable {
     this.#searches++;
     try {
       const found: AuditRecord[][] = [];
-      for (const part of this.#parts.values()) found.push(await search(part, query, signal));
+      for (const { series, writer } of this.#parts.values()) {
+        await writer.idle();
+        found.push(await search(series, query, signal));
+      }
       return newestRecords(found.flat(), query.limit);
     } finally {
       this.#searches--;
     }
+  }
+
+  copiesFor(clusterId: string): AuditCopies {
+    const modules = { seriesIn: this.#seriesIn, writes: this.#writes, clock: this.#clock };
+    if (this.#copies?.clusterId !== clusterId)
+      this.#copies = { clusterId, copies: new Copies(this.#folder, clusterId, modules) };
+    return this.#copies.copies;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -82,52 +108,6 @@ export class AuditLog implements AuditSource, AsyncDisposable {
       await writer.idle();
     }
   }
-}
-
-async function search(
-  { series, writer }: Part,
-  query: AuditQuery,
-  signal: AbortSignal,
-): Promise<AuditRecord[]> {
-  await writer.idle();
-  const matches = matcherOf(query);
-  let found: AuditRecord[] = [];
-  for await (const lines of series.files()) {
-    signal.throwIfAborted();
-    found = [...parseAuditLines(lines).filter(matches), ...found];
-    if (found.length >= query.limit) break;
-  }
-  return found;
-}
-
-/** Returns a function that tells whether a record matches a query. */
-export function matcherOf(query: AuditQuery): (record: AuditRecord) => boolean {
-  const {
-    user,
-    project,
-    object,
-    action,
-    result,
-    sinceMs = 0,
-    untilMs = Number.POSITIVE_INFINITY,
-    scope,
-  } = query;
-  const readableSince = scope && new Map(scope.projects.map(({ name, sinceMs }) => [name, sinceMs]));
-  const fits = (wanted: string, found: string): boolean => wanted === '' || wanted === found;
-  return (record) => {
-    const atMs = Date.parse(record.Time);
-    return (
-      atMs >= sinceMs &&
-      atMs <= untilMs &&
-      (readableSince === undefined ||
-        atMs >= (readableSince.get(record.Project) ?? Number.POSITIVE_INFINITY)) &&
-      fits(user, record.User) &&
-      fits(project, record.Project) &&
-      fits(object, record.Object) &&
-      fits(result, record.Result) &&
-      (action === '' || `.${record.Action}.`.includes(`.${action}.`))
-    );
-  };
 }
 
 /** Records that wait for a stalled disk. Further ones are lost. */

@@ -1,14 +1,14 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { isAnonymous } from '#proto/http/access.ts';
-import type { AuditEntry, AuditedRequest, AuditSource } from '#proto/http/audit.ts';
+import type { AuditCopies, AuditEntry, AuditedRequest, AuditSource } from '#proto/http/audit.ts';
 import type { Reply } from '#proto/http/types.ts';
 import type { AuditFacts, AuditQuery, AuditRecord } from '#proto/types/access/audit.ts';
 import { actionName, isRecorded, objectInQuery, onlyReads } from './actions.ts';
 import type { AuditLog, SeriesName } from './audit-log.ts';
 
 export interface AuditorModules {
-  readonly records: Pick<AuditLog, 'add' | 'read'>;
+  readonly records: Pick<AuditLog, 'add' | 'read' | 'copiesFor'>;
   /** Returns the name and project of an object as this node knows them now. `kind` is the first word of an action. */
   readonly describe: (kind: string, ref: string) => AuditFacts | undefined;
   /** Resolves when this node knows all acknowledged changes, or has given up. */
@@ -69,6 +69,10 @@ export class Auditor implements AuditSource, AsyncDisposable {
   async read(query: AuditQuery, signal: AbortSignal): Promise<readonly AuditRecord[]> {
     await Promise.all(this.#waiting);
     return this.#modules.records.read(query, signal);
+  }
+
+  copiesFor(clusterId: string): AuditCopies {
+    return this.#modules.records.copiesFor(clusterId);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,3 +1,4 @@
+import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -6,6 +7,11 @@ export interface SeriesOpts {
   readonly name: string;
   readonly fileBytesMax: number;
   readonly filesMax: number;
+}
+
+interface FilePosition {
+  readonly file: number;
+  readonly offset: number;
 }
 
 /** Lines in the files `NAME-000001.jsonl`, `NAME-000002.jsonl` and so on. No file is renamed, so readers need no lock. */
@@ -38,12 +44,47 @@ export class Series {
       yield ((await readFile(this.#pathOf(number), 'utf8').catch(unlessMissing)) ?? '').split('\n');
   }
 
+  /** Returns the end of the newest file; undefined if there is none. */
+  async end(): Promise<FilePosition | undefined> {
+    const file = (await this.#numbers()).at(-1);
+    return file === undefined ? undefined : { file, offset: await this.#sizeOf(file) };
+  }
+
+  /** Yields the bytes from a position on. */
+  async *after(
+    from: FilePosition = { file: 0, offset: 0 },
+  ): AsyncGenerator<FilePosition & { readonly data: Buffer }> {
+    for (const file of (await this.#numbers()).filter((number) => number >= from.file)) {
+      let offset = file === from.file ? from.offset : 0;
+      if ((await this.#sizeOf(file)) <= offset) continue;
+      for await (const data of createReadStream(this.#pathOf(file), {
+        start: offset,
+      }) as AsyncIterable<Buffer>) {
+        yield { file, offset, data };
+        offset += data.length;
+      }
+    }
+  }
+
+  /** Adds bytes that `after` of the original has yielded, as far as they continue this copy. Calls must not overlap. */
+  async extend({ file, offset }: FilePosition, data: Uint8Array): Promise<void> {
+    const end = (await this.end()) ?? { file: 0, offset: 0 };
+    const known = (file === end.file ? end.offset : 0) - offset;
+    if (file < end.file || known < 0 || known >= data.length) return;
+    await appendFile(this.#pathOf(file), data.subarray(known), { mode: 0o600 });
+    if (file > end.file) await this.#prune();
+  }
+
+  async #sizeOf(number: number): Promise<number> {
+    return (await stat(this.#pathOf(number)).catch(unlessMissing))?.size ?? 0;
+  }
+
   /** Finds the newest file, and ends its last line if a crash or a full disk has cut it off. */
   async #resume(): Promise<{ number: number; bytes: number }> {
     await mkdir(this.#opts.folder, { recursive: true, mode: 0o700 });
     const number = (await this.#numbers()).at(-1) ?? 1;
     const path = this.#pathOf(number);
-    const size = (await stat(path).catch(unlessMissing))?.size ?? 0;
+    const size = await this.#sizeOf(number);
     if (size === 0 || (await readFile(path)).at(-1) === NEWLINE) return { number, bytes: size };
     await appendFile(path, '\n');
     return { number, bytes: size + 1 };
@@ -67,7 +108,7 @@ export class Series {
 
 const NEWLINE = 0x0a;
 
-function unlessMissing(error: unknown): undefined {
+export function unlessMissing(error: unknown): undefined {
   if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   return undefined;
 }

@@ -1,3 +1,4 @@
+import { skipBody } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import type { ApiHandler, ApiRequest, UpgradeEvent } from '#proto/http/types.ts';
 import { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
@@ -25,7 +26,9 @@ export function buildkitRoutes(
   { log }: Pick<BuildkitModules, 'log'>,
   service: () => Promise<BuildkitService>,
 ): Route[] {
-  const handle: ApiHandler = (request) => {
+  const handle: ApiHandler = async (request) => {
+    // dockerode sends an empty chunked body, whose last chunk must not reach HTTP/2.
+    await skipBody(request);
     const connection = request.upgrade('h2c');
     const [, socket] = connection;
     connect(request, connection, service).catch((err: unknown) => {

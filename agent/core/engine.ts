@@ -167,6 +167,8 @@ export type CommandOutcome =
   | { readonly kind: 'unstarted'; readonly output: string };
 
 export interface Containers {
+  /** Resolves when a client has attached. Throws DEADLINE_EXCEEDED after a minute. */
+  waitForClient(idOrName: string, signal: AbortSignal): Promise<void>;
   /**
    * Creates a container. Throws NOT_FOUND `No such image: …`, or CONFLICT if the name is in use; a failure leaves
    * nothing behind.

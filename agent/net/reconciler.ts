@@ -12,7 +12,7 @@ import { DataPlane, type DataPlaneOpts } from './data-plane.ts';
 import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
 import { type NetworkNeeds, NodeFactsReader } from './facts.ts';
 import type { FlowRemover } from './flow-remover.ts';
-import { failuresText } from './kernel/failures.ts';
+import { causeOf, failuresText } from './kernel/failures.ts';
 import type { Obstacles } from './kernel/instances.ts';
 import type { NetMachine } from './net-machine.ts';
 import type { NodeFacts } from './plan/context.ts';
@@ -123,10 +123,14 @@ export class NetworkReconciler implements AsyncDisposable {
   /** Applies the wanted state until no failure matches `isOurs`. Throws UNAVAILABLE after TRIES attempts. */
   async applyUntilDone(isOurs: (failure: NamespaceFailure, attempt: number) => boolean): Promise<void> {
     for (let attempt = 0; ; attempt++) {
-      const failure = (await this.#runs.run()).find((one) => isOurs(one, attempt));
+      const failures = await this.#runs.run();
+      const failure = failures.find((one) => isOurs(one, attempt));
       if (failure === undefined) return;
       if (attempt + 1 >= TRIES)
-        throw new ShoalError('UNAVAILABLE', `cannot change the network of this node: ${failure.message}`);
+        throw new ShoalError(
+          'UNAVAILABLE',
+          `cannot change the network of this node: ${causeOf(failure, failures)}`,
+        );
       await this.#modules.clock.sleep(backoffMs(BACKOFF, attempt, this.#modules.random));
     }
   }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { socketFolderIn } from '../core/containers/api-socket.ts';
 import type { Engine } from '../core/open-engine.ts';
-import { TASK_LABEL } from '../exec/container/spec.ts';
 import type { TaskSocketModules } from './socket.ts';
 
 export interface TaskSocketsModules extends TaskSocketModules {

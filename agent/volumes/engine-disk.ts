@@ -4,6 +4,7 @@ import { basename, dirname } from 'node:path';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { AsideFolder, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { CoreModules } from '../core/core-modules.ts';
 import type { EngineEvent } from '../core/events.ts';
@@ -12,7 +13,6 @@ import { writeStamp } from '../core/files/volume-state.ts';
 import { newVolumeRecord, type VolumeRecord } from '../core/files/volumes.ts';
 import { syncToDisk } from '../core/linux/files/durable.ts';
 import { exchangePaths } from '../core/linux/files/exchange.ts';
-import { TASK_LABEL } from '../exec/container/spec.ts';
 import type { LocalVolume, Staging, StagingPaths, VolumeContainer, VolumeDisk } from './disk.ts';
 import { StagingFolders } from './staging-folders.ts';
 

@@ -1,11 +1,14 @@
 import { errorText } from '../cli/context.ts';
+import { completeServiceNames } from '../cli/short-names.ts';
 import { clientCommand } from '../machine/program.ts';
 
 // A reader such as `head` may close the pipe before the output ends.
 process.stdout.on('error', () => process.exit());
 
 try {
-  await clientCommand().parseAsync();
+  await clientCommand()
+    .hook('preAction', (_program, command) => completeServiceNames(command))
+    .parseAsync();
 } catch (error) {
   console.error(errorText(error));
   process.exitCode = 1;

@@ -1,14 +1,23 @@
 import type { BodyOf } from '#proto/api/routes.ts';
 import { type Answer, implement } from '#proto/api/routes.ts';
-import { decodeBody, objectField, textField, textListField } from '#proto/api/specs/fields.ts';
+import {
+  booleanField,
+  decodeBody,
+  objectField,
+  oneOf,
+  textField,
+  textListField,
+} from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, refused, type ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
+import { lackOfRight, mayTake } from '#proto/http/access.ts';
 import type { Filters } from '#proto/http/filters.ts';
 import { matchesFilter, matchesLabels, parseFilters } from '#proto/http/filters.ts';
 import { registryAuth } from '#proto/http/registry-auth.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
@@ -19,6 +28,7 @@ import type { ServiceRequestOpts } from '../control/services.ts';
 import { idlenessOf } from '../orchestrator/explain/service-health.ts';
 import { taskCounts } from '../orchestrator/explain/task-counts.ts';
 import type { OneOffCommand } from '../orchestrator/one-offs/spec.ts';
+import { runsRelease } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import { withoutLaterFields } from './convert/gates.ts';
 import { withDroppedSettings } from './convert/own-settings.ts';
@@ -81,21 +91,41 @@ async function rebalance(
   return emptyReply(200);
 }
 
-const oneOffCommand = objectField<OneOffCommand, BodyOf<'POST /shoal/services/{id}/run'>>({
+const oneOffCommand = objectField<
+  Omit<OneOffCommand, 'openStdin'> & { readonly input?: 'required' | 'optional' },
+  BodyOf<'POST /shoal/services/{id}/run'>
+>({
   entrypoint: ['Entrypoint', textListField],
   args: ['Args', textListField],
   env: ['Env', textListField],
   user: ['User', textField],
   dir: ['Dir', textField],
+  input: ['Input', oneOf('input', ['required', 'optional'])],
+  tty: ['Tty', booleanField],
 });
 
 async function run(
-  { control }: ManagerApiModules,
+  { control, store }: ManagerApiModules,
   request: ApiRequest,
 ): Promise<Answer<'POST /shoal/services/{id}/run'>> {
-  const command = decodeBody(oneOffCommand, await request.json<unknown>());
-  const { id, warnings } = await control.services.createOneOff(request.ref, command);
-  return json({ ID: id, Warnings: shownWarnings(warnings) }, 201);
+  const { input, tty = false, ...command } = decodeBody(oneOffCommand, await request.json<unknown>());
+  const refusal = input && whyNoInput(store.view(), request);
+  if (refusal && input === 'required') throw refusal;
+  const streams = input && !refusal && { openStdin: true, tty };
+  const { id, warnings } = await control.services.createOneOff(request.ref, { ...command, ...streams });
+  return json({ ID: id, Warnings: shownWarnings(warnings), ...(streams && { AwaitsAttach: true }) }, 201);
+}
+
+function whyNoInput(view: StoreView, { ref, caller }: ApiRequest): ShoalError | undefined {
+  const project = projectOf(view, 'service', findService(view, ref));
+  if (!mayTake(caller, 'exec', project))
+    return lackOfRight(caller, 'exec', 'input or a terminal for "shoal run"', project);
+  const isOld = [...view.nodes.all()].some(
+    (node) => node.status.state === 'ready' && !runsRelease(node, '0.5.0'),
+  );
+  return isOld
+    ? refused('input and a terminal for "shoal run" need Shoal 0.5.0 or later on all nodes')
+    : undefined;
 }
 
 async function specOf(request: ApiRequest): Promise<ServiceSpec> {

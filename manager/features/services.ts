@@ -1,6 +1,8 @@
+import type { Log } from '#proto/base/log.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { RpcServer } from '#proto/rpc/types.ts';
+import { type CopyingModules, keepAuditCopies } from '../access/audit/copying.ts';
 import { auditService } from '../access/audit/merge.ts';
 import { taskAccessService, taskRelayService } from '../access/tasks/services.ts';
 import { attachmentService } from '../api/attachments.ts';
@@ -10,11 +12,16 @@ import { imageUsesService } from '../deployments/images/uses-service.ts';
 import { leaseService, volumeService } from '../volumes/node-calls.ts';
 import { leaderRoutes, type WholeManager } from './routes.ts';
 
-/** Adds the RPC services that answer from the API's modules, each with the nodes that may call it. */
+/** Adds the RPC services that answer from the API's modules, each with the nodes that may call it, and copies audit records. */
 export function serveFeatures(
-  manager: Parameters<typeof controlService>[0] & { readonly server: RpcServer },
-  modules: ClusterApiModules<WholeManager> & { readonly wholeApi: Promise<Api>; readonly audit: AuditSource },
-): void {
+  manager: Parameters<typeof controlService>[0] &
+    Omit<CopyingModules, 'audit' | 'clock'> & { readonly server: RpcServer },
+  modules: ClusterApiModules<WholeManager> & {
+    readonly wholeApi: Promise<Api>;
+    readonly audit: AuditSource;
+    readonly log: Log;
+  },
+): Disposable {
   const { server } = manager;
   server.add('Attachments', 'node', attachmentService(modules));
   server.add('ImageUses', 'node', imageUsesService(modules));
@@ -22,8 +29,10 @@ export function serveFeatures(
   server.add('VolumeLeases', 'node', leaseService(modules));
   server.add('TaskAccess', 'node', taskAccessService(modules));
   server.add('ApiRelay', 'node', taskRelayService(modules, modules.wholeApi));
-  server.add('Audit', 'manager', auditService(modules.audit));
+  const copying = { ...manager, audit: modules.audit, clock: modules.clock, log: modules.log };
+  server.add('Audit', 'manager', auditService(copying));
   const control = controlService(manager, { routes: leaderRoutes(modules), permits: modules.permits });
   server.add('Control', 'manager', control);
   server.add('MemberControl', 'manager', control);
+  return keepAuditCopies(copying);
 }

@@ -2,6 +2,7 @@ import type { AlertEvent, ReceiverFormat } from '../types/alert.ts';
 import type { ProblemKind, ProblemLevel } from '../types/problem.ts';
 import type { ProblemView } from './observing.ts';
 import { operation } from './operation.ts';
+import type { DeploymentView } from './stacks.ts';
 
 /** An alert in messages. `Alert` describes the fields. */
 export interface AlertView extends Omit<ProblemView, 'Since' | 'Effects'> {
@@ -19,9 +20,21 @@ export interface ListedAlertView extends AlertView {
 
 /** The body of a message in the format `json`, as Standard Webhooks recommends it. */
 export interface WebhookBody {
-  readonly type: `alert.${AlertEvent | 'test'}`;
+  readonly type: `alert.${AlertEvent | 'test'}` | 'deployment.ended';
   readonly timestamp: string;
-  readonly data: { readonly Cluster: string; readonly Text: string; readonly Alert?: AlertView };
+  readonly data: {
+    readonly Cluster: string;
+    readonly Text: string;
+    readonly Alert?: AlertView;
+    readonly Deployment?: EndedDeploymentView;
+  };
+}
+
+export interface EndedDeploymentView
+  extends Pick<DeploymentView, 'Deployment' | 'Result' | 'Failure' | 'Message' | 'GitCommit' | 'Restores'> {
+  readonly Stack: string;
+  readonly Project: string;
+  readonly Author?: string;
 }
 
 /** An item of GET /shoal/alert-receivers. */
@@ -31,6 +44,7 @@ export interface ReceiverView {
   readonly Projects: readonly string[];
   readonly Level: ProblemLevel;
   readonly IntervalSeconds?: number;
+  readonly Deployments?: boolean;
   /** Why it gets no messages. */
   readonly Error?: string;
 }
@@ -63,6 +77,8 @@ export interface ReceiverJson {
   readonly Projects?: readonly string[];
   readonly Level?: ProblemLevel;
   readonly IntervalSeconds?: number;
+  /** It also gets a message for each deployment that has ended. */
+  readonly Deployments?: boolean;
 }
 
 /** Without `Name`, `Project` and `Kind`, it holds back all alerts. */

@@ -284,6 +284,10 @@ export interface DockerShapes extends OfFiles<'secrets' | 'configs'> {
     takes: 'application/x-tar';
   };
   'POST /exec/{id}/start': { body: object; streams: 'tcp' };
+  'POST /containers/{id}/attach': {
+    query: { stream: boolean; stdin: boolean; stdout: boolean; stderr: boolean; detachKeys: string };
+  };
+  'POST /containers/{id}/resize': { query: { h: number; w: number } };
   'POST /exec/{id}/resize': { query: { h: number; w: number } };
   'GET /exec/{id}/json': { reply: { readonly ExitCode: number | null } };
 }

@@ -12,8 +12,10 @@ export interface AuditView {
   readonly Records: readonly (AuditRecord & { readonly Node: string })[];
   /** Whether older records match, too. */
   readonly More: boolean;
-  /** The managers whose records are missing. */
+  /** The managers that have not answered. Their records are missing, except for those in `Copies`. */
   readonly Unanswered: readonly { readonly Node: string; readonly Reason: string }[];
+  /** Former managers, and those that have not answered, whose records are from a copy. It lacks any after `Until`. */
+  readonly Copies?: readonly { readonly Node: string; readonly Until: string }[];
   /** This node runs no manager, so it has only its own records. */
   readonly Local: boolean;
 }
@@ -182,8 +184,11 @@ export interface LogQuery extends LogRange {
   readonly text?: string;
   readonly regex?: string;
   readonly 'ignore-case'?: boolean;
-  /** `KEY=VALUE` in a line of JSON or logfmt. */
+  /** `KEY=VALUE` in a line of JSON. */
   readonly field?: readonly string[];
+  /** Also this many lines of the same task before and after each selected one. */
+  readonly before?: number;
+  readonly after?: number;
 }
 
 /** Times, or durations before now. */

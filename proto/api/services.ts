@@ -184,6 +184,13 @@ export interface RunJson {
   readonly Env?: readonly string[];
   readonly User?: string;
   readonly Dir?: string;
+  /**
+   * The container starts when the caller has attached to it, which needs the right `exec`. `optional`: without that right, or
+   * while a node runs 0.4.0, it starts at once and has no input.
+   */
+  readonly Input?: 'required' | 'optional';
+  /** With `Input`. */
+  readonly Tty?: boolean;
 }
 
 interface RolloutQuery {
@@ -221,7 +228,10 @@ export const SERVICE_ROUTES = {
   /** Spreads the running tasks of a service again. */
   'POST /shoal/services/{id}/rebalance': operation('deploy'),
   /** Creates a job that runs once like a task of the service. */
-  'POST /shoal/services/{id}/run': operation<{ body: RunJson; reply: CreatedJson }>('deploy'),
+  'POST /shoal/services/{id}/run': operation<{
+    body: RunJson;
+    reply: CreatedJson & { AwaitsAttach?: boolean };
+  }>('deploy'),
   /** Lists the secrets with their projects and what uses them, without their data. */
   'GET /shoal/secrets': operation<{ reply: readonly UseView[] }>('view'),
   /** Lists the configs with their projects and what uses them, without their data. */

@@ -3,7 +3,7 @@ import type * as types from '../types/alert.ts';
 import type { ProblemKind, ProblemLevel, ProblemSubject } from '../types/problem.ts';
 import type { Need } from '../types/version.ts';
 import { rowConverter } from './common.ts';
-import { id, list, messageConverter, optional, text, uint64, word } from './shape.ts';
+import { id, list, messageConverter, optional, since, text, uint64, word } from './shape.ts';
 
 export const ALERTS: Need = { release: '0.4.0', what: 'alerts' };
 
@@ -57,12 +57,28 @@ const failure = messageConverter<types.ReceiverFailure, wire.AlertReceiverFailur
 
 export const alertReceiver = rowConverter<types.AlertReceiver, wire.AlertReceiver>('receiver', {
   id: text,
-  format: word<types.ReceiverFormat>('format', { json: true, slack: true, ntfy: true, heartbeat: true }),
+  format: since(
+    { release: '0.5.0', what: 'receivers for Discord' },
+    word<types.ReceiverFormat>('format', {
+      json: true,
+      slack: true,
+      discord: true,
+      ntfy: true,
+      heartbeat: true,
+    }),
+    (format) => format === 'discord',
+  ),
   secret: optional(secret),
   projects: list(text),
   level,
   intervalMs: optional(uint64),
   failure: optional(failure),
+  deployments: optional(
+    since(
+      { release: '0.5.0', what: 'receivers of deployments' },
+      messageConverter('deployments', { version: uint64, id: text }),
+    ),
+  ),
 });
 
 export const alertSilence = rowConverter<types.AlertSilence, wire.AlertSilence>('silence', {

@@ -31,7 +31,7 @@ export interface AlertDelivery {
 }
 
 /** `heartbeat` gets no alerts: it is an outside monitor that is called regularly. */
-export const RECEIVER_FORMATS = ['json', 'slack', 'ntfy', 'heartbeat'] as const;
+export const RECEIVER_FORMATS = ['json', 'slack', 'discord', 'ntfy', 'heartbeat'] as const;
 export type ReceiverFormat = (typeof RECEIVER_FORMATS)[number];
 
 export interface AlertReceiver extends Stored {
@@ -46,6 +46,8 @@ export interface AlertReceiver extends Stored {
   readonly level: ProblemLevel;
   /** The time between two calls of a heartbeat. */
   readonly intervalMs?: number;
+  /** Present if it also gets finished deployments: the last one that it has got, in order of the rows' versions and ids. */
+  readonly deployments?: { readonly version: number; readonly id: string };
   /** Set while calls keep failing. */
   readonly failure?: ReceiverFailure;
 }

@@ -28,6 +28,9 @@ export interface LineConditions {
   readonly ignoresCase?: boolean;
   /** See `parseFieldCondition`. */
   readonly fields?: readonly string[];
+  /** Also this many lines of the same task before and after each selected one. */
+  readonly before?: number;
+  readonly after?: number;
 }
 
 /** A line of the response of `GET /shoal/logs`. */
@@ -44,6 +47,8 @@ export interface FoundLine {
   readonly stream: 'stdout' | 'stderr';
   /** Without the newline. Bytes that are not UTF-8 are replaced by U+FFFD. */
   readonly text: string;
+  /** The line only comes before or after a selected one. */
+  readonly context?: true;
 }
 
 /** A condition on a field of lines that are JSON objects. */
@@ -72,4 +77,10 @@ export function parseFieldCondition(text: string): FieldCondition {
 /** Returns the warning of a search that has found no line, for a name that may be mistyped. */
 export function unknownNameWarning(name: string): string {
   return `no line was found for ${name}, and no service or stack has this name now`;
+}
+
+/** Removes the sequences with which programs colour their text or clear the rest of a line. */
+export function withoutColours(text: string): string {
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the sequences begin with ESC
+  return text.replace(/\x1b\[[\d;:]*[mK]/g, '');
 }

@@ -413,3 +413,6 @@ export function withoutRegistryAuth<Row extends { readonly task: TaskSpec }>(row
   const { registryAuth, ...container } = row.task.container;
   return registryAuth === undefined ? row : { ...row, task: { ...row.task, container } };
 }
+
+/** Label of a container that contains the id of its task. */
+export const TASK_LABEL = 'com.docker.swarm.task.id';

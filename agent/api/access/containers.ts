@@ -1,8 +1,8 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import { json } from '#proto/http/types.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../../core/containers/container.ts';
-import { TASK_LABEL } from '../../exec/container/spec.ts';
 import { checkedBody } from '../body-shape.ts';
 import { listContainers } from '../containers/container-list.ts';
 import { EXEC } from '../containers/container-shape.ts';

@@ -8,6 +8,7 @@ import {
   selectByRegExp,
 } from '#proto/http/filters.ts';
 import { type ApiRequest, boolQuery } from '#proto/http/types.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { compareTimestamps } from '../../core/containers/record.ts';
 import { linkNamesById } from '../../core/networks/links.ts';
@@ -181,7 +182,7 @@ function isChosen(container: Container, filters: Filters, engine: ListedEngine):
     ) &&
     matchesFilter(filters, 'publish', (value) => hasPort(container, value, true)) &&
     matchesFilter(filters, 'expose', (value) => hasPort(container, value, false)) &&
-    (isTask === undefined || 'com.docker.swarm.task.id' in (spec.config.Labels ?? {}) === isTask) &&
+    (isTask === undefined || TASK_LABEL in (spec.config.Labels ?? {}) === isTask) &&
     matchesLabels(filters, spec.hostConfig.Annotations, 'annotation') &&
     matchesLabels(filters, spec.config.Labels)
   );

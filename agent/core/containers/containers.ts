@@ -35,6 +35,9 @@ import type { Remover } from './remover.ts';
 import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';
 
+/** The kernel drops a signal to process 1 that has no handler yet. A program gets this long after its start to set one. */
+const HANDLER_SETUP_MS = 50;
+
 const SIGKILL = 9;
 /** Time to wait for the end of a process after SIGKILL. It ends at once unless it hangs in disk or network I/O. */
 const KILL_WAIT_MS = 10_000;
@@ -144,6 +147,10 @@ export class ContainerEngine implements Containers {
   async #stop(container: Container, signal: number, graceMs: number): Promise<void> {
     if (await this.#cancelRestart(container)) return;
     this.#recordStopByUser(container);
+    const { clock } = this.#core;
+    const ageMs = clock.wallMs() - Date.parse(container.run.startedAt);
+    if (signal !== SIGKILL && ageMs >= 0 && ageMs < HANDLER_SETUP_MS)
+      await clock.sleep(HANDLER_SETUP_MS - ageMs);
     await this.#end(container, signal, graceMs);
   }
 
@@ -400,6 +407,10 @@ export class ContainerEngine implements Containers {
     const attachable = status === 'running' && conmon !== undefined && isAlive(conmon);
     emitContainer(this.#core.events, container, 'attach');
     return container.io.attach(attachable ? this.#core.runtime.attachPath(container.id) : undefined);
+  }
+
+  waitForClient(idOrName: string, signal: AbortSignal): Promise<void> {
+    return this.find(idOrName).io.waitForClient(this.#core.clock, signal);
   }
 
   resize(idOrName: string, rows: number, columns: number): void {

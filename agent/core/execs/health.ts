@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../containers/container.ts';
 import { emitContainer } from '../containers/container-events.ts';
 import type { EventBus } from '../events.ts';
@@ -34,11 +35,16 @@ export function watchHealth(container: Container, modules: Modules): (() => void
   };
   const check = healthCheckOf(config.Healthcheck, config.Shell);
   if (check === undefined) return undefined;
-  if (container.run.health === undefined) container.noteRun({ health: STARTING });
+  const { health } = container.run;
+  // A result from before a restart of the daemon is out of date. A task keeps it, or it would lose its requests.
+  const isOutdated = health !== undefined && health.Status !== 'starting' && !config.Labels?.[TASK_LABEL];
+  if (health === undefined || isOutdated)
+    container.noteRun({ health: { ...STARTING, Log: health?.Log ?? [] } });
   const ending = new AbortController();
   const watch = new HealthMonitor(container, check, startedAtMs, modules, ending.signal);
   watch.scheduleCheck();
-  if (container.spec.extras?.replacesHealthy) watch.checkEarly().catch(() => undefined);
+  if (container.spec.extras?.replacesHealthy || health?.Status === 'healthy')
+    watch.checkEarly().catch(() => undefined);
   return () => ending.abort(new Error('the container has ended'));
 }
 

@@ -1,3 +1,6 @@
+import type { Clock } from '#proto/base/clock.ts';
+import { ShoalError } from '#proto/base/errors.ts';
+import { WakeSignal } from '#proto/base/wake.ts';
 import { PacketSocket } from '../linux/processes/seqpacket.ts';
 
 /** The container's output is paused while any client has this many unread bytes. */
@@ -22,12 +25,15 @@ export interface Attachment {
   close(): void;
 }
 
+const CLIENT_WAIT_MS_MAX = 60_000;
+
 /**
  * The streams of one container, shared by all attached clients over one connection to its conmon. The connection is
  * made when a client attaches, before the process starts, so that no output is missed.
  */
 export class ContainerIo {
   readonly #stdinOnce: boolean;
+  readonly #attached = new WakeSignal();
   #session: Session;
 
   /** `stdinOnce`: standard input closes when the first client that writes to it ends. */
@@ -39,8 +45,18 @@ export class ContainerIo {
   /** `path`: conmon's socket if the container is already running. */
   attach(path: string | undefined): Attachment {
     const attachment = this.#session.attach();
+    this.#attached.up();
     if (path !== undefined) this.#session.connect(path);
     return attachment;
+  }
+
+  async waitForClient(clock: Pick<Clock, 'timer'>, signal: AbortSignal): Promise<void> {
+    if (!this.hasClients) await this.#attached.within(CLIENT_WAIT_MS_MAX, clock, signal);
+    if (!this.hasClients)
+      throw new ShoalError(
+        'DEADLINE_EXCEEDED',
+        `no client has attached in ${CLIENT_WAIT_MS_MAX / 1_000} s, so the command was not started`,
+      );
   }
 
   get hasClients(): boolean {

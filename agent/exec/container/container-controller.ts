@@ -5,6 +5,7 @@ import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
@@ -29,7 +30,7 @@ import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
-import { containerOf, originOf, TASK_LABEL } from './spec.ts';
+import { awaitsClient, containerOf, originOf } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
 
 /** Time for the task to answer UDP requests that arrived before its traffic was redirected. */
@@ -118,6 +119,7 @@ export class ContainerController implements TaskController {
     const { containers, portWaits } = this.#modules;
     if (state.Status === 'created') {
       await awaitJoined(this.#context, this.#modules, signal, explain);
+      if (awaitsClient(this.#context)) await containers.waitForClient(id, signal);
       await this.#startContainer(id);
     }
     const hookFailure = await this.#hooks.postStart(id, signal, explain);

@@ -2,12 +2,12 @@ import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { AssignedSecretOrConfig, NetworkState } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import type { Executor, TaskContext, TaskController, TaskKey, TaskUsage } from '../executor.ts';
 import { ContainerController, type ContainerControllerModules } from './container-controller.ts';
 import { PortWaits } from './port-waits.ts';
 import { ResourceClaims } from './resource-claims.ts';
-import { TASK_LABEL } from './spec.ts';
 import { TaskFiles } from './task-files.ts';
 
 export interface ContainerExecutorModules

@@ -1,11 +1,11 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { Namespace } from '#proto/types/settings/task-table.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { HostConfig } from '../../core/containers/container-types.ts';
 import type { Containers } from '../../core/engine.ts';
 import type { TaskContext } from '../executor.ts';
 import { EXPLAIN_MS } from './port-waits.ts';
-import { TASK_LABEL } from './spec.ts';
 
 const POLL_MS_MIN = 20;
 const POLL_MS_MAX = 1_000;

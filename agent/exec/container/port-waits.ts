@@ -3,10 +3,10 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import { servedPortsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Containers } from '../../core/engine.ts';
 import type { NodeNetwork } from '../../core/networks/node-network.ts';
 import type { TaskContext } from '../executor.ts';
-import { TASK_LABEL } from './spec.ts';
 
 const POLL_MS = 20;
 /** After this time without a listener on every port, the task's status names the missing ports. */

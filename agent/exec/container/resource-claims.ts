@@ -2,10 +2,10 @@ import { statSync } from 'node:fs';
 import { isCdiName } from '#proto/types/cdi-names.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { GenericResource } from '#proto/types/specs.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { ContainerSummary, Containers } from '../../core/engine.ts';
 import { chooseResources } from '../../task/generic-resources.ts';
 import { type TaskContext, type TaskKey, TemporaryError } from '../executor.ts';
-import { TASK_LABEL } from './spec.ts';
 
 export interface ResourceClaimsModules {
   readonly containers: Pick<Containers, 'withLabel'>;

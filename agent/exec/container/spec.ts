@@ -2,7 +2,7 @@ import type { HealthConfig } from '#proto/image/health-config.ts';
 import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type { NetworkAttachment } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { isOneOff, settingsOf } from '#proto/types/settings/read.ts';
 import type {
   ContainerSpec,
   DeviceMapping,
@@ -12,6 +12,7 @@ import type {
   SelinuxContext,
   TaskSpec,
 } from '#proto/types/specs.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import type { ContainerConfig, CreateRequest, HostConfig } from '../../core/containers/container-types.ts';
@@ -21,9 +22,6 @@ import type { TaskContext } from '../executor.ts';
 import { mountOf } from './mounts.ts';
 
 type Device = NonNullable<HostConfig['Devices']>[number];
-
-/** Label of a container that contains the id of its task. */
-export const TASK_LABEL = 'com.docker.swarm.task.id';
 
 /** The generic resources of the node that are assigned to a task. */
 export interface AssignedResources {
@@ -74,6 +72,11 @@ export function templateFactsOf({ task, revision, node }: TaskContext): Template
   };
 }
 
+/** Whether the task is a command of `shoal run` that reads the input of its client. */
+export function awaitsClient({ revision }: TaskContext): boolean {
+  return revision.task.container.openStdin === true && isOneOff({ labels: revision.serviceLabels });
+}
+
 function configOf(spec: ContainerSpec, context: TaskContext, name: string): ContainerConfig {
   return {
     Image: spec.image,
@@ -85,6 +88,7 @@ function configOf(spec: ContainerSpec, context: TaskContext, name: string): Cont
     WorkingDir: spec.dir ?? '',
     Tty: spec.tty ?? false,
     OpenStdin: spec.openStdin ?? false,
+    ...(awaitsClient(context) && { StdinOnce: true }),
     Labels: { ...spec.labels, ...swarmLabels(context, name) },
     ...(spec.stopSignal === undefined ? {} : { StopSignal: spec.stopSignal }),
     // Used when the engine stops the container itself, at a shutdown of the machine.

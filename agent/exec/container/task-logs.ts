@@ -2,10 +2,10 @@ import { setImmediate } from 'node:timers/promises';
 import type { LogRequest, LogSearchRequest, LogRecord as WireRecord } from '#proto/gen/shoal.ts';
 import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Containers, LogOpts, LogRecord } from '../../core/engine.ts';
 import type { KeptLogs } from '../../core/logs/kept/kept-logs.ts';
 import type { LogQuery } from '../../core/logs/kept/search/search.ts';
-import { TASK_LABEL } from './spec.ts';
 
 const RECORDS_PER_MESSAGE = 64;
 
@@ -47,13 +47,13 @@ export function taskLogs(
 
 /** Names every field, because a decoded message has its default values on its prototype, where copies lose them. */
 function queryOf(request: LogSearchRequest): LogQuery {
-  const { names, rights, text, pattern, ignoresCase, fields } = request;
+  const { names, rights, text, pattern, ignoresCase, fields, before, after } = request;
   const query = {
     names,
     ...(text && { text }),
     ...(pattern && { pattern }),
     ignoresCase,
-    fields,
+    ...{ fields, before, after },
     ...rangeOf(request),
   };
   if (!rights) return query;

@@ -47,3 +47,11 @@ function subjectOf(cause: string, { cluster, sandboxes, locals }: Wanted): strin
   if (kind === 'sandbox') return `container ${sandboxes.get(id)?.names[0] ?? id}`;
   return kind === 'peer' ? `node ${id}` : undefined;
 }
+
+/** Returns the message for a failure. Routes of all networks have the mesh device's address as source, so its failure comes first. */
+export function causeOf(failure: NamespaceFailure, all: readonly NamespaceFailure[]): string {
+  const mesh = all.find(({ blocked, causes }) => blocked !== undefined && causes.includes('mesh'));
+  return mesh === undefined || mesh === failure
+    ? failure.message
+    : `${mesh.message} (then: ${failure.message})`;
+}

@@ -134,10 +134,12 @@ function gatewayElements(
   mode: GatewayMode | undefined,
 ): SetElement[] {
   const source = network.sourceAddresses?.find((ip) => isIpv6(ip) === (family === 'ip6'));
+  const gateway = family === 'ip' ? bridgeCidr(network) && network.gateway : network.ipv6?.gateway;
   const opened = network.internal ? undefined : mode;
   return [
     // Needed if the packet filter also handles bridged frames (bridge-nf-call-iptables).
     { set: 'bridges', key: `${name} . ${name}` },
+    ...(gateway ? [{ set: 'gateways', key: gateway }] : []),
     ...(network.routed || mode === 'routed' ? [{ set: 'routed', key: name }] : []),
     ...(opened === 'routed' ? [{ set: 'pingable', key: name }] : []),
     ...(opened === 'nat-unprotected' ? [{ set: 'unprotected', key: name }] : []),

@@ -186,9 +186,12 @@ const OTHERS_APART = ['iifkind', 'oifkind']
 /**
  * Returns the sets that describe bridges in both tables. `routed`: their containers keep their source addresses. `sources`:
  * they get this one. Other machines may send anything to `unprotected`, ICMP to `pingable`, and connect to the ports in `direct`.
+ * A container answers the node's connection from one of the `gateways` on that bridge, so it needs another source if it is
+ * translated to another bridge.
  */
 function bridgeSets(address: 'ipv4_addr' | 'ipv6_addr'): string {
   return `set bridges { type ifname . ifname; }
+  set gateways { type ${address}; }
   set routed { type ifname; }
   set pingable { type ifname; }
   set unprotected { type ifname; }
@@ -255,6 +258,7 @@ ${SETS}  ${timeouts.object}
   chain nat_post { type nat hook postrouting priority srcnat; policy accept;
     ct status dnat iifgroup ${inside} ${sourceNat}
     ct status dnat oifgroup ${outer} ip saddr @nodeips ${sourceNat}
+    ct status dnat oifgroup ${inside} ip saddr @gateways masquerade
     ct status dnat ip saddr 127.0.0.0/8 oifname != "lo" ${sourceNat}
     ${translates ? `iifname "${names.translator.ipv4}" ${sourceNat}` : ''}
     ${outgoingNat(names)}
@@ -361,6 +365,7 @@ function nodeTable6(context: PlanContext): string {
   chain nat_post { type nat hook postrouting priority srcnat; policy accept;
     ${translates ? `oifname "${names.translator.ipv6}" snat to ${translated(names.translator.client)}` : ''}
     ct status dnat iifgroup ${inside} masquerade
+    ct status dnat oifgroup ${inside} ip6 saddr @gateways masquerade
     ct status dnat ip6 saddr ::1 oifname != "lo" masquerade
     ${outgoingNat(names)}
   }

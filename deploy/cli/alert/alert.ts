@@ -21,6 +21,7 @@ interface AddOpts {
   readonly project?: string[];
   readonly level?: ProblemLevel;
   readonly every?: number;
+  readonly deployments?: boolean;
   readonly json: boolean;
 }
 
@@ -58,6 +59,7 @@ function addReceiverCommands(alert: Command): void {
       collectValues,
     )
     .addOption(new Option('--level <level>', 'the lowest level to send').choices(['warning', 'error']))
+    .option('--deployments', 'also send a message for each deployment that has ended')
     .option(
       '--every <duration>',
       'make it a heartbeat with this interval (default of heartbeats: 1m)',
@@ -144,7 +146,12 @@ function parseSeconds(text: string): number {
 async function add(name: string, url: string, opts: AddOpts, command: Command): Promise<void> {
   const body = {
     ...{ Name: name, URL: url === '-' ? ((await inputLines())[0] ?? '') : url, Format: opts.format },
-    ...{ Projects: opts.project, Level: opts.level, IntervalSeconds: opts.every },
+    ...{
+      Projects: opts.project,
+      Level: opts.level,
+      IntervalSeconds: opts.every,
+      Deployments: opts.deployments,
+    },
   };
   const added = await callApi(clientFor(command), 'POST /shoal/alert-receivers', { body });
   if (opts.json) return printJson(added);

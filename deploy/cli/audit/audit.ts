@@ -3,6 +3,7 @@ import { callApi } from '#proto/api/client.ts';
 import type { AuditView } from '#proto/api/observing.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { asciiJson } from '#proto/base/text.ts';
+import { gapsOf } from '#proto/text/audit.ts';
 import { AUDIT_RESULTS } from '#proto/types/access/audit.ts';
 import { clientFor } from '../context.ts';
 import { isUnknownRoute } from '../engine-client.ts';
@@ -60,9 +61,10 @@ function rowOf(record: AuditView['Records'][number]): string[] {
   return [Time, Node, User, Address, Action, object, Project, result].map(harmless);
 }
 
-function remarksOf({ Unanswered, More, Local }: AuditView): string[] {
+function remarksOf(view: AuditView): string[] {
+  const { More, Local } = view;
   return [
-    ...Unanswered.map(({ Node, Reason }) => `WARNING: the records of manager ${Node} are missing: ${Reason}`),
+    ...gapsOf(view).map(({ text, isWarning }) => (isWarning ? `WARNING: ${text}` : `Note: ${text}`)),
     ...(Local ? ['This node runs no manager: these are only its own records.'] : []),
     ...(More ? ['Older records match, too: use --limit or --until.'] : []),
   ];

@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
-import { refused } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { printable } from '../printable.ts';
 
 /* What the commands have in common that read a log from all nodes. */
@@ -57,4 +57,21 @@ export function unixSecondsOf(text: string, nowMs: number): string {
 function dateMsOf(text: string): number {
   if (!/^\d{4}-\d\d-\d\d(T.+)?$/.test(text)) return Number.NaN;
   return Date.parse(text.includes('T') ? text : `${text}T00:00`);
+}
+
+/** A manager closes the streams of a caller who has lost a role, without a word. A second request gets the reason. */
+export async function* withReasonOfEnd<Entry>(
+  read: (range: Partial<RangeOpts>) => AsyncGenerator<Entry>,
+): AsyncGenerator<Entry> {
+  try {
+    yield* read({});
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'ECONNRESET') throw cause;
+    await Array.fromAsync(read({ follow: false, tail: '0' }));
+    throw new ShoalError(
+      'UNAVAILABLE',
+      'the manager has ended the stream: it was restarted or cut off, or your roles have changed',
+      { cause },
+    );
+  }
 }

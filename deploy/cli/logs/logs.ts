@@ -2,16 +2,20 @@ import { Command } from 'commander';
 import type { Args } from '#proto/api/client.ts';
 import { asciiJson } from '#proto/base/text.ts';
 import type { FoundLine } from '#proto/types/log-search.ts';
+import { withoutColours } from '#proto/types/log-search.ts';
 import { clientFor, collectValues } from '../context.ts';
 import { apiLines } from '../engine-client.ts';
+import { parseWhole } from '../option-values.ts';
 import { printable } from '../printable.ts';
-import { addRangeOptions, printLog, type RangeOpts } from './log-stream.ts';
+import { addRangeOptions, printLog, type RangeOpts, withReasonOfEnd } from './log-stream.ts';
 
 interface LogsOpts extends RangeOpts {
   readonly grep?: string;
   readonly regex?: string;
   readonly ignoreCase?: true;
   readonly field?: string[];
+  readonly beforeContext?: number;
+  readonly afterContext?: number;
   readonly json?: true;
   readonly quiet?: true;
 }
@@ -30,23 +34,52 @@ export function logsCommand(): Command {
       'only JSON lines with such a field: level=error, user.id!=7, status>=500',
       collectValues,
     )
+    .option(
+      '-A, --after-context <lines>',
+      'also the next lines of the same task, such as a stack trace',
+      parseWhole,
+    )
+    .option(
+      '-B, --before-context <lines>',
+      'also the lines of the same task before each found one',
+      parseWhole,
+    )
     .option('--json', 'print a JSON object for each line')
     .option('-q, --quiet', 'print the lines without time, task and node')
     .action(async (names: string[], opts: LogsOpts) => {
-      const lines = apiLines(clientFor(command), 'GET /shoal/logs', { query: queryOf(names, opts) });
+      const client = clientFor(command);
+      const read = (range: Partial<RangeOpts>) =>
+        apiLines(client, 'GET /shoal/logs', { query: queryOf(names, { ...opts, ...range }) });
       await printLog(
-        lines,
-        opts.json ? asciiJson : (line) => printable(opts.quiet ? line.text : withOrigin(line)),
+        withReasonOfEnd(read),
+        opts.json ? asciiJson : (line) => shown(opts.quiet ? line.text : withOrigin(line)),
       );
     });
 }
 
 function queryOf(names: readonly string[], opts: LogsOpts): NonNullable<Args<'GET /shoal/logs'>['query']> {
   const { follow, since, until, tail, grep, regex, ignoreCase, field } = opts;
-  return { name: names, follow, since, until, tail, text: grep, regex, 'ignore-case': ignoreCase, field };
+  return {
+    name: names,
+    follow,
+    since,
+    until,
+    tail,
+    text: grep,
+    regex,
+    'ignore-case': ignoreCase,
+    field,
+    before: opts.beforeContext,
+    after: opts.afterContext,
+  };
+}
+
+/** A terminal gets no escape sequence, and colours would be unreadable as text. */
+function shown(text: string): string {
+  return printable(process.stdout.isTTY ? withoutColours(text) : text);
 }
 
 /** Ids are shortened as by `docker service logs`, and times to milliseconds. */
-function withOrigin({ time, task, node, text }: FoundLine): string {
-  return `${time.replace(/(?<=\.\d{3})\d+/, '')} ${task.replace(/(?<=\.\w{12})\w{13}(?=\.|$)/g, '')}@${node} | ${text}`;
+function withOrigin({ time, task, node, text, context }: FoundLine): string {
+  return `${time.replace(/(?<=\.\d{3})\d+/, '')} ${task.replace(/(?<=\.\w{12})\w{13}(?=\.|$)/g, '')}@${node} ${context ? '-' : '|'} ${text}`;
 }

@@ -7,7 +7,7 @@ import { clientFor } from '../context.ts';
 import { apiLines, type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import type { RangeOpts } from '../logs/log-stream.ts';
-import { addRangeOptions, printLog } from '../logs/log-stream.ts';
+import { addRangeOptions, printLog, withReasonOfEnd } from '../logs/log-stream.ts';
 import { printJson } from '../output.ts';
 import { printable } from '../printable.ts';
 import { chosenRoutes, detailLines, HEADINGS, problemLines, rowsOf } from './text.ts';
@@ -79,10 +79,13 @@ function addLogs(route: Command): void {
   const logs = route
     .command('logs [service-or-host]')
     .description('Show the requests that all ingress nodes have served, as lines of JSON');
-  addRangeOptions(logs, 'requests').action(
-    async (name: string | undefined, { follow, ...range }: RangeOpts) => {
-      const query = { ...range, follow: String(follow), name: name ?? '' };
-      await printLog(apiLines(clientFor(logs), 'GET /shoal/access-log', { query }), asciiJson);
-    },
-  );
+  addRangeOptions(logs, 'requests').action(async (name: string | undefined, opts: RangeOpts) => {
+    const read = (changed: Partial<RangeOpts>) => {
+      const { follow, ...range } = { ...opts, ...changed };
+      return apiLines(clientFor(logs), 'GET /shoal/access-log', {
+        query: { ...range, follow: String(follow), name: name ?? '' },
+      });
+    };
+    await printLog(withReasonOfEnd(read), asciiJson);
+  });
 }

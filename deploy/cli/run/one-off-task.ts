@@ -7,6 +7,7 @@ import type { EngineClient } from '../engine-client.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { patient, unlessNotFound, withRetries } from '../stack/retry.ts';
 import { copyFrames } from './copy-output.ts';
+import { converse, passSize } from './terminal.ts';
 
 /** The exit status of `docker run` if the engine failed, and not the command. */
 export const NOT_RUN = 125;
@@ -18,6 +19,11 @@ const POLL = { firstMs: 25, maxMs: 500 };
 const UNAVAILABLE_MS_MAX = 60_000;
 /** Scripts may read the command's standard error, so they get progress only when the wait is unusual. */
 const SILENT_MS = { terminal: 2_000, log: 10_000 };
+
+/** The job is removed with its client, so there is nothing to detach from. No keyboard sends this. */
+const NO_DETACH = 'ctrl-@,ctrl-_,ctrl-@,ctrl-^';
+
+export type Streams = Readonly<Record<'Tty' | 'interactive', boolean>>;
 
 /** The task of a job that POST /shoal/services/{id}/run has created. */
 export class OneOffTask {
@@ -34,13 +40,43 @@ export class OneOffTask {
   }
 
   /** Copies the command's output to this process's, and returns its exit status. Throws if either is not known in full. */
-  async follow(): Promise<number> {
+  async follow(streams?: Streams): Promise<number> {
     using display = openDisplay();
     display.show(['shoal: waiting for a task']);
     const { ID } = await this.#until(() => true);
     this.#taskId = ID;
-    const [{ Status }] = await Promise.all([this.#end(display), this.#copyOutput(ID)]);
+    const attached = streams && this.#attach(ID, streams, display);
+    if (streams?.Tty) await attached;
+    const [{ Status }] = await Promise.all([
+      this.#end(display),
+      streams?.Tty ? undefined : this.#copyOutput(ID),
+      attached,
+    ]);
     return exitStatusOf(Status);
+  }
+
+  /** The node starts the command after this. Without a terminal, the output comes from the log, which misses nothing. */
+  async #attach(id: string, streams: Streams, display: ProgressDisplay): Promise<void> {
+    const { Tty } = streams;
+    const hasContainer = (task: TaskJson): boolean => Boolean(task.Status.ContainerStatus?.ContainerID);
+    const task = await (Tty
+      ? this.#end(display, hasContainer)
+      : this.#until((each) => hasContainer(each) || isOver(each)));
+    if (isOver(task)) return;
+    display.show([]);
+    const query = { stream: true, stdin: true, stdout: Tty, stderr: Tty, detachKeys: NO_DETACH };
+    const connection = await this.#client.hijack(...requestOf('POST /containers/{id}/attach', { id, query }));
+    if (Tty) {
+      const sendSize = passSize((size) =>
+        callApi(this.#client, 'POST /containers/{id}/resize', { id, query: size }),
+      );
+      this.#until((each) => each.Status.State === 'running' || isOver(each)).then(sendSize, () => undefined);
+    }
+    // A command may end before it has read all input.
+    await converse(connection, streams).catch((error: unknown) => {
+      if (Tty || !['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    });
+    this.#pauseMs = POLL.firstMs;
   }
 
   /** Removes the job, and waits until a command that still runs has stopped. */
@@ -58,11 +94,12 @@ export class OneOffTask {
     }
   }
 
-  #end(display: ProgressDisplay): Promise<TaskJson> {
+  /** Shows what the task waits for, until it has ended or `isFarEnough`. */
+  #end(display: ProgressDisplay, isFarEnough = isOver): Promise<TaskJson> {
     return this.#until((task) => {
       const { State } = task.Status;
       display.show(State === 'running' || hasEnded(task) ? [] : [`shoal: the task is ${State}`]);
-      if (hasEnded(task) || task.DesiredState === 'shutdown') return true;
+      if (isOver(task) || isFarEnough(task)) return true;
       const reason = task.Status.Err;
       if (reason !== undefined && reason !== this.#reason) console.error(`shoal: ${reason}`);
       this.#reason = reason;
@@ -118,6 +155,10 @@ function openDisplay(): ProgressDisplay {
     silentMs: SILENT_MS[process.stderr.isTTY ? 'terminal' : 'log'],
     mayRedraw: false,
   });
+}
+
+function isOver(task: TaskJson): boolean {
+  return hasEnded(task) || task.DesiredState === 'shutdown';
 }
 
 function hasEnded({ Status }: TaskJson): boolean {

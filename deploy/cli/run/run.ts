@@ -1,8 +1,10 @@
+import { once } from 'node:events';
+import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
-import { Command, type CommanderError, Option } from 'commander';
-import { ApiError, callApi } from '#proto/api/client.ts';
-import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { Command, type CommanderError } from 'commander';
+import { callApi, type Loose, type ReplyOf } from '#proto/api/client.ts';
+import type { RunJson } from '#proto/api/services.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { clientFor, collectValues, errorText } from '../context.ts';
 import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
@@ -30,13 +32,20 @@ export function runCommand(): Command {
     .option('-u, --user <name>', 'user[:group] of the command')
     .option('-w, --workdir <path>', 'working folder of the command')
     .option('--entrypoint <program>', "replace the service's entrypoint; empty for none")
-    .addOption(new Option('-i, --interactive').hideHelp())
-    .addOption(new Option('-t, --tty').hideHelp())
+    .option('-i, --interactive', 'pass the input to the command (default)')
+    .option('--no-interactive', 'give the command no input')
+    .option('-t, --tty', 'give the command a terminal (default if input and output are one)')
+    .option('-T, --no-tty', 'give the command no terminal')
     .exitOverride(exitForUsage)
     .action(async (service: string, args: string[], opts: RunOpts, command: Command) => {
       try {
         checkWhole('shoal run', args, command.parent?.args ?? []);
-        process.exitCode = await run(clientFor(command), service, bodyOf(args, opts));
+        process.exitCode = await run(
+          clientFor(command),
+          service,
+          bodyOf(args, opts),
+          opts.interactive !== false,
+        );
       } catch (error) {
         console.error(errorText(error));
         process.exitCode = NOT_RUN;
@@ -59,13 +68,17 @@ export function checkWhole(name: string, args: readonly string[], words: readonl
     );
 }
 
-function bodyOf(args: readonly string[], opts: RunOpts): object {
-  if (opts.interactive || opts.tty)
-    throw new ShoalError(
-      'NOT_IMPLEMENTED',
-      'shoal run -i and -t: not implemented. For a command that reads input, use "shoal service exec"',
-    );
+function bodyOf(args: readonly string[], opts: RunOpts): Loose<RunJson> {
+  const { stdin, stdout } = process;
+  const { interactive = true, tty: Tty = interactive && stdin.isTTY && stdout.isTTY } = opts;
+  if (Tty && interactive && !stdin.isTTY)
+    throw refused('the input is no terminal: leave out -t, or add --no-interactive');
+  const input = fstatSync(0);
+  const isRequired = opts.interactive || opts.tty || (interactive && input.isFile() && input.size > 0);
+  const mayCome = interactive && (stdin.isTTY || input.isFIFO() || input.isSocket());
   return {
+    Input: isRequired ? 'required' : mayCome ? 'optional' : undefined,
+    Tty,
     Args: args,
     Entrypoint: opts.entrypoint === undefined ? undefined : [opts.entrypoint],
     Env: opts.env?.map(parseVariable),
@@ -75,12 +88,28 @@ function bodyOf(args: readonly string[], opts: RunOpts): object {
 }
 
 /** Returns the exit status. The job is removed in any case, which also stops a command that still runs. */
-async function run(client: EngineClient, service: string, body: object): Promise<number> {
+async function run(
+  client: EngineClient,
+  service: string,
+  body: Loose<RunJson>,
+  interactive: boolean,
+): Promise<number> {
   const interrupted = untilInterrupted();
-  const task = new OneOffTask(client, await start(client, service, body));
+  const { ID, AwaitsAttach } = await start(client, service, body);
+  const task = new OneOffTask(client, ID);
   try {
-    return await Promise.race([task.follow(), interrupted]);
+    if (AwaitsAttach)
+      return await Promise.race([task.follow({ Tty: body.Tty === true, interactive }), interrupted]);
+    if (body.Input === 'required')
+      throw refused('input and a terminal need Shoal 0.5.0 or later on the managers');
+    return await Promise.race([
+      task.follow(),
+      interrupted,
+      ...(body.Input && !process.stdin.isTTY ? [untilInput()] : []),
+    ]);
   } finally {
+    if (process.stdin.isTTY) process.stdin.setRawMode(false);
+    process.stdin.destroy();
     await task.remove().catch((error: unknown) => {
       console.error(`cannot remove the job of the command, which may still run: ${errorText(error)}`);
     });
@@ -98,12 +127,24 @@ function untilInterrupted(): Promise<number> {
   return promise;
 }
 
-/** Returns the id of the new job. */
-async function start(client: EngineClient, service: string, body: object): Promise<string> {
+/** Rejects when a pipe has data that cannot reach the command. */
+async function untilInput(): Promise<never> {
+  await once(process.stdin, 'data');
+  throw refused(
+    'the command was stopped, because its input cannot be passed on: -i names the reason, and --no-interactive drops the input',
+  );
+}
+
+/** Creates the job. */
+async function start(
+  client: EngineClient,
+  service: string,
+  body: Loose<RunJson>,
+): Promise<ReplyOf<'POST /shoal/services/{id}/run'>> {
   try {
-    const { ID, Warnings } = await callApi(client, 'POST /shoal/services/{id}/run', { id: service, body });
-    for (const warning of Warnings ?? []) console.error(`WARNING: ${warning}`);
-    return ID;
+    const reply = await callApi(client, 'POST /shoal/services/{id}/run', { id: service, body });
+    for (const warning of reply.Warnings ?? []) console.error(`WARNING: ${warning}`);
+    return reply;
   } catch (error) {
     if (isUnknownRoute(error))
       throw new ShoalError(
@@ -113,18 +154,6 @@ async function start(client: EngineClient, service: string, body: object): Promi
           cause: error,
         },
       );
-    const names = error instanceof ApiError && error.status === 404 ? await fullNames(client, service) : [];
-    if (names.length === 0) throw error;
-    throw invalid(`${errorText(error)}: name it with its stack, as ${names.join(' or ')}`, {
-      cause: error,
-    });
+    throw error;
   }
-}
-
-/** Returns the services that have this name in the file of their stack. */
-async function fullNames(client: EngineClient, name: string): Promise<string[]> {
-  const services = await callApi(client, 'GET /services');
-  return services.flatMap(({ Spec: { Name, Labels } }) =>
-    Name === `${Labels?.[STACK_LABEL]}_${name}` ? [Name] : [],
-  );
 }

@@ -1,14 +1,13 @@
 import { constants } from 'node:os';
-import type { Duplex } from 'node:stream';
 import type { Command } from 'commander';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { clientFor, collectValues, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { parseVariable } from '../option-values.ts';
-import { copyFrames, write } from '../run/copy-output.ts';
 import { NOT_RUN } from '../run/one-off-task.ts';
 import { checkWhole, exitForUsage } from '../run/run.ts';
+import { converse, passSize } from '../run/terminal.ts';
 import { type ChoiceOpts, chooseTask, nodeOption } from './choose.ts';
 
 interface ExecOpts extends ChoiceOpts {
@@ -70,7 +69,7 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   });
   const connection = await client.hijack(...requestOf('POST /exec/{id}/start', { id: Id, body: terminal }));
   passSignals(client, Id);
-  if (Tty) passSize(client, Id);
+  if (Tty) passSize((query) => callApi(client, 'POST /exec/{id}/resize', { id: Id, query }));
   const failure = await converse(connection, { Tty, interactive }).catch((error: unknown) => error);
   // If the connection has broken, the manager knows why.
   const { ExitCode } = await callApi(client, 'GET /exec/{id}/json', { id: Id });
@@ -79,24 +78,6 @@ async function run(client: EngineClient, taskId: string, Cmd: string[], opts: Ex
   if (failure !== undefined)
     throw new ShoalError('UNAVAILABLE', `cannot read all output of the command: ${errorText(failure)}`);
   return ExitCode;
-}
-
-/** Resolves at the end of the output. */
-async function converse(
-  connection: Duplex,
-  { Tty, interactive }: Readonly<Record<'Tty' | 'interactive', boolean>>,
-): Promise<void> {
-  const { stdin } = process;
-  const isRaw = Tty && interactive;
-  // Ctrl-C then is a byte, which the command's terminal turns into a signal.
-  if (isRaw) stdin.setRawMode(true);
-  try {
-    if (interactive) stdin.pipe(connection);
-    if (!Tty) return await copyFrames(connection);
-    for await (const data of connection as AsyncIterable<Buffer>) await write(process.stdout, data);
-  } finally {
-    if (isRaw) stdin.setRawMode(false);
-  }
 }
 
 /** A signal that cannot be passed on ends this process, as does a closed output. */
@@ -119,15 +100,4 @@ function passSignals(client: EngineClient, id: string): void {
     .removeAllListeners('error')
     .on('error', () => undefined)
     .once('error', onBrokenPipe);
-}
-
-/** Sends one size after the other, so that the last one stays. */
-function passSize(client: EngineClient, id: string): void {
-  const { stdout } = process;
-  let sent: Promise<unknown> = Promise.resolve();
-  const send = (): Promise<unknown> =>
-    callApi(client, 'POST /exec/{id}/resize', { id, query: { h: `${stdout.rows}`, w: `${stdout.columns}` } });
-  stdout.on('resize', () => {
-    sent = sent.then(send).catch(() => undefined);
-  });
 }

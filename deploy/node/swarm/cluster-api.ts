@@ -101,7 +101,7 @@ export class ClusterApi {
       },
       operator: { ...manager, dialer, clockOff },
     };
-    serveFeatures(manager, { ...this.#modules, ...this.#cluster() });
+    manager.use(serveFeatures({ ...manager, dialer }, { ...this.#modules, ...this.#cluster() }));
   };
 
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */

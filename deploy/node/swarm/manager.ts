@@ -107,6 +107,8 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly addr: string;
   /** RPC server, to which the Engine API adds the service for forwarded requests. */
   readonly server: RpcServer;
+  /** Disposes of a resource when the manager stops. */
+  use(resource: Disposable): void;
 }
 
 /** Returns the address of a manager's control service for other nodes. */
@@ -163,6 +165,7 @@ export async function startManager(
   );
   const running = stack.move();
   return {
+    use: (resource) => void running.use(resource),
     ...{ nodeId, store, consensus, membership, storage, health, leadWatch },
     logs: new LogBroker({ store, dialer, clock, random }),
     ...{ loads, requests, history, feed, machine, server, ca },

@@ -4,10 +4,12 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { LATE, unlessLate } from '#proto/base/wake.ts';
 import { auditQuery, parseAuditLines } from '#proto/convert/access/audit.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
+import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { AuditQuery, AuditRecord } from '#proto/types/access/audit.ts';
 import type { ManagerApiModules } from '../../api/manager.ts';
 import type { Member } from '../../consensus/consensus.ts';
+import { type CopyingModules, copiesOf, piecesAfter } from './copying.ts';
 
 /** A search of all files takes about a second of a processor. */
 const ANSWER_MS_MAX = 10_000;
@@ -18,6 +20,8 @@ export interface NodeAnswer {
   readonly node: string;
   readonly records: readonly AuditRecord[];
   readonly failure?: string;
+  /** The records are from a copy, which its node has last extended at this time. */
+  readonly copiedAtMs?: number;
 }
 
 interface MergeModules extends Pick<ManagerApiModules, 'nodeId' | 'store' | 'consensus' | 'dialer'> {
@@ -26,8 +30,10 @@ interface MergeModules extends Pick<ManagerApiModules, 'nodeId' | 'store' | 'con
 }
 
 /** Returns the RPC service that gives this manager's records to the others. Only managers may call it. */
-export function auditService(audit: AuditSource): Implementation<'Audit'> {
+export function auditService(modules: CopyingModules): Implementation<'Audit'> {
+  const { audit } = modules;
   return {
+    copy: ({ positions }, { signal }) => piecesAfter(modules, positions, signal),
     async *read(query, { signal }) {
       const lines = (await audit.read(auditQuery.fromWire(query), signal)).map((each) =>
         JSON.stringify(each),
@@ -37,12 +43,34 @@ export function auditService(audit: AuditSource): Implementation<'Audit'> {
   };
 }
 
-/** Asks all managers for their records. Needs no quorum. */
-export function askManagers(
+/** Returns the records of all managers. This manager's copies stand in for former ones, and for those that do not answer. Needs no quorum. */
+export async function gatherRecords(
   modules: MergeModules,
   query: AuditQuery,
   signal: AbortSignal,
 ): Promise<NodeAnswer[]> {
+  const answers = await askManagers(modules, query, signal);
+  const answered = new Set(
+    answers.flatMap(({ nodeId, failure }) =>
+      failure === undefined && nodeId !== modules.nodeId ? nodeId : [],
+    ),
+  );
+  const copies = (await copiesOf(modules)?.read(query, answered, signal)) ?? [];
+  const ofCopies = copies.map(({ nodeId, hostname, records, copiedAtMs }) => {
+    const { failure } = answers.find((answer) => answer.nodeId === nodeId) ?? {};
+    return { node: hostname, records, copiedAtMs, ...(failure && { failure }) };
+  });
+  return [
+    ...answers.filter(({ nodeId, failure }) => !failure || copies.every((copy) => copy.nodeId !== nodeId)),
+    ...ofCopies,
+  ];
+}
+
+function askManagers(
+  modules: MergeModules,
+  query: AuditQuery,
+  signal: AbortSignal,
+): Promise<(NodeAnswer & { readonly nodeId: string })[]> {
   const { nodes } = modules.store.view();
   return Promise.all(
     modules.consensus.members().map(async (member) => {
@@ -50,18 +78,20 @@ export function askManagers(
       try {
         return {
           node,
+          nodeId: member.nodeId,
           records: await inTime(modules, signal, (own) => recordsOf(modules, member, query, own)),
         };
       } catch (error) {
-        const isOld = codeOf(error) === 'NOT_IMPLEMENTED';
-        return {
-          node,
-          records: [],
-          failure: isOld ? 'its release keeps no audit records' : messageOf(error),
-        };
+        return { node, nodeId: member.nodeId, records: [], failure: reasonOf(error) };
       }
     }),
   );
+}
+
+function reasonOf(error: unknown): string {
+  if (codeOf(error) === 'NOT_IMPLEMENTED') return 'its release keeps no audit records';
+  const failure = transportFailureOf(error);
+  return failure ? `its daemon does not answer at ${failure.addr} (${failure.cause})` : messageOf(error);
 }
 
 async function recordsOf(

@@ -1,5 +1,6 @@
 import type { AuditView } from '#proto/api/observing.ts';
 import { implement } from '#proto/api/routes.ts';
+import { isoTime } from '#proto/base/duration.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
@@ -12,7 +13,7 @@ import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import { numberQuery } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
-import { askManagers, type NodeAnswer } from './merge.ts';
+import { gatherRecords, type NodeAnswer } from './merge.ts';
 
 interface AuditRouteModules extends Pick<ClusterApiModules, 'manager' | 'clock'> {
   readonly audit: AuditSource;
@@ -38,7 +39,7 @@ async function search(modules: AuditRouteModules, request: ApiRequest): Promise<
   }
   const manager = requireManager(modules);
   const scope = scopeOf(manager.store.view(), caller, asked.project);
-  const answers = await askManagers(
+  const answers = await gatherRecords(
     { ...manager, audit, clock },
     { ...query, ...(scope && { scope }) },
     signal,
@@ -48,12 +49,16 @@ async function search(modules: AuditRouteModules, request: ApiRequest): Promise<
 
 function merged(answers: readonly NodeAnswer[], limit: number): Omit<AuditView, 'Local'> {
   const all = answers.flatMap(({ node, records }) => records.map((record) => ({ ...record, Node: node })));
+  const copied = answers.flatMap(({ node, copiedAtMs }) =>
+    copiedAtMs === undefined ? [] : { Node: node, Until: isoTime(copiedAtMs) },
+  );
   return {
     Records: newestRecords(all, limit),
     More: all.length > limit,
     Unanswered: answers.flatMap(({ node, failure }) =>
       failure === undefined ? [] : { Node: node, Reason: failure },
     ),
+    ...(copied.length > 0 && { Copies: copied }),
   };
 }
 

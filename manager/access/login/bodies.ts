@@ -8,11 +8,11 @@ import {
   listField,
   mappedField,
   objectField,
+  oneOf,
   type RequiredField,
   textField,
   textListField,
   withDefault,
-  word,
 } from '#proto/api/specs/fields.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { ApiRequest } from '#proto/http/types.ts';
@@ -35,10 +35,6 @@ export function required<T>({ decode, encode }: Field<T>): RequiredField<T> {
       return value;
     },
   };
-}
-
-function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
-  return word(words, (given) => `invalid ${what} ${JSON.stringify(given)}: expected ${words.join(', ')}`);
 }
 
 const grant = objectField<Grant>({

@@ -67,7 +67,13 @@ async function keepSenders(modules: Modules, signal: AbortSignal): Promise<void>
       senders.get(id)?.wake();
     }
   };
-  await runDuty({ name: 'alert-senders', tables: ['alert', 'alertReceiver'], step }, modules, signal);
+  const concerns = (event: StoreEvent): boolean =>
+    event.table === 'deployment' && event.row?.status.result !== undefined;
+  await runDuty(
+    { name: 'alert-senders', tables: ['alert', 'alertReceiver'], concerns, step },
+    modules,
+    signal,
+  );
   await Promise.all([...senders.values()].map((sender) => sender[Symbol.asyncDispose]()));
 }
 

@@ -2,13 +2,13 @@ import type { AddedReceiverView, AddedSilenceView } from '#proto/api/alerts.ts';
 import type { BodyOf } from '#proto/api/routes.ts';
 import { type Answer, implement } from '#proto/api/routes.ts';
 import {
+  booleanField,
   decodeBody,
-  type Field,
   givenCountField,
   objectField,
+  oneOf,
   textField,
   textListField,
-  word,
 } from '#proto/api/specs/fields.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { refused } from '#proto/base/errors.ts';
@@ -32,10 +32,6 @@ export type AlertManager = ManagerApiModules & {
   readonly callReceiver: CallReceiver;
 };
 
-function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
-  return word(words, () => `unknown ${what}: expected one of ${words.join(', ')}`);
-}
-
 const receiverRequest = objectField<ReceiverRequest, BodyOf<'POST /shoal/alert-receivers'>>({
   name: ['Name', textField],
   url: ['URL', textField],
@@ -43,6 +39,7 @@ const receiverRequest = objectField<ReceiverRequest, BodyOf<'POST /shoal/alert-r
   projects: ['Projects', textListField],
   level: ['Level', oneOf('level', ['warning', 'error'])],
   intervalSeconds: ['IntervalSeconds', givenCountField],
+  getsDeployments: ['Deployments', booleanField],
 });
 
 const silenceRequest = objectField<SilenceRequest, BodyOf<'POST /shoal/alert-silences'>>({

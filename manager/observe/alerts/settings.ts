@@ -24,6 +24,7 @@ export interface ReceiverRequest {
   readonly projects?: readonly string[];
   readonly level?: ProblemLevel;
   readonly intervalSeconds?: number;
+  readonly getsDeployments?: boolean;
 }
 
 export interface SilenceRequest extends Pick<AlertSilence, 'name' | 'project' | 'kind'> {
@@ -121,7 +122,8 @@ function newReceiver(
   const signed = format === 'json' && {
     signingKey: Buffer.from(random.bytes(SIGNING_KEY_BYTES)).toString('base64'),
   };
-  const receiver = { id, format, secret: { url: url.href, ...signed }, projects, level };
+  const deployments = request.getsDeployments && { deployments: { version: view.version + 1, id: '' } };
+  const receiver = { id, format, secret: { url: url.href, ...signed }, projects, level, ...deployments };
   if (format === 'heartbeat') return { ...receiver, intervalMs: intervalMsOf(id, request) };
   if (request.intervalSeconds === undefined) return receiver;
   throw invalid(`receiver ${id} has the format ${format}: only a heartbeat takes an interval`);
@@ -150,6 +152,7 @@ function parseAddress(name: string, text: string): URL {
 /** The heartbeats are those of Healthchecks.io and of Uptime Kuma. */
 function formatOf({ hostname, pathname }: URL): ReceiverFormat {
   if (hostname === 'hooks.slack.com') return 'slack';
+  if (/(^|\.)discord(app)?\.com$/.test(hostname)) return pathname.endsWith('/slack') ? 'slack' : 'discord';
   if (hostname.startsWith('ntfy.')) return 'ntfy';
   return hostname === 'hc-ping.com' || pathname.startsWith('/api/push/') ? 'heartbeat' : 'json';
 }
@@ -157,9 +160,9 @@ function formatOf({ hostname, pathname }: URL): ReceiverFormat {
 function intervalMsOf(name: string, request: ReceiverRequest): number {
   const { min, usual, max } = INTERVAL_SECONDS;
   const { intervalSeconds: seconds = usual, projects, level } = request;
-  if (projects !== undefined || level !== undefined)
+  if (projects !== undefined || level !== undefined || request.getsDeployments)
     throw invalid(
-      `receiver ${name} is a heartbeat, which gets no alerts: it takes neither projects nor a level`,
+      `receiver ${name} is a heartbeat, which gets no alerts: it takes neither projects nor a level, and gets no deployments`,
     );
   if (seconds >= min && seconds <= max) return seconds * 1_000;
   throw invalid(

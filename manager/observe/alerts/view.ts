@@ -36,6 +36,7 @@ export function receiverView(receiver: AlertReceiver): ReceiverView {
   return {
     ...{ Name: id, Format: format, Projects: projects, Level: level },
     ...(intervalMs !== undefined && { IntervalSeconds: intervalMs / 1_000 }),
+    ...(receiver.deployments && { Deployments: true }),
     ...(problem && { Error: problem.cause }),
   };
 }

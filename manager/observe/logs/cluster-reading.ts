@@ -195,6 +195,7 @@ export class ClusterReading implements Disposable {
 
 /** Advances the position. Returns false for a line that was read before the connection broke. */
 function isNew(record: NodeRecord, position: Position): boolean {
+  if (record.isWarning) return true;
   if (record.data.length > 0) return position.advance(record);
   if (!record.isBacklog) position.pass(record.atNs);
   return true;

@@ -11,6 +11,7 @@ export const RECONNECT = { firstMs: 200, maxMs: 5_000 };
 const SILENCE_MS_MAX = 10_000;
 
 export interface NodeRecord extends Omit<LogRecord, 'isBacklog'> {
+  readonly isWarning?: true;
   readonly atNs: bigint;
   readonly isBacklog?: true;
 }
@@ -43,7 +44,14 @@ export async function* nodeRecords(
       if (next.done) return;
       for (const { stderr, at, data, ...marks } of next.value.records) {
         isBacklog = marks.isBacklog ?? false;
-        yield { stderr, at, atNs: parseTimestampNs(at), data, ...(isBacklog && { isBacklog }) };
+        yield {
+          stderr,
+          at,
+          atNs: parseTimestampNs(at),
+          data,
+          ...(isBacklog && { isBacklog }),
+          ...(marks.isWarning && { isWarning: true }),
+        };
       }
     }
   } finally {

@@ -91,7 +91,19 @@ function conditionsOf(query: URLSearchParams): LineConditions {
     ...(pattern && { pattern }),
     ignoresCase: boolQuery(query, 'ignore-case'),
     fields,
+    before: contextOf(query, 'before'),
+    after: contextOf(query, 'after'),
   };
+}
+
+const CONTEXT_LINES_MAX = 1_000;
+
+function contextOf(query: URLSearchParams, name: string): number {
+  const text = query.get(name) ?? '0';
+  if (/^\d+$/.test(text) && Number(text) <= CONTEXT_LINES_MAX) return Number(text);
+  throw invalid(
+    `invalid ${name} ${JSON.stringify(text.slice(0, 20))}: expected 0 to ${CONTEXT_LINES_MAX} lines`,
+  );
 }
 
 function clusterRangeOf(query: URLSearchParams): LogRange {

@@ -1,9 +1,10 @@
-import { codeOf, messageOf } from '#proto/base/errors.ts';
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
 import { type LineConditions, type LogRights, unknownNameWarning } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import {
   ClusterReading,
@@ -53,17 +54,28 @@ export function errorLine(error: string): Uint8Array {
 }
 
 function nodeLogOf(query: LogSearchQuery, { store, dialer }: ClusterReadingModules): NodeLog {
-  const { caller, names, text = '', pattern = '', ignoresCase = false, fields = [] } = query;
+  const {
+    caller,
+    names,
+    text = '',
+    pattern = '',
+    ignoresCase = false,
+    fields = [],
+    before = 0,
+    after = 0,
+  } = query;
   let last: { readonly version: number; readonly rights: Rights | undefined } | undefined;
   return {
     content: 'logs',
     marksBacklog: true,
     isOn: () => true,
-    read(addr, { id: nodeId }, range, signal) {
+    read(addr, node, range, signal) {
+      if (before + after > 0 && !runsRelease(node, '0.5.0'))
+        throw new ShoalError('NOT_IMPLEMENTED', 'the node adds no context');
       const view = store.view();
       if (last?.version !== view.version) last = { version: view.version, rights: rightsOf(view, caller) };
-      const rights = last.rights && { rights: { ...last.rights, nodeId } };
-      const request = { names, ...rights, text, pattern, ignoresCase, fields, ...range };
+      const rights = last.rights && { rights: { ...last.rights, nodeId: node.id } };
+      const request = { names, ...rights, text, pattern, ignoresCase, fields, before, after, ...range };
       return dialer.client('NodeLogs', addr, 'node').search(request, { signal });
     },
   };

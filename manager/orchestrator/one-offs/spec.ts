@@ -24,6 +24,9 @@ export interface OneOffCommand {
   readonly env?: readonly string[];
   readonly user?: string;
   readonly dir?: string;
+  /** The node starts the container when a client has attached to it. */
+  readonly openStdin?: boolean;
+  readonly tty?: boolean;
 }
 
 export interface OneOff {
@@ -102,6 +105,7 @@ function containerOf(
       : mount;
   return {
     ...own,
+    ...{ tty: false, openStdin: false },
     ...others,
     // As in `docker run`, another entrypoint does not get the arguments that were meant for the usual one.
     ...(entrypoint && { command: entrypoint, args: [] }),
@@ -114,8 +118,6 @@ function containerOf(
       mounts: own.mounts.map(mountOf),
     }),
     healthcheck: { test: ['NONE'] },
-    tty: false,
-    openStdin: false,
   };
 }
 

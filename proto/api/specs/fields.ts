@@ -240,3 +240,8 @@ export function decodeBody<T>(field: Field<T>, json: unknown): T {
   if (value === undefined) throw mismatch('', 'an object', json);
   return value;
 }
+
+/** Converts one of some words. */
+export function oneOf<Word extends string>(what: string, words: readonly Word[]): Field<Word> {
+  return word(words, () => `unknown ${what}: expected one of ${words.join(', ')}`);
+}

@@ -118,7 +118,7 @@ async function checkUsers(scene: Scene): Promise<void> {
   const logs = await answerOf(viewer.client(), 'GET', `/containers/${web}/logs?stdout=1`);
   t.regex(
     logs.text,
-    /"logs", which vic lacks in project shop.*shoal user grant vic --role deployer --project shop$/,
+    /"logs", which vic lacks in project shop.*shoal user grant vic --role log-viewer --project shop$/,
   );
 }
 

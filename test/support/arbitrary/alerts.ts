@@ -39,6 +39,7 @@ export const anyAlertReceiver = object<AlertReceiver>(
   {
     secret: object<ReceiverSecret>({ url: text }, { signingKey: text }),
     intervalMs: count,
+    deployments: object<NonNullable<AlertReceiver['deployments']>>({ version: count, id: text }, {}),
     failure: object<ReceiverFailure>({ sinceMs: count, error: text }, {}),
   },
 );

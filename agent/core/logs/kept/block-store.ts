@@ -51,6 +51,7 @@ export function databaseFiles(folder: string): [database: string, ...others: str
 /** The compressed blocks of tasks' log files, in SQLite. One thread writes, and any may read. */
 export class BlockStore implements Disposable {
   readonly #database: DatabaseSync;
+  readonly #damaged = new Map<string, { readonly taskId: string; readonly bytes: number }>();
   readonly #statements = new Map<string, StatementSync>();
 
   private constructor(folder: string, setUp: (database: DatabaseSync) => void) {
@@ -109,7 +110,22 @@ export class BlockStore implements Disposable {
       'SELECT start, end, data FROM blocks WHERE task = ? AND file = ? AND start BETWEEN ? AND ? AND end > ?',
       ...[taskId, name, offset - BLOCK_BYTES, offset, offset],
     );
-    return block && unpacked(block.data, block.end - block.start).subarray(offset - block.start);
+    if (block === undefined) return undefined;
+    const { start, end } = block;
+    const bytes = unpacked(block.data);
+    if (bytes === undefined) this.#damaged.set(`${taskId} ${name} ${start}`, { taskId, bytes: end - start });
+    // A damaged block reads as empty records. An error would end every search, and the export, for as long as the block is kept.
+    return (bytes ?? Buffer.alloc(end - start, '\n')).subarray(offset - start);
+  }
+
+  /** Returns the size of the damaged blocks that were read since the last call, for each task. */
+  takeDamaged(): { readonly taskId: string; readonly bytes: number }[] {
+    const byTask = Map.groupBy(this.#damaged.values(), ({ taskId }) => taskId);
+    this.#damaged.clear();
+    return [...byTask].map(([taskId, blocks]) => ({
+      taskId,
+      bytes: blocks.reduce((sum, { bytes }) => sum + bytes, 0),
+    }));
   }
 
   /** Applies all changes of `change`, or none. They are on disk when the call returns. */
@@ -191,13 +207,13 @@ export class BlockStore implements Disposable {
   }
 }
 
-/** A damaged block reads as empty records. An error would end every search, and the export, for as long as the block is kept. */
-function unpacked(data: Uint8Array, bytes: number): Buffer {
+/** Returns undefined for a damaged block. */
+function unpacked(data: Uint8Array): Buffer | undefined {
   try {
     // With room for a whole block and its end, zlib fills one buffer instead of joining many.
     return zstdDecompressSync(data, { chunkSize: BLOCK_BYTES + 64 });
   } catch {
-    return Buffer.alloc(bytes, '\n');
+    return undefined;
   }
 }
 

@@ -1,5 +1,4 @@
 import { fenceContainer } from '#agent/core/containers/fencing.ts';
-import { TASK_LABEL } from '#agent/exec/container/spec.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { Leases } from '#agent/volumes/leases.ts';
 import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
@@ -7,6 +6,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Implementation, PeerIdentity, RpcServer } from '#proto/rpc/types.ts';
 import type { TaskId } from '#proto/types/ids.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Machine } from '../../machine.ts';
 
 interface Modules extends ManagerCallsModules {

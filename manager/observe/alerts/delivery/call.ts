@@ -13,12 +13,15 @@ export interface CallFailure {
   readonly error: string;
   /** The receiver has refused this message, and may accept another. */
   readonly isRefusal: boolean;
+  /** The receiver asks for this pause. */
+  readonly retryAfterMs?: number;
 }
 
 /** Makes one attempt. Returns undefined if the receiver has accepted it. Rejects only if the signal aborts. */
 export type CallReceiver = (call: ReceiverCall, signal: AbortSignal) => Promise<CallFailure | undefined>;
 
 const CALL_MS_MAX = 10_000;
+const RETRY_AFTER_MS_MAX = 15 * 60_000;
 
 const REASONS: Readonly<Record<string, string>> = {
   LATE: `it did not answer within ${CALL_MS_MAX / 1_000} seconds`,
@@ -32,7 +35,15 @@ const REASONS: Readonly<Record<string, string>> = {
 export function httpCaller(sendHttp: SendHttp): CallReceiver {
   return async (call, signal) => {
     try {
-      return failureOf((await sendHttp({ ...call, msMax: CALL_MS_MAX, bytesMax: 0, signal })).status);
+      const { status, headers } = await sendHttp({ ...call, msMax: CALL_MS_MAX, bytesMax: 0, signal });
+      const failure = failureOf(status);
+      const seconds = Number(headers['retry-after']);
+      return (
+        failure && {
+          ...failure,
+          ...(seconds > 0 && { retryAfterMs: Math.min(seconds * 1_000, RETRY_AFTER_MS_MAX) }),
+        }
+      );
     } catch (error) {
       signal.throwIfAborted();
       const { code = 'unknown error' } = error as NodeJS.ErrnoException;

@@ -1,6 +1,8 @@
 import { createHmac } from 'node:crypto';
 import type { WebhookBody } from '#proto/api/alerts.ts';
+import { projectOfName } from '#proto/types/access/owners.ts';
 import type { ReceiverFormat, ReceiverSecret } from '#proto/types/alert.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import { timestamp } from '../../../api/convert/time.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -23,12 +25,17 @@ const NTFY_STYLES = {
   ERROR: { priority: 'high', tags: 'rotating_light' },
   WARNING: { priority: 'default', tags: 'warning' },
   ENDED: { priority: 'low', tags: 'white_check_mark' },
+  DEPLOYED: { priority: 'low', tags: 'rocket' },
+  'NOT DEPLOYED': { priority: 'default', tags: 'x' },
   TEST: { priority: 'default', tags: 'bell' },
 } as const;
 
 const EFFECTS_SHOWN_MAX = 10;
 /** ntfy turns a body of more than 4,096 bytes into an attachment. */
 const NTFY_BYTES_MAX = 4_000;
+/** Discord refuses a message of more than 2,000 characters. */
+const DISCORD_CHARS_MAX = 1_900;
+const ZERO_WIDTH_SPACE = '\u200b';
 
 export function alertMessage({ cluster }: StoreView, receiver: string, due: DueMessage): Message {
   const { event } = due;
@@ -54,6 +61,44 @@ export function alertMessage({ cluster }: StoreView, receiver: string, due: DueM
     title,
     details,
     body: { type: `alert.${event}`, timestamp: timestamp(timeOf(due)), data },
+  };
+}
+
+export function deploymentMessage(
+  view: StoreView,
+  receiver: string,
+  { id, stack, number, spec, status, author }: Deployment,
+): Message {
+  const { result = 'failed', failure, endedAtMs = 0 } = status;
+  const label = result === 'succeeded' ? 'DEPLOYED' : 'NOT DEPLOYED';
+  const what =
+    spec.restores === undefined
+      ? `deployment ${number}`
+      : `deployment ${number}, a rollback to ${spec.restores}`;
+  const title = `${label}: stack ${stack}, ${what}: ${result}`;
+  const lines = {
+    cause: failure?.message,
+    note: spec.message,
+    commit: spec.gitCommit,
+    author,
+    ended: timeText(endedAtMs),
+  };
+  const details = Object.entries(lines).flatMap(([name, text]) => (text ? `${name}: ${text}` : []));
+  const Deployment = {
+    ...{ Stack: stack, Project: projectOfName(view, 'stack', stack), Deployment: number, Result: result },
+    ...(author && { Author: author }),
+    ...(failure && { Failure: failure.message }),
+    ...(spec.message && { Message: spec.message }),
+    ...(spec.gitCommit && { GitCommit: spec.gitCommit }),
+    ...(spec.restores && { Restores: spec.restores }),
+  };
+  const data = { Cluster: view.cluster?.id ?? '', Text: [title, ...details].join('\n'), Deployment };
+  return {
+    id: messageId(data.Cluster, receiver, id),
+    label,
+    title,
+    details,
+    body: { type: 'deployment.ended', timestamp: timestamp(endedAtMs), data },
   };
 }
 
@@ -104,10 +149,23 @@ const ENCODERS: Readonly<Record<Exclude<ReceiverFormat, 'heartbeat'>, Encoder>> 
   json: ({ body }) => ({ headers: JSON_HEADERS, body: JSON.stringify(body) }),
   slack({ title, details }) {
     // Slack reads mentions and links between angle brackets even without `mrkdwn`.
-    const lines = [title, ...details].join('\n');
+    // Discord and Mattermost take this format, too, and notify the whole channel for a bare word.
+    const lines = [title, ...details]
+      .join('\n')
+      .replace(/@(?=(everyone|here|channel|all)\b)/g, `@${ZERO_WIDTH_SPACE}`);
     const text = lines.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
     const plain = { mrkdwn: false, unfurl_links: false, unfurl_media: false };
     return { headers: JSON_HEADERS, body: JSON.stringify({ text, ...plain }) };
+  },
+  discord({ title, details }) {
+    // In a block of code, nothing is a link or a style.
+    const text = [title, ...details]
+      .join('\n')
+      .replaceAll('`', `\`${ZERO_WIDTH_SPACE}`)
+      .slice(0, DISCORD_CHARS_MAX)
+      .toWellFormed();
+    const message = { content: `\`\`\`\n${text}\n\`\`\``, allowed_mentions: { parse: [] } };
+    return { headers: JSON_HEADERS, body: JSON.stringify(message) };
   },
   ntfy: ({ label, title, details }) => ({
     headers: { 'content-type': 'text/plain; charset=utf-8', title: headerText(title), ...NTFY_STYLES[label] },

@@ -1,4 +1,5 @@
 import type { AlertReceiver, ReceiverFailure } from '#proto/types/alert.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
 import type { Update } from '../../../store/changes.ts';
 import { withoutStoredFields } from '../../../store/unstored.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -30,5 +31,24 @@ export function failureRecord(
   return {
     expects: [{ table: 'alertReceiver', id: row.id, version: row.version }],
     changes: [{ kind: 'putAlertReceiver', alertReceiver: { ...rest, ...(failure && { failure }) } }],
+  };
+}
+
+/** Returns the update that records that a receiver has got a deployment. */
+export function deploymentRecord(
+  view: StoreView,
+  receiver: string,
+  { version, id }: Deployment,
+): Update | undefined {
+  const row = view.alertReceivers.get(receiver);
+  if (row?.deployments === undefined || row.deployments.version > version) return undefined;
+  return {
+    expects: [{ table: 'alertReceiver', id: row.id, version: row.version }],
+    changes: [
+      {
+        kind: 'putAlertReceiver',
+        alertReceiver: { ...withoutStoredFields(row), deployments: { version, id } },
+      },
+    ],
   };
 }

@@ -6,10 +6,10 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { AlertReceiver, ReceiverSecret } from '#proto/types/alert.ts';
 import type { Update } from '../../../store/changes.ts';
 import type { Store, StoreView } from '../../../store/view.ts';
-import { type DueMessage, dueMessages } from '../plan/audience.ts';
+import { dueDeployment, dueMessages } from '../plan/audience.ts';
 import type { CallFailure, CallReceiver } from './call.ts';
-import { alertMessage, callOf, heartbeatCall } from './messages.ts';
-import { deliveryRecord, failureRecord } from './records.ts';
+import { alertMessage, callOf, deploymentMessage, heartbeatCall, type Message } from './messages.ts';
+import { deliveryRecord, deploymentRecord, failureRecord } from './records.ts';
 
 export interface SenderModules {
   readonly store: Pick<Store, 'view' | 'readBarrier'>;
@@ -28,6 +28,15 @@ const STORE_RETRY_MS = 2_000;
 /** A receiver whose calls have failed for this long is a problem. */
 const FAILING_MS = 60_000;
 
+/** A message that a receiver has yet to get. */
+interface Due {
+  readonly message: () => Message;
+  /** Returns the update that records its delivery. */
+  readonly record: (view: StoreView) => Update | undefined;
+  /** Later messages wait for it, so it is given up at the second refusal in a row. */
+  readonly isInOrder?: true;
+}
+
 /** Calls one receiver, one call at a time, until it is disposed of. */
 export class Sender implements AsyncDisposable {
   readonly receiver: AlertReceiver;
@@ -37,7 +46,7 @@ export class Sender implements AsyncDisposable {
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
   /** A message that was delivered is not sent again because the store is slow. */
-  #unrecorded: DueMessage | undefined;
+  #unrecorded: Due['record'] | undefined;
   /** The failures since the last success. `sinceMs` is monotonic. */
   #failures: { readonly count: number; readonly refusals: number; readonly sinceMs: number } | undefined;
 
@@ -74,7 +83,7 @@ export class Sender implements AsyncDisposable {
   /** Makes at most one call. Returns the time until the next; undefined if no message is due. */
   async #step(signal: AbortSignal): Promise<number | undefined> {
     const { store, callReceiver, clock } = this.#modules;
-    const { id, format, intervalMs } = this.receiver;
+    const { format, intervalMs } = this.receiver;
     await this.#record();
     if (intervalMs === undefined && this.#nextMessage() === undefined) return undefined;
     // Fails without a quorum, so a leader that is cut off makes no call.
@@ -85,23 +94,36 @@ export class Sender implements AsyncDisposable {
     }
     const due = this.#nextMessage();
     if (due === undefined) return undefined;
-    const call = callOf(format, this.#secret, alertMessage(store.view(), id, due), clock.wallMs());
+    const call = callOf(format, this.#secret, due.message(), clock.wallMs());
     const failure = await callReceiver(call, signal);
-    if (failure === undefined) this.#unrecorded = due;
+    if (failure === undefined || (failure.isRefusal && due.isInOrder && this.#failures?.refusals))
+      this.#unrecorded = due.record;
     await this.#record();
     return (await this.#count(failure)) ?? PAUSE_MS;
   }
 
   /** After a refusal another message is tried, so that a single one cannot block the receiver. */
-  #nextMessage(): DueMessage | undefined {
+  #nextMessage(): Due | undefined {
     const { store, clock } = this.#modules;
-    const due = dueMessages(store.view(), this.receiver, clock.wallMs());
+    const [view, nowMs, { id }] = [store.view(), clock.wallMs(), this.receiver];
+    const deployment = dueDeployment(view, id, nowMs);
+    const due = dueMessages(view, this.receiver, nowMs).map(
+      (each): Due => ({
+        message: () => alertMessage(view, id, each),
+        record: (now) => deliveryRecord(now, id, each),
+      }),
+    );
+    if (deployment !== undefined)
+      due.push({
+        message: () => deploymentMessage(view, id, deployment),
+        record: (now) => deploymentRecord(now, id, deployment),
+        isInOrder: true,
+      });
     return due[(this.#failures?.refusals ?? 0) % due.length];
   }
 
   async #record(): Promise<void> {
-    const due = this.#unrecorded;
-    if (due !== undefined) await this.#modules.write((view) => deliveryRecord(view, this.receiver.id, due));
+    if (this.#unrecorded !== undefined) await this.#modules.write(this.#unrecorded);
     this.#unrecorded = undefined;
   }
 
@@ -121,6 +143,6 @@ export class Sender implements AsyncDisposable {
     const failingMs = clock.monotonicMs() - sinceMs;
     const stored = { sinceMs: Math.floor(clock.wallMs() - failingMs), error };
     if (failingMs >= FAILING_MS) await write((view) => failureRecord(view, receiver, stored));
-    return backoffMs(BACKOFF, count, random);
+    return Math.max(backoffMs(BACKOFF, count, random), failure.retryAfterMs ?? 0);
   }
 }

@@ -1,4 +1,6 @@
+import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Alert, AlertEvent, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 /* Which receiver gets which messages. */
@@ -63,4 +65,19 @@ function nextEvent(alert: Alert, receiver: AlertReceiver, nowMs: number): AlertE
 
 export function timeOf({ alert: { beganAtMs, endedAtMs = beganAtMs }, event }: DueMessage): number {
   return event === 'began' ? beganAtMs : endedAtMs;
+}
+
+/** Returns the next finished deployment that a receiver has yet to get. A finished one does not change, so its version orders it. */
+export function dueDeployment(view: StoreView, name: string, nowMs: number): Deployment | undefined {
+  const receiver = view.alertReceivers.get(name);
+  const last = receiver?.deployments;
+  if (receiver === undefined || last === undefined) return undefined;
+  const order = (a: Pick<Deployment, 'version'> & { readonly id: string }, b: typeof a): number =>
+    a.version - b.version || Number(a.id > b.id) - Number(a.id < b.id);
+  const isWanted = ({ stack, status: { result, endedAtMs = 0 } }: Deployment): boolean =>
+    result !== undefined &&
+    nowMs - endedAtMs <= DELIVERY_MS_MAX &&
+    (receiver.level !== 'error' || result === 'failed' || result === 'rolled-back') &&
+    getsProject(receiver, projectOfName(view, 'stack', stack));
+  return [...view.deployments.all()].filter((row) => order(row, last) > 0 && isWanted(row)).sort(order)[0];
 }

@@ -1,8 +1,8 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { TASK_LABEL } from '#agent/exec/container/spec.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { EngineLab } from '#test/support/engine/engine-lab.ts';
 import { stampOf } from '#test/support/volumes/assigned-volumes.ts';
 import { waitFor } from '#test/support/wait-for.ts';

@@ -25,7 +25,11 @@ function auditedNode(routes: readonly Route[]) {
   const added: Added[] = [];
   const services = new Map<string, AuditFacts>([['id1', WEB]]);
   const audit = new Auditor({
-    records: { add: (series, record) => added.push({ series, ...record }), read: () => Promise.resolve([]) },
+    records: {
+      add: (series, record) => added.push({ series, ...record }),
+      read: () => Promise.resolve([]),
+      copiesFor: () => undefined as never,
+    },
     describe: (kind, ref) => (kind === 'service' ? services.get(ref) : undefined),
     catchUp: async () => void services.set('id2', { object: 'new', project: 'shop' }),
     clock: { wallMs: () => 0 },

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { ContainerExecutor } from '#agent/exec/container/container-executor.ts';
-import { TASK_LABEL } from '#agent/exec/container/spec.ts';
 import type { TaskKey } from '#agent/exec/executor.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 
 const FOREVER = new AbortController().signal;
 

@@ -13,7 +13,7 @@ test('a missing right: the refusal names the command that grants it to this kind
     ['ci:rule:acme/shop:ann', 'trust add NAME …'],
     ['sso:ann@example.com', 'sso grant GROUP'],
   ] as const)
-    t.is(commandFor(callerOf(name, { shop: 'viewer' })), `shoal ${command} --role deployer --project shop`);
+    t.is(commandFor(callerOf(name, { shop: 'viewer' })), `shoal ${command} --role log-viewer --project shop`);
 });
 
 test('a missing right: the refusal names a project only if the caller has one, or has chosen one', (t) => {

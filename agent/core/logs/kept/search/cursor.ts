@@ -1,6 +1,8 @@
+import type { LineConditions } from '#proto/types/log-search.ts';
 import { release } from '../log-file.ts';
 import { EARLIEST, type Stamp } from '../stamps.ts';
 import type { LoggedTask } from '../tasks.ts';
+import { LineContext } from './context.ts';
 import type { LineFilter } from './line-filter.ts';
 import { type Line, LineParser } from './line-parser.ts';
 import { type LogPosition, leadInOf, type TaskLog } from './task-log.ts';
@@ -10,13 +12,15 @@ export class Cursor {
   readonly task: LoggedTask;
   readonly log: TaskLog;
   readonly #first: Stamp;
+  readonly #context: LineContext;
   #parser = new LineParser();
   #position: LogPosition | undefined;
   /** The lines that were read and not taken; the oldest is the last. */
   #lines: Line[] = [];
 
   /** No line of the task is older than `first`. */
-  constructor(task: LoggedTask, first: Stamp, log: TaskLog) {
+  constructor(task: LoggedTask, first: Stamp, log: TaskLog, conditions: LineConditions) {
+    this.#context = new LineContext(conditions);
     this.task = task;
     this.#first = first;
     this.log = log;
@@ -35,10 +39,16 @@ export class Cursor {
   readMore(since: Stamp, accepts: LineFilter, flushes: boolean): boolean {
     const bytes = this.#nextBytes(since);
     if (bytes === undefined) {
-      if (flushes) this.#lines = this.#parser.flush().filter(accepts).reverse();
+      if (flushes) this.#lines = this.#context.select(this.#parser.flush(), accepts).reverse();
       return this.#lines.length > 0;
     }
-    this.#lines = this.#parser.push(bytes, accepts).reverse();
+    const lines = this.#context.isWanted
+      ? this.#context.select(
+          this.#parser.push(bytes, () => true),
+          accepts,
+        )
+      : this.#parser.push(bytes, accepts);
+    this.#lines = lines.reverse();
     release(bytes);
     return true;
   }

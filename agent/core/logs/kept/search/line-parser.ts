@@ -22,6 +22,8 @@ export interface Line {
   /** One character for each byte, without the newline. */
   readonly bytes: string;
   readonly hasNewline: boolean;
+  /** Set in a line that is only the context of a selected one: its own time. It is then sorted by `at` with that line. */
+  readonly contextAt?: Stamp;
 }
 
 /**

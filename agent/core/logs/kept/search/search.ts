@@ -31,6 +31,8 @@ export interface FoundRecord {
   readonly data: Uint8Array;
   /** Lines from before the search follow. */
   readonly isBacklog: boolean;
+  /** The data is a warning in JSON. */
+  readonly isWarning?: true;
 }
 
 export interface StepFacts {
@@ -136,8 +138,23 @@ export class LogSearch implements Disposable {
       yield found === undefined || skipped-- > 0
         ? undefined
         : this.#recordOf(found.task, found.line, isBacklog);
+    yield* this.#damageWarnings(isBacklog);
     if (isBacklog) yield markAt(end, false);
     this.#lastRoundMs = beganMs;
+  }
+
+  #damageWarnings(isBacklog: boolean): FoundRecord[] {
+    const { node } = this.#query;
+    const damaged = this.#store?.takeDamaged() ?? [];
+    if (node === undefined) return [];
+    return damaged.map(({ taskId, bytes }) => {
+      const warning = `${Math.ceil(bytes / 1024)} KiB of the kept log of task ${taskId} on node ${node} are damaged, and were not searched: check the node's disk`;
+      return {
+        ...markAt(this.#progress, isBacklog),
+        data: ENCODER.encode(`${JSON.stringify({ warning, node })}\n`),
+        isWarning: true,
+      };
+    });
   }
 
   /** Lists the tasks that may have new lines, in the order of `TaskLog`'s places. */
@@ -151,7 +168,7 @@ export class LogSearch implements Disposable {
     const stored = this.#storedTasks();
     const cursorOf = ({ task, first }: StoredTask): [string, Cursor] => [
       task.id,
-      this.#cursors.get(task.id) ?? new Cursor(task, first, new TaskLog(task.id, this.#places)),
+      this.#cursors.get(task.id) ?? new Cursor(task, first, new TaskLog(task.id, this.#places), this.#query),
     ];
     const unstored = [...queued, ...present].filter(this.#isSelected).map((task) => ({
       task,
@@ -184,7 +201,8 @@ export class LogSearch implements Disposable {
       flushes,
     });
     this.#since = start.since;
-    return start.skipped;
+    // The managers cut the surplus, because they count the lines of context, too.
+    return this.#query.before || this.#query.after ? 0 : start.skipped;
   }
 
   /** Yields the lines of all cursors by time. A cursor reads when its bound is reached, so tasks that never overlap share memory. */
@@ -220,10 +238,11 @@ export class LogSearch implements Disposable {
 
 function foundLine(node: string, { project, stack, service, name }: LoggedTask, line: Line): FoundLine {
   return {
-    ...{ time: `${line.at}Z`, node },
+    ...{ time: `${line.contextAt ?? line.at}Z`, node },
     ...(project !== undefined && { project }),
     ...(stack !== undefined && { stack }),
     ...{ service, task: name, stream: line.isStderr ? 'stderr' : 'stdout', text: textOf(line) },
+    ...(line.contextAt !== undefined && { context: true }),
   };
 }
 

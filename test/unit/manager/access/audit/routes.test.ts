@@ -1,5 +1,5 @@
 import test from 'ava';
-import { matcherOf } from '#agent/audit/audit-log.ts';
+import { matcherOf } from '#agent/audit/search.ts';
 import { auditService } from '#manager/access/audit/merge.ts';
 import { describeObject } from '#manager/access/audit/objects.ts';
 import { auditRoutes } from '#manager/access/audit/routes.ts';
@@ -31,7 +31,7 @@ const OTHER = sourceOf(
 function askerOf(lab: ApiLab, others: Readonly<Record<string, AuditSource>>, clock = new VirtualClock()) {
   const client = (_service: string, addr: string): unknown => ({
     read: (query: AuditQuery, { signal }: { signal: AbortSignal }) =>
-      auditService(others[addr.replace(':2377', '')] as AuditSource).read(
+      auditService({ audit: others[addr.replace(':2377', '')] } as never).read(
         decode('AuditQuery', encode('AuditQuery', query)),
         { peerAddr: '', signal },
       ),

@@ -35,6 +35,7 @@ async function removal(lab: StackLab, method: 'GET' | 'DELETE', stack: string, v
 /** Runs the leader's controller for the ends of stacks, which a forecast leaves out. */
 async function pass(lab: StackLab, afterMs = 0): Promise<void> {
   lab.store.nowMs += afterMs;
+  lab.api.opened.clock.wallMs = () => lab.store.nowMs;
   for (let round = 0; round < 3; round++) {
     const context = {
       nowMs: lab.store.nowMs,
@@ -102,8 +103,8 @@ test('expiry: each deployment renews it, also one without changes, and "never" e
   await pass(lab, 60_000);
   t.deepEqual(names(lab), ['kept_db']);
   t.deepEqual(lab.contents('secret'), ['kept_key=key of kept']);
-  t.like(lab.view.volumes.get('shop_data')?.operation, { kind: 'remove' });
-  t.regex((await lab.problems(app('shop'))).join(), /stack shop is still being removed/);
+  t.like(lab.view.volumes.get('shop_data')?.outcomes, [{ kind: 'remove', failures: 0 }]);
+  t.is(lab.view.stacks.get('shop'), undefined);
 });
 
 test('expiry: neither a running stack nor one that has left data can get it', async (t) => {

@@ -108,7 +108,7 @@ test('search: names and conditions reach the broker with the caller', async (t) 
     '/shoal/logs?name=a&name=b&text=x&regex=y%2B&ignore-case=1&field=n>=5&tail=3',
   );
   t.deepEqual(JSON.parse(text), {
-    ...{ caller: 'administrator', names: ['a', 'b'], follow: false, tail: 3 },
+    ...{ caller: 'administrator', names: ['a', 'b'], follow: false, tail: 3, before: 0, after: 0 },
     ...{ text: 'x', pattern: 'y+', ignoresCase: true, fields: ['n>=5'] },
   });
 });

@@ -144,6 +144,10 @@ test('damage: a block that cannot be unpacked loses only its own lines', (t) => 
   using database = new DatabaseSync(databaseFiles(lab.folder)[0]);
   database.exec(`UPDATE blocks SET data = x'0102030405060708' WHERE id = 2`);
   t.deepEqual(lab.find(), ['first\n', 'last\n']);
+  t.regex(
+    lab.find({ node: 'w1' }).at(-1) ?? '',
+    /^{"warning":"1 KiB of the kept log of task web on node w1 are damaged/,
+  );
 });
 
 test('damage: a queue that cannot be changed does not stop the start of the daemon', async (t) => {

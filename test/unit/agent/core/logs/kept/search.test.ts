@@ -269,3 +269,51 @@ test('thread: a pattern that would run for ever is ended and refused', async (t)
   t.like(failure, { code: 'INVALID_ARGUMENT' });
   t.regex(String(failure), /\(a\+\)\+b takes more than 6 s/);
 });
+
+test('search: finds long ids, numbers and keys as they are written, and text in colours', (t) => {
+  using lab = new LogLab();
+  const lines = [
+    '{"id":912345678901234567,"total":20.0,"req":{"http.status":500}}',
+    '{"id":912345678901234568,"total":20.5,"code":"007"}',
+    '\x1b[31mERROR\x1b[0m \x1b[3morder\x1b[0m=42',
+    '\x1b[1;34m{"id":7}\x1b[0m',
+  ];
+  lab.write(WEB, `${lines.join('\n')}\n`);
+  const found = (query: object): number[] => lab.find(query).map((line) => lines.indexOf(line.trimEnd()));
+  const fields = {
+    'id=912345678901234567': [0],
+    'id!=912345678901234567': [1, 3],
+    'id>912345678901234567': [1],
+    'total=20.0': [0],
+    'total=20': [0],
+    'total=20.50': [1],
+    'code=7': [],
+    'req.http.status=500': [0],
+    'id=7': [3],
+  };
+  for (const [field, expected] of Object.entries(fields))
+    t.deepEqual(found({ fields: [field] }), expected, field);
+  t.deepEqual(
+    [found({ text: 'order=42' }), found({ pattern: '^ERROR order' }), found({ text: '[31m' })],
+    [[2], [2], [2]],
+  );
+});
+
+test('search: context is that of the same task, also across files, and no line comes twice', (t) => {
+  using lab = new LogLab();
+  for (const line of ['a', 'b', 'hit 1', 'c', 'hit 2', 'd', 'e', 'f', 'g', 'hit 3']) {
+    lab.write(WEB, `${line}\n`);
+    lab.write(DB, 'other\n');
+    lab.rotate(WEB);
+  }
+  lab.compress();
+  const found = lab.find({ text: 'hit', before: 1, after: 2, node: 'w1' }).map((line) => JSON.parse(line));
+  t.deepEqual(
+    found.map(({ text, context }) => (context ? `-${text}` : text)),
+    ['-b', 'hit 1', '-c', 'hit 2', '-d', '-e', '-g', 'hit 3'],
+  );
+  t.deepEqual(
+    found.map(({ time }) => time),
+    [...new Set(found.map(({ time }) => time))].sort(),
+  );
+});

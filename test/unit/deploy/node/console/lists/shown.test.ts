@@ -136,7 +136,7 @@ test('tokens: a user is offered only the own roles', (t) => {
     Administrator: false,
     Grants: [{ Project: 'shop', Role: 'deployer' }],
   } as const;
-  t.deepEqual(grantableRoles(ann, 'shop'), ['viewer', 'deployer']);
+  t.deepEqual(grantableRoles(ann, 'shop'), ['viewer', 'log-viewer', 'deployer']);
   t.deepEqual(grantableRoles(ann, '*'), []);
   t.is(grantableRoles({ ...ann, Administrator: true }, '*').at(-1), 'administrator');
   t.deepEqual([ann, { ...ann, Name: 'token:ci' }, { ...ann, Grants: [] }].map(mayCreateTokens), [
