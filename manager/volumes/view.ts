@@ -7,7 +7,7 @@ import type {
   VolumeView,
 } from '#proto/api/volumes.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
-import { checkOf } from '#proto/types/volumes/repository.ts';
+import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import type {
   AsideFolder,
@@ -110,6 +110,7 @@ function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<Vo
     Generation: stamp.generation,
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
     ...(recovery && { Recovery: recovery.verb }),
+    BackupMode: backupModeOf(withSwarmDefaults(volume.labels, view.cluster?.spec.labels)),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
   };
 }

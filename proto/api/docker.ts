@@ -95,6 +95,7 @@ export interface MountJson {
   readonly Type: string;
   readonly Source?: string;
   readonly Target: string;
+  readonly ReadOnly?: boolean;
   readonly VolumeOptions?: { readonly Subpath?: string; readonly Labels?: LabelMap };
 }
 

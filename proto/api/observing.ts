@@ -76,6 +76,8 @@ export interface ProblemView {
   readonly Cause: string;
   readonly Next: string;
   readonly Since?: string;
+  /** The number of the stack's deployment soon after which it began, if a rollback would undo that. */
+  readonly Deployment?: number;
   /** The problems that this one causes. They have no effects of their own. */
   readonly Effects: readonly ProblemView[];
 }

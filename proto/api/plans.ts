@@ -9,6 +9,8 @@ export interface PlanView {
   readonly Services: readonly ServicePlan[];
   /** Absent if no followed volume is affected. */
   readonly Volumes?: readonly VolumePlan[];
+  /** The full names of the services that are without a running task for a while. Absent if there is none. */
+  readonly Interrupted?: readonly string[];
   /** False if the forecast ended before every service had converged. */
   readonly Complete: boolean;
   /** Warnings about the managers, such as the loss of their quorum. */

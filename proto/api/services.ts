@@ -75,6 +75,8 @@ export interface ServiceExplanation {
   readonly Canaries?: readonly string[];
   /** Present if the service is autoscaled. */
   readonly Scaling?: ScalingView;
+  /** The deployment of its stack whose settings each task has, by the task's id, as far as that is kept. */
+  readonly Deployments?: Readonly<Record<string, number>>;
 }
 
 export interface TaskExplanation {

@@ -80,8 +80,6 @@ export interface PreviewJson {
 export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   /** Absent in replies of release 0.4.0. */
   readonly Stack?: string;
-  /** The full names of the services that are without a running task for a while. Absent if there is none. */
-  readonly Interrupted?: readonly string[];
   readonly Problems: readonly StackProblem[];
   /** The fields that change, by the full name of the service. */
   readonly Fields: Readonly<Record<string, readonly FieldChange[]>>;

@@ -42,6 +42,8 @@ export interface VolumeView {
   readonly OnNodeLoss?: 'wait' | 'standby' | 'restore' | 'empty';
   /** The operation that would continue from the newest copy outside the data's node; absent without such a copy. */
   readonly Recovery?: 'failover' | 'restore';
+  /** What its tasks do during a backup; present for followed volumes. */
+  readonly BackupMode?: 'pause' | 'stop' | 'live';
   readonly Users: readonly VolumeUserView[];
   readonly Labels: Readonly<Record<string, string>>;
   /** The `shoal.*` labels that apply, with those of the swarm as defaults. */

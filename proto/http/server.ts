@@ -289,7 +289,7 @@ class Handler {
       hijack: (contentType) => upgrade.accept(contentType, this.#opts.headers),
       upgrade: (protocol) =>
         request.headers.upgrade?.toLowerCase() === protocol
-          ? event
+          ? upgrade.event()
           : refuseUpgrade(protocol, request.headers.upgrade),
     });
   }

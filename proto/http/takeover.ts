@@ -1,6 +1,7 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { invalid } from '../base/errors.ts';
+import type { UpgradeEvent } from './types.ts';
 
 /*
  * Connections that switch from HTTP to raw bytes: attach and exec use them in both directions after the response
@@ -87,6 +88,11 @@ export class Upgrade {
     const line = this.#early.toString('latin1', 0, end);
     this.#early = this.#early.subarray(end + 2);
     return line;
+  }
+
+  /** Hands the connection to another protocol, with the bytes that have arrived after the body. */
+  event(): UpgradeEvent {
+    return [this.#request, this.#socket, this.#early];
   }
 
   accept(contentType: string, headers: Readonly<Record<string, string>>): Duplex {

@@ -34,21 +34,23 @@ const STEPS: Readonly<Record<OperationStep, string>> = {
 };
 
 /** For example `moving to w2: copying, 120MB of 1.07GB (11%)`. */
-export function operationText(operation: OperationView): string {
+export function operationText(operation: OperationView, sizeText = humanSize): string {
   const { Kind, Node, Step } = operation;
   if (operation.Waits !== undefined)
     return `${ACTIVITIES[Kind]} ${Node}: waiting, because ${operation.Waits}`;
   if (Kind === 'failover' && Step === 'copy')
     return `${ACTIVITIES[Kind]} ${Node}: making sure that the old task is silent`;
   const step =
-    Kind === 'remove' ? '' : `: ${Kind === 'standby' ? 'copying' : STEPS[Step]}${amountText(operation)}`;
+    Kind === 'remove'
+      ? ''
+      : `: ${Kind === 'standby' ? 'copying' : STEPS[Step]}${amountText(operation, sizeText)}`;
   return `${ACTIVITIES[Kind]} ${Node}${step}`;
 }
 
-function amountText({ CopiedBytes, TotalBytes }: OperationView): string {
-  if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${humanSize(CopiedBytes)}`;
+function amountText({ CopiedBytes, TotalBytes }: OperationView, sizeText: typeof humanSize): string {
+  if (TotalBytes === 0) return CopiedBytes === 0 ? '' : `, ${sizeText(CopiedBytes)}`;
   const percent = Math.floor(100 * Math.min(1, CopiedBytes / TotalBytes));
-  return `, ${humanSize(CopiedBytes)} of ${humanSize(TotalBytes)} (${percent}%)`;
+  return `, ${sizeText(CopiedBytes)} of ${sizeText(TotalBytes)} (${percent}%)`;
 }
 
 const NAMED_MAX = 8;
@@ -77,7 +79,7 @@ export function checkLines(
 
 /** Returns what a restore of this backup must say; undefined if its files show one moment. */
 export function liveWarning(
-  { Live }: BackupView,
+  { Live }: Pick<BackupView, 'Live'>,
   volume: Pick<VolumeView, 'Settings'> | undefined,
 ): string | undefined {
   if (!Live) return undefined;

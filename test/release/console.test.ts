@@ -212,6 +212,8 @@ async function drainsByKeyboard({ t, cluster, page, visit }: Scene): Promise<voi
   const running = page.getByRole('link', { name: 'shop_db.1' }).first();
   await running.waitFor();
   await reachAndPress(page.getByRole('button', { name: 'Drain' }));
+  await dialog.getByText('shop_db stops, and does not answer').waitFor();
+  await reachAndPress(dialog.getByText('Each step'));
   const plan = await textOf(dialog.getByRole('list', { name: 'Plan' }));
   t.regex(
     plan,

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { ApiError } from '#proto/api/client.ts';
 import type { StackRemovalView } from '#proto/api/stacks.ts';
-import { humanSize } from '#proto/base/bytes.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
+import { removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { previewStackOf } from '#proto/types/previews.ts';
 import { askToConfirm } from '../confirm.ts';
 import { clientFor } from '../context.ts';
@@ -99,15 +99,4 @@ async function awaitEnd(stack: StackClient): Promise<void> {
     }
     await systemClock.sleep(POLL_MS);
   }
-}
-
-function removalLines({ Objects, Kept }: StackRemovalView): string[] {
-  const lines = [
-    ...Objects.map(
-      ({ Kind, Name, SizeBytes = 0 }) =>
-        `${Kind} ${Name}: ${Kind === 'volume' ? `DELETE its data (${humanSize(SizeBytes)})` : 'remove'}`,
-    ),
-    ...Kept.map(({ Kind, Name, Reason }) => `${Kind} ${Name}: keep; ${Reason}`),
-  ];
-  return lines.length > 0 ? lines : ['only its history is left'];
 }

@@ -45,3 +45,13 @@ export function matchesFilter(filter: string, ...texts: readonly (string | undef
     .split(/\s+/)
     .every((word) => all.includes(word));
 }
+
+const MOMENT = new Intl.DateTimeFormat('en-GB', {
+  ...{ month: 'short', day: 'numeric' },
+  ...{ hour: '2-digit', minute: '2-digit', second: '2-digit' },
+});
+
+/** Returns a time in the browser's zone: `29 Dec, 14:05:09`. */
+export function momentText(at: string | number): string {
+  return MOMENT.format(new Date(at));
+}

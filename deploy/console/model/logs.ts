@@ -1,7 +1,7 @@
 import type { Loose } from '#proto/api/client.ts';
 import type { LogEntry, LogQuery } from '#proto/api/observing.ts';
 import { parseDurationOrDays } from '#proto/base/duration.ts';
-import { type FoundLine, unknownNameWarning } from '#proto/types/log-search.ts';
+import { type FoundLine, unknownNameWarning, withoutColours } from '#proto/types/log-search.ts';
 import { counted } from './format.ts';
 
 /** What the address says about the lines to show. `since` and `until` are durations before now, or times. */
@@ -112,7 +112,7 @@ export function shownLog(log: Log, { names, until, skip = 0, tail }: LogSearch):
 
 /** Control characters, and those that reverse the direction of text, become visible escapes. */
 function shownText(text: string): string {
-  const whole = text.replace(/\r$/, '');
+  const whole = withoutColours(text).replace(/\r$/, '');
   const shown = whole.slice(0, LINE_CHARS_MAX).replace(/(?!\t)[\p{Cc}\p{Bidi_Control}]/gu, (char) => {
     const code = char.charCodeAt(0).toString(16);
     return code.length > 2 ? `\\u${code.padStart(4, '0')}` : `\\x${code.padStart(2, '0')}`;

@@ -2,6 +2,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import { useCell } from '../client/cell.ts';
 import { colourOf, isDark } from '../client/theme.ts';
+import { momentText } from '../model/format.ts';
 import type { Tone } from '../model/tones.ts';
 import { type Content, html } from './html.ts';
 import { icon } from './icon.ts';
@@ -80,7 +81,7 @@ export function Chart(props: ChartProps): Content {
 }
 
 function markItem({ atMs, label, tone }: Mark): Content {
-  return html`<li class="tone-${tone}">${icon(tone)} ${new Date(atMs).toLocaleString()}: ${label}</li>`;
+  return html`<li class="tone-${tone}">${icon(tone)} ${momentText(atMs)}: ${label}</li>`;
 }
 
 function summaryOf({ label, values }: Series, format: ChartProps['format']): string {
@@ -150,11 +151,11 @@ function drawMarks(plot: uPlot, marks: readonly Mark[]): void {
   for (const [tone, group] of Map.groupBy(marks, (mark) => mark.tone)) {
     ctx.strokeStyle = ctx.fillStyle = colourOf(`--${tone}`);
     ctx.lineWidth = unit;
-    ctx.setLineDash(tone === 'error' || tone === 'warning' ? [3 * unit, 3 * unit] : []);
     for (const { atMs } of group) {
       const x = Math.round(plot.valToPos(atMs, 'x', true));
       if (x < bbox.left || x > bbox.left + bbox.width) continue;
-      ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
+      // Whole lines would hide the curves of a service that is deployed often.
+      ctx.stroke(new Path2D(`M${x} ${bbox.top}v${6 * unit}`));
       ctx.fill(new Path2D(`M${x} ${bbox.top}l${-4 * unit} ${-6 * unit}h${8 * unit}z`));
     }
   }

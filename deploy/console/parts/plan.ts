@@ -3,17 +3,25 @@ import type { Prepared } from '#proto/api/client.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { request } from '../client/api.ts';
-import { counted } from '../model/format.ts';
+import { bytesText, counted } from '../model/format.ts';
+import { noticesOf } from '../model/notices.ts';
 import { type Content, html } from './html.ts';
 import { Notice } from './states.ts';
 
 const LINES_MAX = 200;
 
-/** Returns the forecast of the requests' effects, in the words of `shoal service plan`. `own` are effects that it cannot show. */
+interface PlanTexts {
+  /** Effects that the forecast cannot show. */
+  readonly own?: readonly string[];
+  /** What users notice, if the forecast does not know. */
+  readonly notice?: string | undefined;
+}
+
+/** Returns what users notice of the requests, and folded below it the forecast, in the words of `shoal service plan`. */
 export async function planOf(
   requests: readonly Prepared[],
   signal: AbortSignal,
-  own: readonly string[] = [],
+  { own = [], notice }: PlanTexts = {},
 ): Promise<Content> {
   const Requests = requests.map(({ method, path, body }) => ({
     Method: method,
@@ -21,9 +29,12 @@ export async function planOf(
     Body: body === undefined ? '' : JSON.stringify(body),
   }));
   const plan = (await request('POST /shoal/plan', { body: { Requests }, signal })) as PlanView;
-  const isEmpty = plan.Objects.length + plan.Services.length === 0 && plan.Volumes === undefined;
-  const forecast = isEmpty && own.length > 0 ? [] : planLines({ ...plan, Warnings: [] });
-  return h(PlanLines, { lines: [...own, ...forecast], warnings: warningsOf(plan) });
+  const notices = [...(notice === undefined ? noticesOf(plan) : [notice]), ...own];
+  return h(PlanLines, {
+    notices,
+    lines: planLines({ ...plan, Warnings: [] }, bytesText),
+    warnings: warningsOf(plan),
+  });
 }
 
 /** Includes those that the requests would be answered with, as of an image that no registry has. */
@@ -37,14 +48,18 @@ interface PlanLinesProps {
   /** A line that begins with a space belongs to the one above. */
   readonly lines: readonly string[];
   readonly warnings?: readonly string[];
+  /** What users notice. With these, the lines are folded. */
+  readonly notices?: readonly string[];
 }
 
-export function PlanLines({ lines, warnings = [] }: PlanLinesProps): Content {
+export function PlanLines({ lines, warnings = [], notices }: PlanLinesProps): Content {
   const more = lines.length > LINES_MAX ? [`and ${counted(lines.length - LINES_MAX, 'more line')}`] : [];
   const items = [...lines.slice(0, LINES_MAX), ...more].map(
     (line) => html`<li class=${line.startsWith(' ') ? 'detail' : ''}>${line.trim()}</li>`,
   );
+  const list = html`<ul class="plan" tabindex="0" aria-label="Plan">${items}</ul>`;
   return html`
+    ${notices?.map((notice, at) => html`<p class=${at === 0 ? 'plan-lead' : ''}>${notice}</p>`)}
     ${warnings.map((warning) => h(Notice, { tone: 'warning' }, warning))}
-    <ul class="plan" tabindex="0" aria-label="Plan">${items}</ul>`;
+    ${notices ? html`<details><summary class="muted">Each step</summary>${list}</details>` : list}`;
 }

@@ -4,9 +4,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
-import { isJob } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
-import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { certificateWarnings } from '../../control/certificates/status.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
@@ -21,6 +19,7 @@ import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { expiryChangeOf } from '../control/prepare.ts';
 import { isRotated } from '../control/rotated.ts';
+import { watchInterruptions } from '../forecast/interruptions.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
 import { withSourcesOf } from '../history/built-images.ts';
@@ -207,25 +206,6 @@ function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowM
     ...ofServices,
     `deployment ${last.number} has not ended: this one ${effect}, and the plan starts from the present state`,
   ];
-}
-
-/**
- * Follows a forecast in `copy`. Returns a function that names the services which were without a running task in between, and
- * have one before and afterwards.
- */
-function watchInterruptions(copy: StoreCopy, writes: readonly ServiceWrite[]): () => string[] {
-  const runs = (id: ServiceId): boolean =>
-    copy
-      .view()
-      .tasks.lazyByService(id)
-      .some((task) => task.state === TaskState.Running && !isAskedToStop(task));
-  const running = writes.filter(({ id, spec }) => !isJob(spec.mode) && runs(id));
-  const uninterrupted = new Set(running.map(({ id }) => id));
-  copy.subscribe(({ events }) => {
-    const changed = events.flatMap((event) => (event.table === 'task' && event.row?.serviceId) || []);
-    for (const id of new Set(changed)) if (uninterrupted.has(id) && !runs(id)) uninterrupted.delete(id);
-  });
-  return () => running.filter(({ id }) => !uninterrupted.has(id) && runs(id)).map(({ spec }) => spec.name);
 }
 
 /** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */

@@ -29,6 +29,7 @@ import { scopedView } from '../../projects/scoped-view.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { forecast } from './forecast.ts';
+import { watchInterruptions } from './interruptions.ts';
 import { newObstacles } from './volumes.ts';
 
 /** An Engine API request to simulate, such as POST /services/create. */
@@ -76,7 +77,7 @@ const ID_SEED = 0x706c616e;
 const PLANNED = [
   /^GET \/(services|secrets|configs|nodes)(\/[^/]+)?$/,
   /^POST \/((services|networks|secrets|configs)\/create|(services|secrets|configs|nodes)\/[^/]+\/update)$/,
-  /^POST \/((secrets|configs)\/[^/]+\/rotate|shoal\/volumes\/[^/]+\/(move|backup|restore))$/,
+  /^POST \/((secrets|configs)\/[^/]+\/rotate|shoal\/volumes\/[^/]+\/(move|backup|restore|failover))$/,
   /^DELETE \/(services|networks|secrets|configs)\/[^/]+$/,
 ];
 
@@ -130,7 +131,9 @@ async function plan<Manager extends ManagerApiModules>(
     await apply();
     return json({ Replies: replies });
   }
+  const interruptions = watchInterruptions(copy, [...before.services.all()]);
   const isComplete = await forecast(copy, apply, request.signal);
+  const Interrupted = interruptions();
   const after = viewOfCopy();
   const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs), copy.nowMs);
   return json({
@@ -138,6 +141,7 @@ async function plan<Manager extends ManagerApiModules>(
     Objects: objectDifferences(before, after),
     Services: serviceDifferences(before, after, touched),
     ...(volumes.length > 0 && { Volumes: volumes }),
+    ...(Interrupted.length > 0 && { Interrupted }),
     Complete: isComplete,
     Warnings: [
       ...toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),

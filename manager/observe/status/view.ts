@@ -50,6 +50,7 @@ function problemView(problem: Problem, effects: readonly Problem[] = []): Proble
     ...(subject.stack !== undefined && { Stack: subject.stack }),
     ...{ Summary: summary, Cause: cause, Next: next },
     ...(sinceMs !== undefined && { Since: timestamp(sinceMs) }),
+    ...(problem.deployment !== undefined && { Deployment: problem.deployment }),
     Effects: effects.map((effect) => problemView(effect)),
   };
 }

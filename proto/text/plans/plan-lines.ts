@@ -4,12 +4,15 @@ import { humanSize } from '../../base/bytes.ts';
 export const INCOMPLETE = 'The forecast ended early: more tasks will change.';
 
 /** Returns a plan as text, one line for each object, task and volume that changes. */
-export function planLines({ Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView): string[] {
+export function planLines(
+  { Objects, Services, Volumes = [], Complete, Warnings = [] }: PlanView,
+  sizeText = humanSize,
+): string[] {
   const lines = [
     ...Warnings,
     ...Objects.map(objectLine),
     ...Services.flatMap(serviceLines),
-    ...Volumes.map(volumeLine),
+    ...Volumes.map((volume) => volumeLine(volume, sizeText)),
     ...(Complete ? [] : [INCOMPLETE]),
   ];
   return lines.length === 0 ? ['Nothing changes.'] : lines;
@@ -35,7 +38,10 @@ export function taskLine({ Name, Action, From, To, Reason }: TaskPlan): string {
   return `  ${Name}: ${Action}${from} ${from === '' ? 'on' : 'to'} ${To}`;
 }
 
-export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: VolumePlan): string {
+export function volumeLine(
+  { Name, Action, From, To, SizeBytes, Reason }: VolumePlan,
+  sizeText = humanSize,
+): string {
   const texts: Record<VolumePlan['Action'], string> = {
     create: `create on ${To}`,
     adopt: `use the folder on ${To}`,
@@ -48,6 +54,6 @@ export function volumeLine({ Name, Action, From, To, SizeBytes, Reason }: Volume
     stay: `cannot leave ${To}`,
     lose: `unavailable until ${To} returns`,
   };
-  const size = SizeBytes === undefined ? '' : ` (${humanSize(SizeBytes)})`;
+  const size = SizeBytes === undefined ? '' : ` (${sizeText(SizeBytes)})`;
   return `volume ${Name}${size}: ${texts[Action]}${Reason === undefined ? '' : `: ${Reason}`}`;
 }

@@ -1,6 +1,7 @@
 import type { RoutePlan } from '../../api/ingress.ts';
 import type { ServicePlan, TaskPlan } from '../../api/plans.ts';
-import type { FieldChange, StackPlanView } from '../../api/stacks.ts';
+import type { FieldChange, StackPlanView, StackRemovalView } from '../../api/stacks.ts';
+import { humanSize } from '../../base/bytes.ts';
 import { formatDurationOrDays } from '../../base/duration.ts';
 import { withShortDigests } from '../../base/text.ts';
 import { withoutBackupLine } from '../volumes.ts';
@@ -21,7 +22,7 @@ export function changeLines(plan: StackPlanView): string[] {
     ...Services.flatMap((service) => serviceLines(service, plan)),
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),
     ...Routes.filter(({ Action }) => Action !== 'none').map(routeLine),
-    ...Volumes.map(volumeLine),
+    ...Volumes.map((volume) => volumeLine(volume)),
     ...(plan.Places ?? []),
     ...(plan.WithoutBackup ? [withoutBackupLine(plan.WithoutBackup)] : []),
     ...(Complete ? [] : [INCOMPLETE]),
@@ -94,4 +95,15 @@ function fieldLines({ Field, Removed, Added }: FieldChange): string[] {
   const line = (sign: string, value: string): string =>
     `  ${sign} ${Field}: ${withShortDigests(value).replaceAll('\n', '\\n')}`;
   return [...Removed.map((value) => line('-', value)), ...Added.map((value) => line('+', value))];
+}
+
+export function removalLines({ Objects, Kept }: StackRemovalView, sizeText = humanSize): string[] {
+  const lines = [
+    ...Objects.map(
+      ({ Kind, Name, SizeBytes = 0 }) =>
+        `${Kind} ${Name}: ${Kind === 'volume' ? `DELETE its data (${sizeText(SizeBytes)})` : 'remove'}`,
+    ),
+    ...Kept.map(({ Kind, Name, Reason }) => `${Kind} ${Name}: keep; ${Reason}`),
+  ];
+  return lines.length > 0 ? lines : ['only its history is left'];
 }

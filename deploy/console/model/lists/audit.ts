@@ -27,3 +27,18 @@ export function resultState({ Result, Status }: Pick<AuditRecord, 'Result' | 'St
     text: Result === 'ok' || Status === undefined ? Result : `${Result} (${Status})`,
   };
 }
+
+/** A command in a container takes two requests. Leaves out the second, if it directly follows the first of that user. */
+export function withoutExecStarts<Row extends Pick<AuditRecord, 'Action' | 'User' | 'Result'>>(
+  records: readonly Row[],
+): Row[] {
+  return records.filter(({ Action, User, Result }, at) => {
+    const before = records[at - 1];
+    return (
+      Action !== 'exec.start' ||
+      Result !== 'ok' ||
+      before?.Action !== 'container.exec' ||
+      before.User !== User
+    );
+  });
+}

@@ -62,7 +62,7 @@ export function routeProblems(
 }
 
 /** Whether a browser can open the address. That of a wildcard names no host. */
-export function isOpenable({ Address }: RouteHostView): boolean {
+export function isOpenable({ Address }: Pick<RouteHostView, 'Address'>): boolean {
   return /^https?:\/\/[^*]+$/.test(Address);
 }
 

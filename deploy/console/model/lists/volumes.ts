@@ -1,7 +1,7 @@
 import { prepared } from '#proto/api/client.ts';
 import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
-import { humanSize } from '#proto/base/bytes.ts';
 import { isGone, isLost } from '#proto/text/volumes.ts';
+import { bytesText, durationText } from '../format.ts';
 import type { State, Tone } from '../tones.ts';
 import { type Change, shoalCommand } from './changes.ts';
 
@@ -20,7 +20,9 @@ const TONES: Readonly<Record<VolumeStateWord, Tone>> = {
   removing: 'busy',
 };
 
-export function volumeState({ State }: VolumeView): State {
+export function volumeState({ State, Users }: VolumeView): State {
+  if (TONES[State] === 'good' && Users.some(({ Warning }) => Warning))
+    return { tone: 'warning', text: 'split' };
   return { tone: TONES[State], text: State };
 }
 
@@ -43,9 +45,8 @@ export function placeOf(volume: VolumeView): {
   };
 }
 
-/** In the units of plans and of the progress of a move. */
 export function sizeText(bytes: number | undefined): string {
-  return bytes === undefined ? '–' : humanSize(bytes);
+  return bytes === undefined ? '–' : bytesText(bytes);
 }
 
 export function repositoryOf({ Settings }: VolumeView): string | undefined {
@@ -120,4 +121,22 @@ export function restoreChange(
       query: { backup: ID, node: options.node || undefined, as: options.as || undefined },
     }),
   };
+}
+
+export function failoverChange(name: string, force: boolean): Change<'POST /shoal/volumes/{name}/failover'> {
+  return {
+    command: shoalCommand(['volume', 'failover', ...(force ? ['--force'] : []), name]),
+    ...prepared('POST /shoal/volumes/{name}/failover', { name, query: { force: force || undefined } }),
+  };
+}
+
+/** Returns what users notice of a backup that does not stop the tasks; undefined if it does. */
+export function backupNotice({ BackupMode, Users, Standby }: VolumeView): string | undefined {
+  const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ');
+  if (services === '' || BackupMode === 'stop') return undefined;
+  if (BackupMode !== 'pause') return `${services} keeps answering.`;
+  const time = Standby?.PauseMs
+    ? `about ${durationText(Math.max(1_000, Standby.PauseMs), Math.round)}`
+    : 'a moment';
+  return `${services} pauses for ${time}. Its connections stay open.`;
 }

@@ -100,3 +100,15 @@ export function tasksText({ Health, RunningTasks, DesiredTasks }: ServiceStatusV
   const isResting = RunningTasks === 0 && healthRank(Health) > healthRank('running');
   return isResting ? '–' : `${numberText(RunningTasks)} of ${numberText(DesiredTasks)}`;
 }
+
+/** A new leader has no figures yet, and problems look further back than the load does. Neither may read as "no errors". */
+export function errorsText(
+  { requestsPerSecond, errorShare }: Capacity,
+  problems: readonly ProblemView[],
+): string {
+  const failing = problems
+    .flatMap((each) => [each, ...each.Effects])
+    .filter(({ Kind }) => Kind === 'server-errors');
+  if (errorShare === 0 && failing.length > 0) return `server errors in ${counted(failing.length, 'service')}`;
+  return requestsPerSecond === 0 ? 'none measured' : `${numberText(100 * errorShare)} % server errors`;
+}

@@ -132,3 +132,16 @@ export function unforecastLines({ TaskTemplate: old }: ServiceSpecJson, after: S
     ? [`Canaries (${canaries}) come first. The other tasks follow when these are promoted.`]
     : [];
 }
+
+/** Warns if a service with one task gets more, which would write to the same volume. */
+export function sharingLines(before: ServiceSpecJson, after: ServiceSpecJson): string[] {
+  const [was = 0, will = 0] = [before, after].map(({ Mode }) => Mode.Replicated?.Replicas);
+  const shared = (after.TaskTemplate.ContainerSpec.Mounts ?? []).flatMap(({ Type, Source, ReadOnly }) =>
+    Type === 'volume' && Source && !ReadOnly && !Source.includes('{{') ? Source : [],
+  );
+  return was <= 1 && will > 1 && shared.length > 0
+    ? [
+        `All ${will} tasks would write to ${shared.join(', ')}. A database does not allow that: keep it at one task.`,
+      ]
+    : [];
+}

@@ -9,6 +9,7 @@ export interface TaskRow {
   readonly name: string;
   readonly node: string | undefined;
   readonly image: string;
+  readonly deployment?: { readonly stack: string; readonly number: number };
   readonly state: State;
   readonly reason: string;
   readonly since: string;
@@ -23,6 +24,9 @@ interface TaskFacts {
   readonly service: string;
   /** Names by id. */
   readonly nodes: ReadonlyMap<string, string>;
+  readonly stack?: string | undefined;
+  /** The ids of the nodes that do not report. */
+  readonly silentNodes?: ReadonlySet<string>;
   readonly explanation?: ServiceExplanation | undefined;
   readonly load?: ServiceLoadView | undefined;
 }
@@ -37,12 +41,14 @@ const TONES: Readonly<Record<string, Tone>> = {
   remove: 'neutral',
   orphaned: 'neutral',
 };
+const UNKNOWN: State = { tone: 'warning', text: 'unknown' };
+
 const NAMES: Readonly<Intl.Collator> = new Intl.Collator('en', { numeric: true });
 
 /** Returns the current tasks by name, and then the others, the newest first. */
 export function taskRows(
   tasks: readonly TaskJson[],
-  { service, nodes, explanation, load }: TaskFacts,
+  { service, stack, nodes, silentNodes, explanation, load }: TaskFacts,
 ): TaskRow[] {
   const explained = new Map(explanation?.Tasks.map((task) => [task.ID, task]));
   const loads = new Map(load?.Tasks.map((task) => [task.ID, task]));
@@ -51,14 +57,23 @@ export function taskRows(
     const { ID, Status } = task;
     const node = task.NodeID && (nodes.get(task.NodeID) ?? task.NodeID);
     const place = task.Slot ?? (task.JobIteration ? undefined : node);
+    const number = explanation?.Deployments?.[ID];
+    const isUnknown = silentNodes?.has(task.NodeID ?? '') === true && !hasEnded(task);
     return {
-      ...{ id: ID, node, state: stateOf(task), since: Status.Timestamp, load: loads.get(ID) },
+      ...(stack !== undefined && number !== undefined && { deployment: { stack, number } }),
+      ...{
+        id: ID,
+        node,
+        state: isUnknown ? UNKNOWN : stateOf(task),
+        since: Status.Timestamp,
+        load: loads.get(ID),
+      },
       name: place === undefined ? service : `${service}.${place}`,
       image: imageText(task.Spec.ContainerSpec?.Image ?? ''),
       reason:
         explained.get(ID)?.Reason ?? Status.Err ?? (Status.Message === Status.State ? '' : Status.Message),
       isCurrent: explained.has(ID) || (!isLeaving(task) && !hasEnded(task)),
-      isRunning: Status.State === 'running' && !isLeaving(task),
+      isRunning: Status.State === 'running' && !isLeaving(task) && !isUnknown,
       isCanary: canaries.has(ID),
     };
   });

@@ -1,7 +1,7 @@
 import type { ProblemView, StatusView } from '#proto/api/observing.ts';
 import type { DeploymentStatusView, DeploymentView } from '#proto/api/stacks.ts';
 import type { DeploymentStage, ServiceStep } from '#proto/types/deployment.ts';
-import { counted, durationText } from '../format.ts';
+import { counted, durationText, relativeText } from '../format.ts';
 import { stacksOf } from '../overview/summary.ts';
 import type { State, Tone } from '../tones.ts';
 
@@ -52,6 +52,17 @@ export function titleOf({ Message, Restores, Changed }: DeploymentView): string 
   if (Restores !== undefined) return `Rollback to deployment ${Restores}`;
   if (Changed.length === 0) return 'No message';
   return `Change of ${Changed.length === 1 ? Changed[0]?.Service : counted(Changed.length, 'service')}`;
+}
+
+/** Returns `Deployment 8 · Fix the cart · ann · 3 h ago`. */
+export function versionText(deployment: DeploymentView, nowMs: number): string {
+  const { Deployment, Authors = [], CreatedAt } = deployment;
+  return [
+    `Deployment ${Deployment}`,
+    titleOf(deployment),
+    ...Authors,
+    relativeText(Date.parse(CreatedAt), nowMs),
+  ].join(' · ');
 }
 
 /** Returns how long a deployment has taken; undefined while it runs. */

@@ -127,9 +127,7 @@ function volumeLinks({ Spec }: ServiceJson, facts: StackFacts): Link[] {
       name: shortName(facts.stack, Name),
       href: objectHref('volume', Name),
       state: volumeState(volume),
-      detail: [SizeBytes !== undefined && bytesText(SizeBytes), Node && `on ${Node}`]
-        .filter(Boolean)
-        .join(' '),
+      detail: [Node, SizeBytes !== undefined && bytesText(SizeBytes)].filter(Boolean).join(' · '),
     };
     return { from: serviceBox(Spec.Name, facts), to, text: `keeps data in ${to.name}` };
   });

@@ -1,10 +1,17 @@
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import type { AuditView } from '#proto/api/observing.ts';
+import { gapsOf } from '#proto/text/audit.ts';
 import { address, setQuery } from '../../client/address.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf, type Query, queryText } from '../../model/address.ts';
-import { type AuditFilters, auditCommand, auditFilters, resultState } from '../../model/lists/audit.ts';
+import {
+  type AuditFilters,
+  auditCommand,
+  auditFilters,
+  resultState,
+  withoutExecStarts,
+} from '../../model/lists/audit.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
@@ -21,6 +28,8 @@ type Row = AuditView['Records'][number] & { readonly key: string };
 
 /** Records are files of the managers, whose changes are not announced. */
 const RELOAD_MS = 30_000;
+/** Only longer names are broken over lines. */
+const WHOLE_CHARS_MAX = 24;
 const PERIODS = [{ value: '', label: 'All' }, '1h', '24h', '7d', '30d'];
 const RESULTS = [{ value: '', label: 'all' }, 'ok', 'failed', 'refused'];
 
@@ -47,7 +56,9 @@ function hrefWith(changes: Query): string {
 
 /** A link that adds its text to the filters. */
 function narrowing(filter: keyof AuditFilters, text: string): Content {
-  return text === '' ? muted('–') : html`<a href=${hrefWith({ [filter]: text })}>${text}</a>`;
+  return text === ''
+    ? muted('–')
+    : html`<a class=${text.length <= WHOLE_CHARS_MAX ? 'nowrap' : ''} href=${hrefWith({ [filter]: text })}>${text}</a>`;
 }
 
 /** The filters apply when the form is sent, because each search reads the files of all managers. */
@@ -72,11 +83,14 @@ function FilterForm({ filters }: { readonly filters: AuditFilters }): Content {
     </form>`;
 }
 
-function records({ Records, More, Unanswered }: AuditView, filters: AuditFilters): Content {
-  const rows = Records.map((record, at) => ({ ...record, key: `${at} ${record.Time}` })).reverse();
+function records(view: AuditView, filters: AuditFilters): Content {
+  const { Records, More } = view;
+  const rows = withoutExecStarts(Records)
+    .map((record, at) => ({ ...record, key: `${at} ${record.Time}` }))
+    .reverse();
   const empty = h(Empty, { icon: 'audit', title: 'No record matches' });
   return html`
-    ${Unanswered.map(({ Node, Reason }) => h(Notice, { tone: 'warning' }, `The records of ${Node} are missing: ${Reason}`))}
+    ${gapsOf(view).map(({ text, isWarning }) => h(Notice, { tone: isWarning ? 'warning' : 'neutral' }, text.replace(/^t/, 'T')))}
     ${h(Card, { isFlush: true }, h(Table<Row>, { label: 'Audit records', columns: COLUMNS, rows, keyOf: ({ key }) => key, empty }))}
     <div class="row">
       ${filters.until !== '' && html`<a class="button" href=${hrefWith({ until: undefined })}>Newest records</a>`}

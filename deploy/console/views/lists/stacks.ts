@@ -7,10 +7,12 @@ import { objectHref } from '../../model/address.ts';
 import { matchesFilter } from '../../model/format.ts';
 import { stacksOf } from '../../model/overview/summary.ts';
 import { deploymentState, type State } from '../../model/tones.ts';
+import { addressLink } from '../../parts/address-link.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Card } from '../../parts/card.ts';
 import { Filter } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
+import { withDetail } from '../../parts/list.ts';
 import { Page } from '../../parts/page.ts';
 import { Empty, loaded } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
@@ -31,7 +33,11 @@ function lastDeployment({ Name, Deployment, Stage, Result }: Row): Content {
 const COLUMNS: readonly Column<Row>[] = [
   {
     heading: 'Stack',
-    cell: ({ Name }) => html`<a href=${objectHref('stack', Name)}>${Name}</a>`,
+    cell: ({ Name, Preview }) =>
+      withDetail(
+        html`<a href=${objectHref('stack', Name)}>${Name}</a>`,
+        Preview && `preview of ${Preview.Of}: ${Preview.Name}`,
+      ),
     sortBy: ({ Name }) => Name,
   },
   {
@@ -60,6 +66,15 @@ const COLUMNS: readonly Column<Row>[] = [
   },
 ];
 
+const PREVIEW_COLUMNS: readonly Column<Row>[] = [
+  { heading: 'Address', cell: ({ Preview }) => Preview?.Address && addressLink(Preview.Address) },
+  {
+    heading: 'Expires',
+    cell: ({ ExpiresAt, Removing }) => (Removing ? 'being removed' : ExpiresAt && h(Time, { at: ExpiresAt })),
+    sortBy: ({ ExpiresAt = 'never' }) => ExpiresAt,
+  },
+];
+
 export function Stacks(): Content {
   const states = new Map(stacksOf(useStatus()?.Services ?? []).map(({ name, state }) => [name, state]));
   const stacks = useApi('GET /shoal/stacks', { on: ['deployment', 'service', 'task'] });
@@ -68,12 +83,14 @@ export function Stacks(): Content {
     if (all.length === 0) return h(FirstStack, {});
     const rows = all
       .map((stack) => ({ ...stack, state: states.get(stack.Name) }))
-      .filter(({ Name, state }) => matchesFilter(filter, Name, state?.text));
+      .filter(({ Name, state, Preview }) => matchesFilter(filter, Name, state?.text, Preview?.Name));
+    const expires = all.some(({ ExpiresAt, Removing, Preview }) => ExpiresAt || Removing || Preview);
+    const columns = expires ? [...COLUMNS, ...PREVIEW_COLUMNS] : COLUMNS;
     const empty = h(Empty, { title: 'No stack matches' });
     return h(
       Card,
       { isFlush: true },
-      h(Table<Row>, { label: 'Stacks', columns: COLUMNS, rows, keyOf: ({ Name }) => Name, empty }),
+      h(Table<Row>, { label: 'Stacks', columns, rows, keyOf: ({ Name }) => Name, empty }),
     );
   };
   const actions = h(Filter, { label: 'Filter stacks', value: filter, onChange: setFilter });

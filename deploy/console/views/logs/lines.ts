@@ -1,5 +1,7 @@
 import { h } from 'preact';
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import { counted, momentText } from '../../model/format.ts';
+import { colourOfTask, foldTracebacks, type LineGroup, severityOf } from '../../model/log-looks.ts';
 import { type ShownLine, shortTaskName, splitAtMatches } from '../../model/logs.ts';
 import { type Content, html } from '../../parts/html.ts';
 
@@ -12,11 +14,6 @@ interface LinesProps {
 
 /** Within this distance from the end, the list moves on with new lines. */
 const NEAR_END_PIXELS = 40;
-export const TIME = new Intl.DateTimeFormat('en-GB', {
-  ...{ month: 'short', day: 'numeric' },
-  ...{ hour: '2-digit', minute: '2-digit', second: '2-digit' },
-});
-
 /** Lines of tasks' output. It shows the newest, unless the user has scrolled up. */
 export function LogLines({ label, lines, searched = '' }: LinesProps): Content {
   const box = useRef<HTMLDivElement>(null);
@@ -30,7 +27,17 @@ export function LogLines({ label, lines, searched = '' }: LinesProps): Content {
   };
   return html`
     <div ref=${box} class="log-lines" role="log" aria-live="off" aria-label=${label} tabindex="0" onScroll=${onScroll}>
-      ${lines.map((line) => h(Line, { key: line.number, line, searched }))}
+      ${searched === '' ? foldTracebacks(lines).map(groupOf) : lines.map((line) => h(Line, { key: line.number, line, searched }))}
+    </div>`;
+}
+
+function groupOf({ line, folded }: LineGroup): Content {
+  const show = (each: ShownLine): Content => h(Line, { key: each.number, line: each, searched: '' });
+  if (folded.length === 0) return show(line);
+  return html`
+    <div key=${line.number}>
+      ${show(line)}
+      <details class="log-folded"><summary>${counted(folded.length, 'more line')}</summary>${folded.map(show)}</details>
     </div>`;
 }
 
@@ -41,9 +48,9 @@ function Line({ line, searched }: { readonly line: ShownLine; readonly searched:
       at % 2 ? html`<mark>${part}</mark>` : part,
     );
     return html`
-      <div class="log-line ${stream}">
-        <time datetime=${time} title=${time}>${TIME.format(new Date(time))}</time>
-        <span class="log-task" title="${task} on ${node}, ${stream}">${shortTaskName(task)}</span>
+      <div class="log-line ${severityOf(text) ?? ''}">
+        <time datetime=${time} title=${time}>${momentText(time)}</time>
+        <span class="log-task colour-${colourOfTask(task)}" title="${task} on ${node}, ${stream}">${shortTaskName(task)}</span>
         <span class="log-text">${parts}</span>
       </div>`;
   }, [line, searched]);

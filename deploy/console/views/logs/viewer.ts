@@ -2,14 +2,14 @@ import { h } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { address, setQuery } from '../../client/address.ts';
 import { useCell } from '../../client/cell.ts';
-import { counted } from '../../model/format.ts';
+import { counted, momentText } from '../../model/format.ts';
 import { type Log, type LogSearch, olderThan, shortTaskName, skipOf } from '../../model/logs.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
 import { Checkbox, Choice, Filter } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Empty, Failure, Notice, Skeleton } from '../../parts/states.ts';
-import { LogLines, TIME } from './lines.ts';
+import { LogLines } from './lines.ts';
 import { useLog } from './use-log.ts';
 
 type Query = Readonly<Partial<Record<string, string>>>;
@@ -70,7 +70,7 @@ function Toolbar({ query }: { readonly query: Query }): Content {
       ${h(Filter, { label, value: typed, onChange: setTyped })}
       ${h(Choice, { label: 'Kind of search', value: match, options: MATCHES, onChange: (value) => setQuery({ match: value, skip: undefined }) })}
       ${task && limit('task', `Only ${shortTaskName(task)}`)}
-      ${until && limit('until', `Until ${momentText(until)}`)}
+      ${until && limit('until', `Until ${limitText(until)}`)}
       <span class="end" />
       ${h(Checkbox, { label: 'Follow', value: !paused && !until, onChange: follow })}
       ${h(Choice, { label: 'Time range', value: since, options: RANGES, onChange: setRange })}
@@ -78,9 +78,9 @@ function Toolbar({ query }: { readonly query: Query }): Content {
 }
 
 /** Returns a time as the lines have it, in the browser's zone. Other text stays. */
-function momentText(moment: string): string {
+function limitText(moment: string): string {
   const ms = /^\d{4}-/.test(moment) ? Date.parse(moment) : Number.NaN;
-  return Number.isNaN(ms) ? moment : TIME.format(ms);
+  return Number.isNaN(ms) ? moment : momentText(ms);
 }
 
 function result(log: Log, search: LogSearch): Content {

@@ -62,7 +62,7 @@ function availabilityAction(node: NodeJson, ref: string, { to, verb, effect, res
     isDangerous: to === 'drain',
     initial: {},
     command: () => availabilityCommand(ref, to),
-    plan: async (_, signal) => planOf([await updateOf(node.ID, to)], signal, [effect]),
+    plan: async (_, signal) => planOf([await updateOf(node.ID, to)], signal, { own: [effect] }),
     run: async () => {
       await send(await updateOf(node.ID, to));
       return `${name} ${result}`;

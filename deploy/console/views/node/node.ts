@@ -21,6 +21,7 @@ import { LoadCharts } from '../service/load-charts.ts';
 import { availabilityButtons } from './actions.ts';
 import { NodeLoss } from './loss.ts';
 import { NodeOverview } from './overview.ts';
+import { RebootBadge } from './reboot.ts';
 
 const TABS = [
   { id: 'overview', label: 'Overview', view: NodeOverview, right: 'view' },
@@ -36,7 +37,7 @@ export function NodePage({ name, query }: ViewProps): Content {
   const page = {
     title: summary?.name ?? name,
     crumbs: [{ label: 'Nodes', href: hrefOf(['nodes']) }],
-    badge: summary && h(Badge, summary.state),
+    badge: summary && [h(Badge, summary.state), h(RebootBadge, { id: summary.id })],
     subtitle: [summary?.role, summary?.address].filter(Boolean).join(' · '),
     actions: result.data && availabilityButtons(result.data, name),
   };

@@ -21,6 +21,7 @@ import { Page } from '../../parts/page.ts';
 import { Empty, loaded } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { joinButton } from './actions.ts';
+import { RebootBadge } from './reboot.ts';
 
 const COLUMNS: readonly Column<NodeRow>[] = [
   {
@@ -45,9 +46,9 @@ const COLUMNS: readonly Column<NodeRow>[] = [
   { heading: 'Release', cell: ({ release }) => release, sortBy: ({ release }) => release ?? '' },
 ];
 
-function stateCell({ state, conditions }: NodeRow): Content {
+function stateCell({ id, state, conditions }: NodeRow): Content {
   const badges = conditions.map(({ kind }) => h(Badge, { tone: 'warning', text: kind }));
-  return html`<div class="row">${h(Badge, state)}${badges}</div>`;
+  return html`<div class="row">${h(Badge, state)}${h(RebootBadge, { id })}${badges}</div>`;
 }
 
 function usageColumn(resource: Resource): Column<NodeRow> {

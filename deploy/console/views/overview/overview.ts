@@ -10,7 +10,14 @@ import { useApi } from '../../client/use-api.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { bytesText, counted, numberText } from '../../model/format.ts';
 import type { StackSummary, Use } from '../../model/overview/summary.ts';
-import { capacityOf, clusterState, healthRank, stacksOf, tasksText } from '../../model/overview/summary.ts';
+import {
+  capacityOf,
+  clusterState,
+  errorsText,
+  healthRank,
+  stacksOf,
+  tasksText,
+} from '../../model/overview/summary.ts';
 import { mostTelling } from '../../model/overview/task-map.ts';
 import { deploymentState, serviceState } from '../../model/tones.ts';
 import { Badge } from '../../parts/badge.ts';
@@ -93,12 +100,12 @@ interface FiguresProps {
 }
 
 /** The size of the cluster, and how much of its capacity is used. */
-function Figures({ status: { Nodes, Services }, load }: FiguresProps): Content {
+function Figures({ status: { Nodes, Services, Problems: problems }, load }: FiguresProps): Content {
   const capacity = load && capacityOf(load);
   const ready = Nodes.filter(({ State }) => State === 'ready').length;
   const managers = Nodes.filter(({ Role }) => Role !== 'worker').length;
   const running = Services.reduce((sum, { RunningTasks }) => sum + RunningTasks, 0);
-  const failed = capacity && `${numberText(100 * capacity.errorShare)} % server errors`;
+  const failed = capacity && errorsText(capacity, problems);
   return html`
     <section class="figures" aria-label="Capacity">
       ${figure('Nodes', numberText(ready), `of ${numberText(Nodes.length)} up`, counted(managers, 'manager'))}

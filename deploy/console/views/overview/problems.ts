@@ -2,6 +2,7 @@ import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ProblemView } from '#proto/api/observing.ts';
 import { counted } from '../../model/format.ts';
+import { remediesOf } from '../../model/overview/remedies.ts';
 import { problemHref } from '../../model/overview/summary.ts';
 import { Button } from '../../parts/button.ts';
 import { Card } from '../../parts/card.ts';
@@ -9,12 +10,13 @@ import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { icon } from '../../parts/icon.ts';
 import { Time } from '../../parts/time.ts';
+import { remedyButtons } from './remedies.ts';
 
 const SHOWN_AT_FIRST = 5;
 const SHOWN_PER_CLICK = 50;
 const EFFECTS_MAX = 4;
 
-/** What is wrong now, the worst first, each with its cause, its effects and the next command. */
+/** What is wrong now, the worst first, each with its cause, its effects, its remedies and the next command. */
 export function Problems({ problems }: { readonly problems: readonly ProblemView[] }): Content {
   const [shown, setShown] = useState(SHOWN_AT_FIRST);
   const label = `Show ${Math.min(SHOWN_PER_CLICK, problems.length - shown)} more`;
@@ -43,6 +45,6 @@ function problemItem(problem: ProblemView): Content {
           ${Effects.length > EFFECTS_MAX && html`<dd>and ${counted(Effects.length - EFFECTS_MAX, 'other')}</dd>`}
         </dl>
       </div>
-      ${h(Command, { text: Next })}
+      <div class="problem-next">${remedyButtons(remediesOf(problem))}${h(Command, { text: Next })}</div>
     </li>`;
 }

@@ -6,7 +6,6 @@ import { useApi } from '../../client/use-api.ts';
 import { counted } from '../../model/format.ts';
 import {
   certificateState,
-  isOpenable,
   type RouteRow,
   renewalChange,
   routeProblems,
@@ -14,6 +13,7 @@ import {
   routeState,
 } from '../../model/lists/routes.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
+import { addressLink } from '../../parts/address-link.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Command } from '../../parts/command.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -53,10 +53,7 @@ const COLUMNS: readonly Column<RouteRow>[] = [
 ];
 
 function address({ host }: RouteRow): Content {
-  if (host === undefined) return muted('no address');
-  return isOpenable(host)
-    ? html`<a href=${host.Address} target="_blank" rel="noreferrer">${host.Address}</a>`
-    : host.Address;
+  return host === undefined ? muted('no address') : addressLink(host.Address);
 }
 
 function target({ RedirectTo, Tasks }: RouteView): string {

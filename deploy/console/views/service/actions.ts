@@ -16,6 +16,7 @@ import {
   formOf,
   rollingBack,
   scaling,
+  sharingLines,
   unforecastLines,
 } from '../../model/service/edits.ts';
 import { awaitedRun, changeState, tellingTasks } from '../../model/service/progress.ts';
@@ -92,8 +93,8 @@ async function planUpdate(
   const after = isRollback ? current.PreviousSpec : body;
   const changes = changesBetween(current.Spec, after).filter(({ Field }) => !Field.endsWith('.ForceUpdate'));
   const own = isRollback ? [] : unforecastLines(current.Spec, body);
-  const forecast = await planOf([update], signal, own);
-  return html`<div class="column">${changes.length > 0 && h(Differences, { changes })}${forecast}</div>`;
+  const forecast = await planOf([update], signal, { own: [...sharingLines(current.Spec, body), ...own] });
+  return html`<div class="column">${forecast}${changes.length > 0 && h(Differences, { changes })}</div>`;
 }
 
 /** Returns the parts of an action that sends an edit of the spec. */

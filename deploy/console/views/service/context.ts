@@ -30,8 +30,13 @@ export function useServiceTasks(service: ServiceJson): ServiceTasks {
   const id = service.ID;
   const explained = useApi('GET /shoal/services/{id}/explain', { id, on: ['task', 'node', 'service'] });
   const load = useApi('GET /shoal/services/{id}/load', { id, everyMs: MEASURED_EVERY_MS }).data;
-  const nodes = new Map(useStatus()?.Nodes.map(({ ID, Name }) => [ID, Name]));
-  const facts = { service: service.Spec.Name, nodes, explanation: explained.data, load };
+  const all = useStatus()?.Nodes ?? [];
+  const facts = {
+    ...{ service: service.Spec.Name, stack: service.Spec.Labels?.['com.docker.stack.namespace'] },
+    nodes: new Map(all.map(({ ID, Name }) => [ID, Name])),
+    silentNodes: new Set(all.flatMap(({ ID, State }) => (State === 'ready' ? [] : ID))),
+    ...{ explanation: explained.data, load },
+  };
   const isComplete = data !== undefined && (explained.data ?? explained.error) !== undefined;
   return {
     tasks: data,

@@ -1,13 +1,17 @@
 import { h } from 'preact';
 import type { ServiceJson } from '#proto/api/docker.ts';
+import type { RouteView } from '#proto/api/ingress.ts';
 import type { ServiceLoadView } from '#proto/api/services.ts';
 import { useStatus } from '../../client/live.ts';
+import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { bytesText, commandLine, numberText } from '../../model/format.ts';
+import { remediesOf } from '../../model/overview/remedies.ts';
 import type { OwnProblem } from '../../model/service/summary.ts';
 import { modeText, problemsOf, resourcesText, updateState } from '../../model/service/summary.ts';
 import { lastFailed, type TaskRow } from '../../model/service/tasks.ts';
+import { addressLink } from '../../parts/address-link.ts';
 import { Badge } from '../../parts/badge.ts';
 import { Card, Facts } from '../../parts/card.ts';
 import { Command } from '../../parts/command.ts';
@@ -18,6 +22,7 @@ import { type Column, Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
 import { LogLines } from '../logs/lines.ts';
 import { useLog } from '../logs/use-log.ts';
+import { remedyButtons } from '../overview/remedies.ts';
 import { Canary } from './canary.ts';
 import { type ServiceProps, useServiceTasks } from './context.ts';
 
@@ -28,13 +33,14 @@ export function OverviewTab(props: ServiceProps): Content {
   const problems = problemsOf(service.Spec.Name, useStatus()?.Problems ?? []);
   const failed = may('logs', project) ? lastFailed(rows.data ?? []) : undefined;
   const update = updateState(service);
+  const routes = useApi('GET /shoal/routes', { query: { service: service.ID }, on: ['service'] }).data ?? [];
   const hasCanaries = explanation?.Canaries !== undefined;
   return html`
     ${problems.map((each, at) => h(Problem, { key: each.problem.Key, ...each, failed: at === 0 && !each.origin ? failed : undefined }))}
     ${update && !hasCanaries && h(Notice, { tone: update.tone }, update.text, ' · ', h(Time, { at: service.UpdateStatus?.StartedAt }))}
     ${hasCanaries && h(Canary, { ...props, tasks: rows.data ?? [] })}
     ${loaded(rows, (all) => taskCards(all, props))}
-    ${h(Card, { title: 'Settings' }, settings(props, load))}`;
+    ${h(Card, { title: 'Settings' }, settings(props, load, routes))}`;
 }
 
 function taskCards(rows: readonly TaskRow[], props: ServiceProps): Content {
@@ -55,7 +61,7 @@ function taskCards(rows: readonly TaskRow[], props: ServiceProps): Content {
         rows.filter(({ isCurrent }) => isCurrent),
         rows.some(({ load }) => load) ? LOAD_COLUMNS : [],
       )}
-      ${earlier.length > 0 && table('Earlier tasks', earlier, [{ heading: 'Image', cell: ({ image }) => html`<span class="mono">${image}</span>` }])}
+      ${earlier.length > 0 && table('Earlier tasks', earlier, [])}
     </div>`;
 }
 
@@ -72,9 +78,17 @@ const TASK_COLUMNS: readonly Column<TaskRow>[] = [
     cell: ({ node }) => node && html`<a href=${objectHref('node', node)}>${node}</a>`,
     sortBy: ({ node }) => node ?? '',
   },
+  { heading: 'Version', cell: versionOf, sortBy: ({ deployment }) => deployment?.number ?? 0 },
   { heading: 'Reason', cell: ({ reason }) => reason && html`<div class="muted small">${reason}</div>` },
   { heading: 'Since', cell: ({ since }) => h(Time, { at: since }), sortBy: ({ since }) => Date.parse(since) },
 ];
+
+/** Built images keep their tag, so only the deployment tells versions apart. */
+function versionOf({ image, deployment }: TaskRow): Content {
+  if (deployment === undefined) return html`<span class="mono">${image}</span>`;
+  const { stack, number } = deployment;
+  return html`<a class="nowrap" title=${image} href=${objectHref('stack', stack, { deployment: number })}>deployment ${number}</a>`;
+}
 
 const LOAD_COLUMNS: readonly Column<TaskRow>[] = [
   {
@@ -106,12 +120,20 @@ function list<Item>(items: readonly Item[] | undefined, show: (item: Item) => Co
   return items?.length ? html`<ul>${items.map((item) => html`<li>${show(item)}</li>`)}</ul>` : undefined;
 }
 
-function settings({ service, project }: ServiceProps, load: ServiceLoadView | undefined): Content {
+function settings(
+  { service, project }: ServiceProps,
+  load: ServiceLoadView | undefined,
+  routes: readonly RouteView[],
+): Content {
   const { ContainerSpec, Resources, Placement } = service.Spec.TaskTemplate;
   const { Image, Command = [], Args = [] } = ContainerSpec;
   const code = (text: string): Content => (text === '' ? undefined : html`<code>${text}</code>`);
   const scaling = load?.Scaling;
   const facts = {
+    Address: list(
+      routes.flatMap(({ Hosts }) => Hosts),
+      ({ Address }) => addressLink(Address),
+    ),
     Image: code(Image.replace(/(sha256:\w{12})\w+/, '$1')),
     Command: code(commandLine([...Command, ...Args])),
     Mode: modeText(service.Spec),
@@ -167,6 +189,7 @@ function Problem({
           ${cause && html`<p class="muted">Because ${cause}.</p>`}
         </div>
         ${failed && h(LastOutput, { service: Name, task: failed })}
+        ${remedyButtons(remediesOf(problem).filter(({ kind }) => kind !== 'logs'))}
         ${h(Command, { text: Next })}
       </div>
     </section>`;

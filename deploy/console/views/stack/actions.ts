@@ -1,25 +1,47 @@
 import { h } from 'preact';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
-import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
+import { changeLines, removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { request } from '../../client/api.ts';
-import { counted } from '../../model/format.ts';
+import { bytesText, counted } from '../../model/format.ts';
+import { noticesOf } from '../../model/notices.ts';
 import { abortCommand, rollBackCommand } from '../../model/stack/commands.ts';
-import { abortLines } from '../../model/stack/deployments.ts';
+import { abortLines, versionText } from '../../model/stack/deployments.ts';
 import { type Action, ActionButton } from '../../parts/action.ts';
+import type { ButtonProps } from '../../parts/button.ts';
+import { Facts } from '../../parts/card.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { PlanLines } from '../../parts/plan.ts';
 
-/** Without a number, it restores the last good deployment. */
-export function rollBackButton(stack: string, project: string | undefined, number?: number): Content {
-  const label = number === undefined ? 'Roll back' : 'Roll back to this';
-  return h(ActionButton, {
-    label,
-    icon: 'undo',
-    right: 'deploy',
-    project,
-    action: () => rollBack(stack, number),
+interface RollBackOpts extends Partial<Pick<ButtonProps, 'label' | 'kind'>> {
+  /** By default the last good deployment. */
+  readonly number?: number;
+}
+
+export function rollBackButton(
+  stack: string,
+  project: string | undefined,
+  { number, ...look }: RollBackOpts = {},
+): Content {
+  const action = (): Action => rollBack(stack, number);
+  return h(ActionButton, { label: 'Roll back', icon: 'undo', right: 'deploy', project, action, ...look });
+}
+
+export function removePreviewButton(name: string, project: string | undefined): Content {
+  const args = { name, query: { volumes: true } };
+  const action = (): Action => ({
+    ...{ title: `Remove ${name}`, confirm: 'Remove', isDangerous: true, initial: {} },
+    command: () => ['shoal', 'stack', 'rm', '--volumes', name],
+    plan: async (_, signal) => {
+      const lines = removalLines(
+        await request('GET /shoal/stacks/{name}/removal', { ...args, signal }),
+        bytesText,
+      );
+      return h(PlanLines, { notices: ['The preview no longer answers, and its data is deleted.'], lines });
+    },
+    run: () => request('DELETE /shoal/stacks/{name}', args).then(() => `${name} is being removed.`),
   });
+  return h(ActionButton, { label: 'Remove', icon: 'close', right: 'deploy', project, action });
 }
 
 /** `numbers` are those of the unfinished deployments. */
@@ -44,9 +66,17 @@ function rollBack(stack: string, number: number | undefined): Action {
       if (plan.Unchanged) throw new Error(`${stack} already runs as after deployment ${plan.Restores}`);
       query.deployment = plan.Restores;
       const warnings = [...plan.Dangers.map(formatProblem), ...(plan.Warnings ?? [])];
-      return html`
-        <p>The services get the settings of deployment ${plan.Restores}. The data in volumes stays as it is.</p>
-        ${h(PlanLines, { lines: changeLines(plan), warnings })}`;
+      const history = await request('GET /shoal/stacks/{name}/deployments', { name: stack, signal });
+      const version = (wanted: number | undefined): string | undefined => {
+        const found = history.find(({ Deployment }) => Deployment === wanted);
+        return found && versionText(found, Date.now());
+      };
+      const facts = {
+        From: version(history.at(-1)?.Deployment),
+        'Back to': version(plan.Restores) ?? `Deployment ${plan.Restores}`,
+      };
+      const notices = [...noticesOf(plan), 'The data in volumes stays as it is.'];
+      return html`${h(Facts, { facts })}${h(PlanLines, { notices, lines: changeLines(plan), warnings })}`;
     },
     run: async () => rollBackText((await request(line, { name: stack, query })) as StackRollbackView),
   };

@@ -6,6 +6,7 @@ import { useParameter } from '../../client/address.ts';
 import { useApi } from '../../client/use-api.ts';
 import { may } from '../../client/user.ts';
 import { objectHref } from '../../model/address.ts';
+import { momentText } from '../../model/format.ts';
 import { revisionChanges } from '../../model/stack/changes.ts';
 import { aftermathOf, titleOf, tookText } from '../../model/stack/deployments.ts';
 import { deploymentState } from '../../model/tones.ts';
@@ -64,7 +65,7 @@ function Detail(props: DetailProps): Content {
   const facts = {
     Result: h(Badge, deploymentState(deployment)),
     Author: Authors.join(', ') || undefined,
-    Began: html`${new Date(deployment.CreatedAt).toLocaleString()}`,
+    Began: momentText(deployment.CreatedAt),
     Took: tookText(deployment),
     Commit: GitCommit && html`<code>${GitCommit}</code>`,
     Restores:
@@ -73,7 +74,7 @@ function Detail(props: DetailProps): Content {
     'Jobs run': progress?.JobsRun.join(', ') || undefined,
   };
   const isRestorable = Result === 'succeeded' && deployment !== deployments.at(-1);
-  const actions = isRestorable && rollBackButton(stack, project, number);
+  const actions = isRestorable && rollBackButton(stack, project, { number, label: 'Roll back to this' });
   return [
     h(
       Card,

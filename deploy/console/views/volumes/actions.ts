@@ -1,13 +1,15 @@
 import { h } from 'preact';
 import type { Prepared } from '#proto/api/client.ts';
 import type { BackupView, OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { liveWarning, operationText } from '#proto/text/volumes.ts';
+import { isLost, liveWarning, operationText } from '#proto/text/volumes.ts';
 import { send } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import type { Loading } from '../../client/use-api.ts';
 import { useApi } from '../../client/use-api.ts';
-import { relativeText } from '../../model/format.ts';
+import { bytesText, relativeText } from '../../model/format.ts';
 import {
+  backupNotice,
+  failoverChange,
   type MoveValues,
   moveChange,
   operationChange,
@@ -17,6 +19,7 @@ import {
   restoreLack,
 } from '../../model/lists/volumes.ts';
 import type { Action } from '../../parts/action.ts';
+import { ActionButton } from '../../parts/action.ts';
 import { Checkbox, Field } from '../../parts/field.ts';
 import { type Content, html } from '../../parts/html.ts';
 import { Meter } from '../../parts/meter.ts';
@@ -83,12 +86,15 @@ export function backupAction(volume: VolumeView): Action {
     confirm: 'Back up',
     initial: {},
     command: () => change.command,
-    plan: (_, signal) => planOf([change], signal, [line]),
+    plan: (_, signal) => planOf([change], signal, { own: [line], notice: backupNotice(volume) }),
     run: () => begin(change),
   };
 }
 
-export function restoreAction(volume: VolumeView, backup: BackupView): Action<RestoreValues> {
+export function restoreAction(
+  volume: VolumeView,
+  backup: Pick<BackupView, 'ID' | 'At' | 'Origin' | 'Live'>,
+): Action<RestoreValues> {
   const { Name } = volume;
   const age = relativeText(Date.parse(backup.At), Date.now());
   const origin = ORIGINS[backup.Origin];
@@ -115,6 +121,44 @@ export function restoreAction(volume: VolumeView, backup: BackupView): Action<Re
       html`${values.replaces && h(Notice, { tone: 'warning' }, warning)}${await planOf([restoreChange(Name, backup, values)], signal)}`,
     run: (values) => begin(restoreChange(Name, backup, values)),
   };
+}
+
+export function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly force: boolean }> {
+  const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ') || Name;
+  const age = relativeText(Date.parse(Standby?.At ?? ''), Date.now());
+  const notice = `${services} starts on ${Standby?.Node}, with the data of the standby copy (${age}). What was written since then is missing.`;
+  return {
+    title: `Fail over ${Name}`,
+    confirm: 'Fail over',
+    isDangerous: true,
+    initial: { force: false },
+    fields: ({ force }, set) =>
+      h(Checkbox, {
+        label: 'Also take a copy from long before the loss',
+        value: force,
+        onChange: (value) => set({ force: value }),
+      }),
+    command: ({ force }) => failoverChange(Name, force).command,
+    plan: ({ force }, signal) => planOf([failoverChange(Name, force)], signal, { notice }),
+    run: ({ force }) => begin(failoverChange(Name, force)),
+  };
+}
+
+/** Returns the button that continues from the newest copy of a lost volume, if it has one. */
+export function recoveryButton(volume: VolumeView, project: string | undefined, suffix = ''): Content {
+  const { Recovery, LastBackup, Operation } = volume;
+  if (!isLost(volume) || Operation !== undefined) return undefined;
+  const look = { right: 'deploy', project, kind: 'primary' } as const;
+  if (Recovery === 'failover')
+    return h(ActionButton<{ readonly force: boolean }>, {
+      ...look,
+      label: `Fail over${suffix}`,
+      icon: 'play',
+      action: () => failoverAction(volume),
+    });
+  if (Recovery === undefined || LastBackup === undefined) return undefined;
+  const action = (): Action<RestoreValues> => restoreAction(volume, { ...LastBackup, Origin: 'this volume' });
+  return h(ActionButton<RestoreValues>, { ...look, label: `Restore${suffix}`, icon: 'undo', action });
 }
 
 export function cancelAction({ Name }: VolumeView, kind: string): Action {
@@ -148,7 +192,7 @@ export function Progress({ operation }: { readonly operation: OperationView }): 
   const { CopiedBytes: value, TotalBytes: max, Reason, StartedAt } = operation;
   const content = html`
     <div class="column">
-      <b class="list-sentence">${operationText(operation)}</b>
+      <b class="list-sentence">${operationText(operation, bytesText)}</b>
       ${max > 0 && h(Meter, { label: 'Copied', value, max, tone: 'busy' })}
       <span class="muted small">Started ${h(Time, { at: StartedAt })}: ${Reason}</span>
     </div>`;

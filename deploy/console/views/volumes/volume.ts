@@ -23,7 +23,15 @@ import { Page, type ViewProps } from '../../parts/page.ts';
 import { Empty, loaded, Notice } from '../../parts/states.ts';
 import { type Column, Table } from '../../parts/table.ts';
 import { Time } from '../../parts/time.ts';
-import { backupAction, cancelAction, moveAction, Progress, restoreAction, useVolume } from './actions.ts';
+import {
+  backupAction,
+  cancelAction,
+  moveAction,
+  Progress,
+  recoveryButton,
+  restoreAction,
+  useVolume,
+} from './actions.ts';
 import { standbyCopy } from './volumes.ts';
 
 const COPY_KINDS = { local: 'the node’s own folder', stray: 'stray: no task gets it', aside: 'set aside' };
@@ -83,7 +91,7 @@ function actions(volume: VolumeView, project: string): Content {
       icon: 'close',
       action: () => cancelAction(volume, kind),
     });
-  if (volume.State !== 'ready') return undefined;
+  if (volume.State !== 'ready') return recoveryButton(volume, project);
   return [
     repositoryOf(volume) &&
       h(ActionButton, { ...access, label: 'Back up', icon: 'copy', action: () => backupAction(volume) }),
@@ -130,8 +138,14 @@ function dataCard(volume: VolumeView, project: string): Content {
 
 function safetyCard(volume: VolumeView): Content {
   const { OnNodeLoss, LastBackup, NextBackupAt, RepositoryCheck, Generation, Followed } = volume;
+  const apart = volume.Users.flatMap(({ Service, Warning }) => (Followed && Warning ? Service : []));
   const facts = {
-    Tasks: Followed ? 'run where the data is' : 'get the folder of their own node',
+    Tasks:
+      apart.length > 0
+        ? `those of ${apart.join(', ')} use other data`
+        : Followed
+          ? 'run where the data is'
+          : 'get the folder of their own node',
     'If its node is lost': OnNodeLoss && ON_NODE_LOSS[OnNodeLoss],
     'Standby copy': Followed ? standbyCopy(volume) : undefined,
     'Last backup': LastBackup ? h(Time, { at: LastBackup.At }) : muted('never'),

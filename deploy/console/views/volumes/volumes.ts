@@ -2,6 +2,7 @@ import { h } from 'preact';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { operationText } from '#proto/text/volumes.ts';
 import { useApi } from '../../client/use-api.ts';
+import { bytesText } from '../../model/format.ts';
 import { hasFailedBackup, listedVolumes, placeOf, sizeText, volumeState } from '../../model/lists/volumes.ts';
 import { Badge } from '../../parts/badge.ts';
 import { type Content, html } from '../../parts/html.ts';
@@ -18,7 +19,10 @@ const COLUMNS: readonly Column<VolumeView>[] = [
   {
     heading: 'State',
     cell: (volume) =>
-      withDetail(h(Badge, volumeState(volume)), volume.Operation && operationText(volume.Operation)),
+      withDetail(
+        h(Badge, volumeState(volume)),
+        volume.Operation && operationText(volume.Operation, bytesText),
+      ),
     sortBy: ({ State }) => State,
   },
   {

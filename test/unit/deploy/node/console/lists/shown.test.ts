@@ -73,7 +73,7 @@ test('routes: errors come first, also of certificates, and a shared problem is t
 test('routes: only the HTTP address of one host is a link', (t) => {
   const addresses = ['https://a.test/x', 'https://*.a.test', 'javascript:alert(1)'];
   t.deepEqual(
-    addresses.map((Address) => isOpenable({ Host: '', Address })),
+    addresses.map((Address) => isOpenable({ Address })),
     [true, false, false],
   );
 });
