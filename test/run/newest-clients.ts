@@ -4,9 +4,20 @@ import { runCommand } from '#deploy/local/lan.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
 
-const PACKAGES = ['docker-cli', 'docker-compose', 'docker-buildx'];
+const PACKAGES = [
+  'docker-cli',
+  'docker-compose',
+  'docker-buildx',
+  'go-sops',
+  'age',
+  'actionlint',
+  'shellcheck',
+];
 
-/** Installs conda-forge's newest docker, Compose and buildx in an empty folder. Returns the variables with which tests use them. */
+/**
+ * Installs conda-forge's newest docker, Compose, buildx, sops and actionlint in an empty folder.
+ * Returns the variables with which tests use them.
+ */
 export async function installNewestClients(folder: string): Promise<Record<string, string>> {
   if (findProgram('micromamba') === undefined)
     throw new Error('the newest clients come from conda-forge: install micromamba, and put it into PATH');

@@ -37,8 +37,8 @@ export const PARTS: readonly Part[] = [
       'e2e/{buildkit,dockerfile-language,first-steps}',
       'e2e/services/{deploy,stacks,waiting-client}',
       'integration/agent/{api/docker-cli,buildkit/*}',
-      'integration/deploy/cli/compose{,-effects,-projects,-routes}',
-      'release/image-tags',
+      'integration/deploy/cli/compose{,-effects,-projects,-routes,-sops}',
+      'release/{image-tags,team/recipes}',
     ],
     usesNewestClients: true,
   },
@@ -55,6 +55,7 @@ export const PARTS: readonly Part[] = [
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
   { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
+  { name: 'team', files: ['release/team/{previews,remedies}'], atOnce: 1 },
   { name: 'nodes', files: ['release/nodes/*'], atOnce: 2 },
   { name: 'upgrade', files: ['release/{upgrade,whole-path}'], atOnce: 1 },
   {

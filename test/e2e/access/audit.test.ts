@@ -1,5 +1,5 @@
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
@@ -59,7 +59,7 @@ test('audit: records tell who did what, and planted secrets, tokens and password
     if (IS_RELEASE) await buildAndDeploy(t, scene);
     await hasRecords(t, scene);
     await hasNoPlantedValue(t, scene);
-    await namesStoppedManager(t, scene);
+    await keepsRecordsOfLostManager(t, scene);
   });
 });
 
@@ -294,10 +294,15 @@ function maybeRead(path: string): Buffer {
   }
 }
 
-async function namesStoppedManager(t: ExecutionContext, { cluster }: Scene): Promise<void> {
-  await cluster.stop('m2');
-  const { code, out, err } = await cluster.tryShoal('m1', ['audit', '--action', 'user']);
-  t.regex(out, /user\.create +ann/);
-  t.regex(err, /^WARNING: the records of manager m2 are missing: /);
+async function keepsRecordsOfLostManager(t: ExecutionContext, { cluster }: Scene): Promise<void> {
+  await cluster.docker('m2', 'network', 'create', '--driver', 'overlay', 'last-of-m2');
+  const copies = join(cluster.node('m1').dataRoot, '**/copies/*/*/*');
+  await waitFor('m1 has the record', () =>
+    globSync(copies).some((path) => readFileSync(path).includes('last-of-m2')),
+  );
+  await cluster.kill('m2');
+  const { code, out, err } = await cluster.tryShoal('m1', ['audit', '--action', 'create']);
+  t.regex(out, /user\.create +ann.*network\.create +last-of-m2/s);
+  t.regex(err, /^WARNING: the records of manager m2 after \S+ are missing: /);
   t.is(code, 1);
 }

@@ -1,31 +1,12 @@
 import { X509Certificate } from 'node:crypto';
-import { globSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { restartAt, setClock } from '../../support/e2e/clocks.ts';
 
-const SHOALD = join(import.meta.dirname, '../../../deploy/bin/shoald');
-const [FAKETIME] = globSync('/usr/lib/*/faketime/libfaketimeMT.so.1');
 const DAY_MS = 86_400_000;
-
-/** Sets the clock of a daemon that `restartAt` has started; `offset` is in faketime's notation. */
-function setClock({ folder }: E2eCluster, node: string, offset: string): void {
-  writeFileSync(join(folder, 'next.time'), offset);
-  renameSync(join(folder, 'next.time'), join(folder, `${node}.time`));
-}
-
-async function restartAt(cluster: E2eCluster, node: string, offset: string): Promise<void> {
-  const program = join(cluster.folder, `${node}.shoald`);
-  const variables = [
-    `LD_PRELOAD=${FAKETIME} FAKETIME_TIMESTAMP_FILE=${cluster.folder}/${node}.time FAKETIME_CACHE_DURATION=1`,
-    'FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0',
-  ];
-  writeFileSync(program, `#!/bin/sh\n${variables.join(' ')} exec ${SHOALD} "$@"\n`, { mode: 0o755 });
-  setClock(cluster, node, offset);
-  await cluster.stop(node);
-  await cluster.start(node, program);
-}
 
 function info(cluster: E2eCluster, node: string): Promise<string> {
   return cluster.docker(node, 'info', '--format', '{{.Swarm.Error}} {{.Warnings}}');

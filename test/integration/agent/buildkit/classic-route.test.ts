@@ -16,6 +16,7 @@ import {
   openSessionByCall,
   type PeerFile,
 } from '#test/support/builds/api-client/session-peer.ts';
+import { openChunkedSession } from '../../../support/builds/api-client/session-peer.ts';
 import { messages } from '../api/image-api.ts';
 import { fileIn } from '../core/build/support.ts';
 import { makeImage, tarOf, temporaryFolder } from '../core/image/support.ts';
@@ -66,6 +67,16 @@ test('session within the call Control.Session: serves the files of a build', asy
   ]);
   await post(server, 'remote=client-session&session=session-1&t=app');
   t.true(fileIn(server, server.store.find('app'), 'app/large') === content);
+});
+
+test('session with an empty chunked body: serves the files of a build', async (t) => {
+  const server = await openBuildServer(t);
+  using _session = await openChunkedSession(server.socket, 'session-1', [
+    DOCKERFILE,
+    { path: 'one', mode: 0o644, content: 'one' },
+  ]);
+  await post(server, 'remote=client-session&session=session-1&t=app');
+  t.is(fileIn(server, server.store.find('app'), 'app/one'), 'one');
 });
 
 const CONTEXT = tarOf(

@@ -8,6 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
 import { sized } from '#test/support/suite.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
@@ -63,6 +64,25 @@ test('engine restart: a running container continues and can be attached, used fo
     );
     await engine.containers.stop(id);
     t.is(engine.containers.summary(id).state.ExitCode, 3);
+  } finally {
+    await cleanedUp(t, lab);
+  }
+});
+
+test('engine restart: the health of a container is unknown again, and that of a task stays', async (t) => {
+  const lab = await EngineLab.open('recovery');
+  try {
+    const Healthcheck = { Test: ['CMD', 'mkdir', '/once'], Interval: 20_000_000, Retries: 10_000 };
+    const ids = await Promise.all(
+      [{}, { [TASK_LABEL]: 'task' }].map((Labels) =>
+        lab.run({ Cmd: ['sleep', '1000'], Healthcheck, Labels }),
+      ),
+    );
+    const states = (): unknown[] => ids.map((id) => lab.engine.containers.summary(id).state.Health?.Status);
+    await waitFor('both are healthy', () => states().every((state) => state === 'healthy'));
+    await lab.engine[Symbol.asyncDispose]();
+    await lab.openEngine();
+    t.deepEqual(states(), ['starting', 'healthy']);
   } finally {
     await cleanedUp(t, lab);
   }

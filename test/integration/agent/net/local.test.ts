@@ -125,6 +125,7 @@ test.serial(
     t.is(await ext.call('askUdp', lanAddress(1), 8080), 'web 10.90.0.100');
     t.is(await get(host, '127.0.0.1', 8080), 'web 172.17.0.1');
     t.is(await get(host, lanAddress(1), 8080), 'web 10.90.0.1');
+    t.is(await get(host, '172.18.0.1', 8080), 'web 172.17.0.1', 'the answer needs no route to that bridge');
     t.is(await get(near.web, lanAddress(1), 8080), 'web 172.17.0.1');
     t.is(await get(far.web, lanAddress(1), 8080), 'web 172.17.0.1');
     t.is(await get(web.web, lanAddress(1), 8080), 'web 172.17.0.1');

@@ -1,7 +1,9 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type DockerAnswer, DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
@@ -102,8 +104,59 @@ test.serial('run: failures before the command have the exit statuses of docker r
     [127, 126, 125, 125],
   );
   t.regex(answers[0].err, /executable file not found/);
-  t.regex(answers[3].err, /not implemented/);
+  t.regex(answers[3].err, /not a TTY/);
 });
+
+test.serial('run: passes its input on, whole and with its end', async (t) => {
+  const input = 'line\n'.repeat(200_000);
+  t.like(await cli.runShoal(daemon.socket, ['run', 'app', '--', 'sh', '-c', 'wc -c; exit 3'], { input }), {
+    code: 3,
+    out: `${input.length}\n`,
+  });
+});
+
+test.serial('run -it: gives the command a terminal', async (t) => {
+  const run = `shoal -H unix://${daemon.socket} run -it app -- sh -c 'read word; test -t 0 && echo got-$word; exit 4'`;
+  const { code, out } = await cli.step('script -qec "$RUN" /dev/null', {
+    env: { RUN: run, SHELL: '/bin/sh' },
+    input: 'hello\n',
+  });
+  t.regex(out, /got-hello/);
+  t.is(code, 4);
+});
+
+test.serial(
+  'short names: mean the service of the project in this folder, and are suggested elsewhere',
+  async (t) => {
+    const cwd = join(daemon.folder, 'shop');
+    mkdirSync(cwd);
+    writeFileSync(join(cwd, 'compose.yaml'), 'services: {db: {image: box}, app: {image: box}}');
+    for (const each of ['db', 'app'])
+      await docker(
+        'service',
+        'create',
+        '-d',
+        '--name',
+        `shop_${each}`,
+        '--label',
+        `${STACK_LABEL}=shop`,
+        '--replicas=0',
+        '-e',
+        `NAME=${each}`,
+        'box',
+      );
+    t.teardown(async () => void (await docker('stack', 'rm', 'shop')));
+    const echo = (service: string, opts = {}): Promise<DockerAnswer> =>
+      cli.runShoal(daemon.socket, ['run', service, '--', 'sh', '-c', 'echo $NAME$OWN'], opts);
+    const [short, whole, elsewhere] = await Promise.all([
+      echo('db', { cwd }),
+      echo('app', { cwd }),
+      echo('db'),
+    ]);
+    t.deepEqual([short.out, whole.out, elsewhere.code], ['db\n', 'app\n', 125]);
+    t.regex(elsewhere.err, /name it with its stack: shop_db/);
+  },
+);
 
 test.serial('run: Ctrl-C stops the command and removes its job', async (t) => {
   const args = ['-H', `unix://${daemon.socket}`, 'run', 'app', '--', 'sh', '-c', 'printf up; sleep 1000'];

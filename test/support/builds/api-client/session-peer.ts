@@ -49,6 +49,16 @@ export function upgradedSocket(
   });
 }
 
+/** Opens a session as dockerode does, whose request has an empty chunked body. */
+export async function openChunkedSession(
+  socketPath: string,
+  id: string,
+  files: PeerFiles,
+): Promise<Disposable> {
+  const headers = { ...sessionHeaders(id, {}), 'Transfer-Encoding': 'chunked' };
+  return serveOn(await upgradedSocket(socketPath, '/session', headers), files, {});
+}
+
 /** Opens a session like a build client. */
 export async function openSession(
   socketPath: string,

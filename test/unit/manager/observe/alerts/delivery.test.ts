@@ -21,6 +21,22 @@ test("slack: users' text can neither mention, link nor format", (t) => {
   t.like(JSON.parse(body), { text: '&lt;!channel&gt; *a*\n&lt;https://x|y&gt; &amp;amp;', mrkdwn: false });
 });
 
+test("discord: users' text can neither mention nor leave its block, and fits into a message", (t) => {
+  const { body = '' } = callOf('discord', { url: '' }, message('@everyone ``` [a](b)', '𝄞'.repeat(3_000)), 0);
+  const { content, allowed_mentions } = JSON.parse(body);
+  t.deepEqual(allowed_mentions, { parse: [] });
+  t.is(content.split('```').length, 3);
+  t.true(content.length <= 2_000 && content.isWellFormed());
+});
+
+test('calls: a receiver can ask for a pause, of at most 15 minutes', async (t) => {
+  await using receiver = await WebhookReceiver.listen('127.0.0.1');
+  receiver.answer = (response, { path }) =>
+    void response.writeHead(429, { 'retry-after': path.slice(1) }).end();
+  t.like(await post(receiver.urlOf('/1.5')), { retryAfterMs: 1_500 });
+  t.like(await post(receiver.urlOf('/99999')), { retryAfterMs: 900_000 });
+});
+
 test("ntfy: users' text stays in its header, and the body stays a message", (t) => {
   const titleOf = (text: string) => callOf('ntfy', { url: '' }, message(text), 0).headers['title'] ?? '';
   t.is(titleOf('node w1 is down'), 'node w1 is down');
