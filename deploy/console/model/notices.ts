@@ -34,5 +34,5 @@ function mildNoticeOf({ Name, Tasks, Kept }: ServicePlan): string[] {
   if (Tasks.length === 0) return [];
   if (after === 0) return [`${Name} stops, and no longer answers.`];
   if (started + stopped > 0) return [`${Name} will run ${counted(after, 'task')}.`];
-  return [`${Name} gets ${counted(replaced, 'new task')}. It is not interrupted for that.`];
+  return [`${Name} gets ${counted(replaced, 'new task')}. What answers now goes on answering.`];
 }

@@ -151,11 +151,12 @@ function drawMarks(plot: uPlot, marks: readonly Mark[]): void {
   for (const [tone, group] of Map.groupBy(marks, (mark) => mark.tone)) {
     ctx.strokeStyle = ctx.fillStyle = colourOf(`--${tone}`);
     ctx.lineWidth = unit;
+    ctx.setLineDash(tone === 'error' || tone === 'warning' ? [3 * unit, 3 * unit] : []);
     for (const { atMs } of group) {
       const x = Math.round(plot.valToPos(atMs, 'x', true));
       if (x < bbox.left || x > bbox.left + bbox.width) continue;
       // Whole lines would hide the curves of a service that is deployed often.
-      ctx.stroke(new Path2D(`M${x} ${bbox.top}v${6 * unit}`));
+      ctx.stroke(new Path2D(`M${x} ${bbox.top}v${9 * unit}`));
       ctx.fill(new Path2D(`M${x} ${bbox.top}l${-4 * unit} ${-6 * unit}h${8 * unit}z`));
     }
   }

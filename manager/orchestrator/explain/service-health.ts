@@ -7,7 +7,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
 import { resultOfRun } from '../jobs.ts';
 import { currentUpdateOf, ServiceState } from '../service-state.ts';
-import { hasSucceeded, newestOf } from '../slots.ts';
+import { hasSucceeded, isUnconfirmed, newestOf, type Slot } from '../slots.ts';
 import type { TaskCounts } from './task-counts.ts';
 
 /** `problems` are those of the service. After a rollback it runs as before, so that does not count. */
@@ -27,7 +27,15 @@ export function healthOf(
   if (running > 0 && running >= desired) return 'running';
   const { slots } = state;
   if (slots.length > 0 && slots.every((slot) => hasSucceeded(service, newestOf(slot)))) return 'completed';
-  return desired === 0 ? 'stopped' : 'starting';
+  if (desired === 0) return 'stopped';
+  // Nothing starts on a silent node, or without a node. The problem for that is raised only after some time.
+  const isStranded = (slot: Slot): boolean => {
+    const newest = newestOf(slot);
+    return newest.nodeId === undefined
+      ? slot.tasks.some((task) => isUnconfirmed(task, view.nodes))
+      : isUnconfirmed(newest, view.nodes);
+  };
+  return slots.some(isStranded) ? 'degraded' : 'starting';
 }
 
 /** Decodes tasks only of a service that may be idle, so that long lists can ask for each. */

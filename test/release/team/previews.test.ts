@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
@@ -36,7 +36,7 @@ test.serial(
       await installDatabaseImage(cluster, [POSTGRES]);
       await cluster.shoal('m1', ['project', 'update', 'default', '--preview-domain', 'preview.test']);
       await deployShop(cluster, writeShop(join(cluster.folder, 'main'), 'main'));
-      const page = await pageOf(cluster, SHOP_HOST);
+      t.is(await pageOf(cluster, SHOP_HOST), 'main 1');
       const before = await contents(cluster);
 
       await timeFirstPreview(t, cluster);
@@ -56,7 +56,11 @@ test.serial(
       const isAsBefore = async (): Promise<boolean> => isDeepStrictEqual(await contents(cluster), before);
       await waitFor('objects and disks are as before', isAsBefore).catch(() => undefined);
       t.deepEqual(await contents(cluster), before);
-      t.is(await pageOf(cluster, SHOP_HOST), page);
+      t.regex(
+        await pageOf(cluster, SHOP_HOST),
+        /^main [123]$/,
+        'each killed node may have restarted the web task',
+      );
     }),
 );
 
@@ -122,7 +126,7 @@ async function contents(cluster: E2eCluster): Promise<string[]> {
     list('m1', kind, 'ls', '--format={{.Name}}'),
   );
   const local = cluster.nodes.map(async ({ name, dataRoot }) => [
-    ...readdirSync(join(dataRoot, 'volumes')).map((folder) => `${name} ${folder}`),
+    ...globSync('volumes/{*,.*}', { cwd: dataRoot }).map((folder) => `${name} ${folder}`),
     ...(await list(name, 'images', '--format={{.Repository}}')).filter(
       (image) => !image.endsWith('shop-web'),
     ),

@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
 import { hostAddress } from '#deploy/local/lan.ts';
-import { volumeOf } from '#test/support/databases/standby-copies.ts';
 import {
   accessibilityViolations,
   launchBrowser,
@@ -33,6 +32,7 @@ test.serial('from the overview, two clicks roll a deployment back, and two fail 
       );
     await deploy('one', 'Open the shop');
     await deploy('broken', 'Read the settings');
+    await query(cluster, 'create table orders (id int)');
     await using browser = await launchBrowser(cluster);
     const { page, errors, visit } = await openAsAdministrator(browser, cluster.node('m1'));
 
@@ -46,7 +46,7 @@ test.serial('from the overview, two clicks roll a deployment back, and two fail 
     await waitFor('the receiver has all deployments', () => ended().length >= 3);
     t.deepEqual(ended(), [1, 2, 3]);
 
-    const starts = await startsIn(cluster, (await volumeOf(cluster, 'shop_data')).Node ?? '');
+    const starts = await countStarts(cluster);
     const { Node: target } = await nextCopy(cluster, 'shop_data');
     await cluster.kill(target === 'w1' ? 'w2' : 'w1');
     await visit('/');
@@ -54,7 +54,7 @@ test.serial('from the overview, two clicks roll a deployment back, and two fail 
       await remedy(t, page, 'Fail over shop_data', 'Fail over'),
       new RegExp(`shop_db starts on ${target}, with the data of the standby copy`),
     );
-    t.true((await startsIn(cluster, target)) >= starts, 'the rows are there');
+    t.true((await countStarts(cluster)) >= starts, 'the rows are there');
     t.deepEqual(errors, []);
   }),
 );
@@ -102,11 +102,10 @@ async function remedy(t: ExecutionContext, page: Page, label: string, confirm: s
   return text;
 }
 
-function startsIn(cluster: E2eCluster, node: string): Promise<number> {
-  return waitFor(`the database answers on ${node}`, async () => {
-    const id = await cluster.docker(node, 'ps', '-q', '-f', 'name=shop_db');
-    return Number(
-      await cluster.docker(node, 'exec', id, 'psql', '-XqAt', '-c', 'select count(*) from starts'),
-    );
-  });
+function query(cluster: E2eCluster, sql: string): Promise<string> {
+  return cluster.shoal('m1', ['service', 'exec', 'shop_db', '--', 'psql', '-XqAt', '-c', sql]);
+}
+
+async function countStarts(cluster: E2eCluster): Promise<number> {
+  return Number(await waitFor('the database answers', () => query(cluster, 'select count(*) from starts')));
 }

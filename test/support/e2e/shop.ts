@@ -6,15 +6,20 @@ import { waitFor } from '../wait-for.ts';
 import type { E2eCluster } from './e2e-cluster.ts';
 import { clusterSite } from './https/routes.ts';
 import { visit } from './https/site.ts';
-/* A built application with PostgreSQL, whose page has the version and the number of starts that the database has counted. */
+/*
+ * A built application with PostgreSQL, whose page has the version and the number of starts that the database has counted.
+ * The version `broken` crashes once the table `orders` exists.
+ */
 
 export const SHOP_HOST = 'shop.test';
 
-const WEB = `[ "$VERSION" != broken ] || { sleep 3; echo "FATAL: cannot read the settings" >&2; exit 1; }
-sql() { psql -XqAt -h db -U postgres -c "$1"; }
+const WEB = `sql() { psql -XqAt -h db -U postgres -c "$1"; }
 until sql 'create table if not exists starts (at timestamp); insert into starts values (now())'; do sleep 0.2; done
 echo "$VERSION $(sql 'select count(*) from starts')" > /tmp/index.html
-exec httpd -f -p 8080 -h /tmp
+[ "$VERSION" = broken ] || exec httpd -f -p 8080 -h /tmp
+httpd -p 8080 -h /tmp
+until sql 'select * from orders' 2> /dev/null; do sleep 0.2; done
+echo "FATAL: cannot read the first order" >&2; exit 1
 `;
 
 /** Writes the project to a new folder. It needs `installDatabaseImage`. */

@@ -3,7 +3,7 @@ import type { ProblemKind } from '#proto/types/problem.ts';
 
 /** Something that the console can do about a problem. */
 export interface Remedy {
-  readonly kind: 'rollback' | 'recover' | 'backup' | 'move' | 'logs';
+  readonly kind: 'rollback' | 'recover' | 'backup' | 'move' | 'logs' | 'deployments';
   /** Of the stack, volume or service. */
   readonly name: string;
   readonly project: string | undefined;
@@ -11,6 +11,8 @@ export interface Remedy {
 
 /** Each one about a volume takes a request. */
 const REMEDIES_MAX = 4;
+
+type Kinds = Partial<Record<ProblemView['Type'], Remedy['kind']>>;
 
 const OF_VOLUMES: Partial<Record<ProblemKind, Remedy['kind']>> = {
   'volume-lost': 'recover',
@@ -33,7 +35,7 @@ function ownRemediesOf({
   Project: project,
   Deployment,
 }: ProblemView): Remedy[] {
-  const kind = Type === 'volume' ? OF_VOLUMES[Kind] : Type === 'service' ? 'logs' : undefined;
+  const kind = ({ volume: OF_VOLUMES[Kind], service: 'logs', stack: 'deployments' } as Kinds)[Type];
   return [
     ...(Stack !== undefined && Deployment !== undefined
       ? [{ kind: 'rollback', name: Stack, project } as const]

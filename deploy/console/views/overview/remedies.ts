@@ -20,6 +20,8 @@ function RemedyButton(remedy: Remedy): Content {
   const { kind, name, project } = remedy;
   if (kind === 'rollback')
     return rollBackButton(name, project, { label: `Roll back ${name}`, kind: 'primary' });
+  if (kind === 'deployments')
+    return html`<a class="button" href=${objectHref('stack', name, { tab: kind })}>Why it failed</a>`;
   if (kind !== 'logs') return may('deploy', project) && h(VolumeButton, remedy);
   return (
     may('logs', project) &&

@@ -76,7 +76,7 @@ function rollBack(stack: string, number: number | undefined): Action {
         'Back to': version(plan.Restores) ?? `Deployment ${plan.Restores}`,
       };
       const notices = [...noticesOf(plan), 'The data in volumes stays as it is.'];
-      return html`${h(Facts, { facts })}${h(PlanLines, { notices, lines: changeLines(plan), warnings })}`;
+      return html`${h(PlanLines, { notices, lines: changeLines(plan), warnings })}${h(Facts, { facts })}`;
     },
     run: async () => rollBackText((await request(line, { name: stack, query })) as StackRollbackView),
   };

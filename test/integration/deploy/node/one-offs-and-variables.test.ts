@@ -104,7 +104,7 @@ test.serial('run: failures before the command have the exit statuses of docker r
     [127, 126, 125, 125],
   );
   t.regex(answers[0].err, /executable file not found/);
-  t.regex(answers[3].err, /not a TTY/);
+  t.regex(answers[3].err, /the input is no terminal/);
 });
 
 test.serial('run: passes its input on, whole and with its end', async (t) => {

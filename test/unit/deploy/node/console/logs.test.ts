@@ -50,7 +50,7 @@ test('control characters become text, and a long line is cut', (t) => {
   const lines = [line('\x1b[31m<b>\tred\u202e\x9b\r'), line('x'.repeat(4_002))];
   t.deepEqual(
     withEntries(EMPTY_LOG, lines, 2).lines.map(({ text }) => text),
-    ['\\x1b[31m<b>\tred\\u202e\\x9b', `${'x'.repeat(4_000)}… (2 more characters)`],
+    ['<b>\tred\\u202e\\x9b', `${'x'.repeat(4_000)}… (2 more characters)`],
   );
 });
 

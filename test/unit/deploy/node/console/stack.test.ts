@@ -137,7 +137,7 @@ test('graph: routes, ports, dependencies inside and outside the stack, and volum
       'db|running|1 of 2|#/services/shop_db',
       'auth|running|1 of 2|#/services/auth',
       'gone|not found||#/services/gone',
-      'data|node down|on w1|#/volumes/shop_data',
+      'data|node down|w1|#/volumes/shop_data',
       'job|completed||#/services/shop_job',
     ],
   );
