@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
+import { parseDocument } from 'yaml';
 import type { Preview } from '#proto/types/previews.ts';
 
 /* Finds the files and the name of a project by the rules of Compose, without running it. */
@@ -63,9 +64,7 @@ export function projectNameOf(given: Location): string | undefined {
   const listed = variables['COMPOSE_FILE']?.split(':').map((file) => resolve(opts.cwd, file));
   const files = opts.files?.length ? opts.files : (listed ?? defaultFilesOf(directory));
   if (files.length === 0) return undefined;
-  const written = files
-    .flatMap((path) => /^name:[ \t]*["']?([^"'#\r\n]*)/m.exec(textOf(path))?.[1]?.trim() || [])
-    .at(-1);
+  const written = files.flatMap((path) => nameIn(textOf(path)) || []).at(-1);
   const name =
     variables['COMPOSE_PROJECT_NAME'] ||
     interpolated(written ?? '', (each) => variables[each]) ||
@@ -74,6 +73,12 @@ export function projectNameOf(given: Location): string | undefined {
     .toLowerCase()
     .replace(/[^a-z0-9_-]/g, '')
     .replace(/^[_-]+/, '');
+}
+
+/** Faults of the file are left to Compose. */
+function nameIn(text: string): string {
+  const node = parseDocument(text, { schema: 'failsafe' }).get('name');
+  return typeof node === 'string' ? node : '';
 }
 
 /** Replaces `$NAME`, `${NAME}` and the forms with a default or an error. A variable that is not set stays as it is written. */

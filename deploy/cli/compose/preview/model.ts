@@ -1,3 +1,4 @@
+import { refused } from '#proto/base/errors.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { sharedPrefixOf } from '#proto/types/previews.ts';
 import { ROUTE_PREFIX, ROUTE_SETTINGS, splitRouteLabel } from '#proto/types/settings/http-table.ts';
@@ -26,7 +27,7 @@ interface Context {
 export function withPreviewServices(model: ComposeModel, opts: LoadOpts, findings: Findings): ComposeModel {
   const { name: stack, preview } = opts;
   if (stack === undefined || preview === undefined) return model;
-  const { warn, refuse } = findings.reportFor();
+  const { warn } = findings.reportFor();
   const hasRoutes = servicesOf(model).some(([, service]) => hasRouteLabels(service));
   if (!hasRoutes)
     warn(
@@ -34,8 +35,7 @@ export function withPreviewServices(model: ComposeModel, opts: LoadOpts, finding
       'the preview has no address, because it publishes no ports: give a service the label shoal.http.host=$SHOAL_PREVIEW_HOST in compose.preview.yaml',
     );
   else if (preview.domain === undefined)
-    refuse(
-      '',
+    throw refused(
       `project ${preview.project} has no domain for previews. An administrator can give it one: shoal project update ${preview.project} --preview-domain preview.example.com`,
     );
   const hosts = previewHostsOf(model, stack, preview.domain ?? '');

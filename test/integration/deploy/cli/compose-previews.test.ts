@@ -94,6 +94,7 @@ test("project's name: is that of Compose, without running it", async (t) => {
     { 'compose.yaml': `name: a\n${services}`, 'compose.override.yaml': 'name: b' },
     { 'compose.yaml': `name: a\n${services}`, '.env': 'export COMPOSE_PROJECT_NAME="from-env"' },
     { 'compose.yaml': `name: x-$\{STAGE:-dev}-$KIND\n${services}`, '.env': 'KIND=web' },
+    { 'compose.yaml': '{"name": "json", "services": {"web": {"image": "web"}}}' },
     { 'other.yaml': `name: other\n${services}`, '.env': 'COMPOSE_FILE=other.yaml' },
   ];
   for (const files of projects) {
