@@ -30,7 +30,7 @@ export interface WebhookBody {
   };
 }
 
-export interface EndedDeploymentView
+interface EndedDeploymentView
   extends Pick<DeploymentView, 'Deployment' | 'Result' | 'Failure' | 'Message' | 'GitCommit' | 'Restores'> {
   readonly Stack: string;
   readonly Project: string;

@@ -185,7 +185,7 @@ export interface StackView {
   readonly Removing?: boolean;
 }
 
-export interface RemovedObjectView {
+interface RemovedObjectView {
   readonly Kind: 'service' | 'network' | 'secret' | 'config' | 'volume';
   readonly Name: string;
   readonly SizeBytes?: number;

@@ -46,7 +46,7 @@ export function matchesFilter(filter: string, ...texts: readonly (string | undef
     .every((word) => all.includes(word));
 }
 
-const MOMENT = new Intl.DateTimeFormat('en-GB', {
+const MOMENT: Readonly<Intl.DateTimeFormat> = new Intl.DateTimeFormat('en-GB', {
   ...{ month: 'short', day: 'numeric' },
   ...{ hour: '2-digit', minute: '2-digit', second: '2-digit' },
 });

@@ -27,7 +27,7 @@ export interface IdentityProvider extends AsyncDisposable {
   /** The paths that were asked for. */
   readonly requests: string[];
   /** Answers in the provider's place while it is set. */
-  fault: RequestListener | undefined;
+  fault: ((...call: Parameters<RequestListener>) => unknown) | undefined;
   /** Further claims of each person. */
   readonly claims: Map<string, object>;
   /** Answers as the provider does, for a `fault` that changes only some requests. */

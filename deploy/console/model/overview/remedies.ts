@@ -4,7 +4,7 @@ import type { ProblemKind } from '#proto/types/problem.ts';
 /** Something that the console can do about a problem. */
 export interface Remedy {
   readonly kind: 'rollback' | 'recover' | 'backup' | 'move' | 'logs' | 'deployments';
-  /** Of the stack, volume or service. */
+  /** The name of the stack, volume or service. */
   readonly name: string;
   readonly project: string | undefined;
 }

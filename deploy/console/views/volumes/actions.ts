@@ -123,7 +123,7 @@ export function restoreAction(
   };
 }
 
-export function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly force: boolean }> {
+function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly force: boolean }> {
   const services = Users.flatMap(({ Service, Bound }) => (Bound ? Service : [])).join(', ') || Name;
   const age = relativeText(Date.parse(Standby?.At ?? ''), Date.now());
   const notice = `${services} starts on ${Standby?.Node}, with the data of the standby copy (${age}). What was written since then is missing.`;
