@@ -84,6 +84,7 @@ viewer:
 log-viewer:
   - GET /containers/{id}/logs
   - GET /services/{id}/logs
+  - GET /shoal/access-log
   - GET /shoal/logs
   - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /tasks/{id}/logs
@@ -108,7 +109,6 @@ deployer:
   - DELETE /services/{id}
   - POST /services/{id}/update
   - POST /session
-  - GET /shoal/access-log
   - POST /shoal/certificates/{name}/renew
   - POST /shoal/folders
   - POST /shoal/plan

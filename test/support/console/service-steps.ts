@@ -15,7 +15,7 @@ export interface Scene extends ConsolePage {
 export const CREATE = ['service', 'create', '--detach', '--no-resolve-image', '--name'];
 const MARKUP = '<img src=x onerror=alert(1)>';
 const CRASH = `printf '\\033[31mSMTP_URL is missing ${MARKUP}\\n' >&2; exit 1`;
-const CRASH_SHOWN = `\\x1b[31mSMTP_URL is missing ${MARKUP}`;
+const CRASH_SHOWN = `SMTP_URL is missing ${MARKUP}`;
 
 /** Steps on the pages of services. They need the image `web:1` and an administrator `ann`, and end with a viewer's login. */
 export const SERVICE_STEPS = [
