@@ -192,10 +192,10 @@ export class Decrypted {
     const { path, isRaw } = envFiles.at(-1) as EnvFile;
     const text = sopsFormatOf(textOf(path), path) ? await this.#variablesText(path) : textOf(path);
     const used = namesIn(text);
-    const outer = [...(await files.variables(used))];
+    const earlier: [string, string][] = [];
     for (let end = 1; used.length > 0 && end < envFiles.length; end++)
-      outer.push(...(await this.#variablesOf(envFiles.slice(0, end), files)));
-    return parseVariables(text, Object.fromEntries(outer), isRaw);
+      earlier.push(...(await this.#variablesOf(envFiles.slice(0, end), files)));
+    return parseVariables(text, Object.fromEntries(await files.variables(used)), { isRaw, earlier });
   }
 
   async #variablesText(path: string): Promise<string> {

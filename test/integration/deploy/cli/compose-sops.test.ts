@@ -83,7 +83,7 @@ PLAIN=planted#1
 export QUOTED="planted \\"2\\"\\tend"
 SINGLE='planted $PLAIN \\n'
 REMARK=planted 3 # why
-URL=postgres://u:$\{PLAIN}@db/$\{NAME:-shop}
+URL=postgres://u:$\{PLAIN}@db$OTHER/$\{NAME:-shop}
 DOLLARS=planted$$4
 EMPTY=
 OVERRIDDEN=planted
@@ -95,13 +95,14 @@ test('sops: an env_file gives the variables that Compose reads from its plain te
   const files = {
     'compose.yaml': compose,
     'live.env': VARIABLES,
-    'plain.env': 'PLAIN=first\nOTHER=1',
+    'plain.env': 'EMPTY=first\nOTHER=1',
     '.env': 'STAGE=live',
   };
   const loaded = await loadStack(project(t, files, { 'live.env': 'dotenv' }));
   t.deepEqual([loaded.problems, loaded.warnings], [[], []]);
   t.deepEqual(variablesOf(loaded), variablesOf(await loadStack(project(t, files, {}))));
   t.notRegex(JSON.stringify(loaded.stack.Services), /planted|ENC|sops_/);
+  t.is(parseVariables('A=own\nB=$A', {}, { earlier: [['A', 'first']] }).get('B'), 'own');
   t.is(parseVariables('A=pa$word', {}).get('A'), 'pa$word');
 });
 
