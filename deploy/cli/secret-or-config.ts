@@ -60,7 +60,10 @@ function addChanges(command: Command, kind: Kind): void {
       console.log(ID);
       if (!opts.detach)
         for (const service of Services)
-          await followProgress(client, service, { before: `the previous version of ${kind} ${name}` });
+          await followProgress(client, service, {
+            before: `the previous version of ${kind} ${name}`,
+            isNamed: true,
+          });
     });
 }
 

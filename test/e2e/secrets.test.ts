@@ -103,7 +103,10 @@ async function isKeptWhileInUse(t: ExecutionContext, cluster: E2eCluster): Promi
 }
 
 async function isRotated(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
-  t.regex(await cluster.shoal('m1', ['secret', 'rotate', 'password', '-'], 'second'), /Service converged/);
+  t.regex(
+    await cluster.shoal('m1', ['secret', 'rotate', 'password', '-'], 'second'),
+    /Service converged: \w+/,
+  );
   t.is(await say(cluster, 'cat /run/secrets/password'), 'second');
   await cluster.docker('m1', 'service', 'rollback', '-q', 'web');
   t.is(await say(cluster, 'cat /run/secrets/password'), PASSWORD);

@@ -22,6 +22,8 @@ interface ProgressOpts {
   /** The version of the service before the change. Without it, a rollback that has ended at first sight is no outcome of it. */
   readonly earlierVersion?: number | undefined;
   readonly isQuiet?: boolean | undefined;
+  /** The command has not named the service, so its result does. */
+  readonly isNamed?: boolean;
 }
 
 /** Shows the progress of a service until the leader has judged its spec. Throws if that has failed, or was rolled back. */
@@ -48,7 +50,7 @@ export async function followProgress(client: Client, id: string, opts: ProgressO
     throw failure(
       (await finalEndOf(client, id, last)) ?? `service ${Service} does not run: ${Cause?.Message}`,
     );
-  if (!isQuiet) console.log('Service converged');
+  if (!isQuiet) console.log(opts.isNamed ? `Service converged: ${Service}` : 'Service converged');
 }
 
 /** Returns the words of `service explain` if the failed task gets no successor. */
@@ -111,5 +113,5 @@ function progressLine({ Service, Activity, Ready, Desired, WaitsFor }: RolloutVi
   const detail = WaitsFor === undefined ? '' : `; ${harmless(WaitsFor)}`;
   return Activity === 'running-job'
     ? `job ${Service}: waiting for its end, ${Ready} of ${Desired} tasks have completed${detail}`
-    : `service ${Service}: ${ACTIVITIES[Activity]}, ${Ready} of ${Desired} tasks run${detail}`;
+    : `service ${Service}: ${ACTIVITIES[Activity]}, ${Math.min(Ready, Desired)} of ${Desired} tasks run${detail}`;
 }

@@ -101,7 +101,8 @@ function nodesLine(nodes: readonly NodeStatusView[]): string {
   );
   const managers = nodes.filter(({ Role }) => Role !== 'worker');
   const names = managers.map(({ Name, Role }) => (Role === 'leader' ? `${Name} (leader)` : Name));
-  return `Nodes:    ${tally(states)}; managers: ${names.join(', ')}`;
+  const risk = managers.length === 2 ? '. Losing either loses the quorum: promote a third' : '';
+  return `Nodes:    ${tally(states)}; managers: ${names.join(', ')}${risk}`;
 }
 
 function stackLines(services: readonly ServiceStatusView[]): string[] {
