@@ -68,8 +68,9 @@ function taskCards(rows: readonly TaskRow[], props: ServiceProps): Content {
 const TASK_COLUMNS: readonly Column<TaskRow>[] = [
   {
     heading: 'Task',
-    cell: ({ name, id, isCanary }) =>
-      html`${name} <span class="muted mono" title=${id}>${id.slice(0, 5)}</span> ${isCanary && html`<span class="tag">canary</span>`}`,
+    cell: (row) => html`
+      ${row.name} <span class="muted mono" title=${row.id}>${row.id.slice(0, 5)}</span> ${row.isCanary && html`<span class="tag">canary</span>`}
+      <div class="muted small service-version">${versionOf(row)}</div>`,
     sortBy: ({ name }) => name,
   },
   { heading: 'State', cell: ({ state }) => h(Badge, state), sortBy: ({ state }) => state.text },
@@ -78,7 +79,6 @@ const TASK_COLUMNS: readonly Column<TaskRow>[] = [
     cell: ({ node }) => node && html`<a href=${objectHref('node', node)}>${node}</a>`,
     sortBy: ({ node }) => node ?? '',
   },
-  { heading: 'Version', cell: versionOf, sortBy: ({ deployment }) => deployment?.number ?? 0 },
   { heading: 'Reason', cell: ({ reason }) => reason && html`<div class="muted small">${reason}</div>` },
   { heading: 'Since', cell: ({ since }) => h(Time, { at: since }), sortBy: ({ since }) => Date.parse(since) },
 ];
