@@ -5,9 +5,9 @@ folder=$here
 while :; do
   node="$folder/node_modules/node-linux-$arch/bin/node"
   [ -x "$node" ] && break
-  if [ "$folder" = / ]; then
-    echo "$(basename "$0"): Node 24 is not installed: run deploy/setup in a checkout, or install the package again" >&2
+  if [ -z "$folder" ]; then
+    echo "${0##*/}: Node 24 is not installed: run deploy/setup in a checkout, or install the package again" >&2
     exit 1
   fi
-  folder=$(dirname "$folder")
+  folder=${folder%/*}
 done

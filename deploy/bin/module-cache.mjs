@@ -1,6 +1,7 @@
-import { hash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+
+// An import would also load what the lazy properties of these modules need, at each start of the client.
+const { readFileSync } = process.getBuiltinModule('node:fs');
 
 /** The checkout, or wherever Shoal is installed. */
 export const REPO = join(import.meta.dirname, '..', '..');
@@ -10,6 +11,7 @@ export const CACHES = [join(REPO, 'node_modules/.cache/shoald'), '/var/cache/sho
 
 /** Returns the file name of a module in the cache: a hash of its source, so that a changed module has another name. */
 export function cacheName(source) {
+  const { hash } = process.getBuiltinModule('node:crypto');
   return `${hash('sha256', `${process.version}\n${source}`)}.mjs`;
 }
 

@@ -3,7 +3,6 @@
  * module, which halves the load time. In a checkout or an npm package, the modules come from the cache of strip-types.mjs:
  * to strip types itself, Node would load a compiler of tens of megabytes into every process. Node loads all other modules.
  */
-import { spawnSync } from 'node:child_process';
 import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -16,6 +15,7 @@ let stripped = false;
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
+    if (specifier === 'node:http') dropFetchClasses();
     const url = isOurs(context.parentURL) ? ownModule(specifier, context.parentURL) : undefined;
     return url === undefined
       ? nextResolve(specifier, context)
@@ -29,9 +29,11 @@ registerHooks({
   },
 });
 
-// Importing node:http reads these getters, and they load Node's whole fetch implementation, which Shoal does not use.
-const http = process.getBuiltinModule('node:http');
-for (const name of ['WebSocket', 'CloseEvent', 'MessageEvent']) delete http[name];
+/** Importing node:http reads these getters, and they load Node's whole fetch implementation, which Shoal does not use. */
+function dropFetchClasses() {
+  const http = process.getBuiltinModule('node:http');
+  for (const name of ['WebSocket', 'CloseEvent', 'MessageEvent']) delete http[name];
+}
 
 function isOurs(url) {
   return url?.startsWith(ROOT) && !url.startsWith(PACKAGES);
@@ -55,7 +57,9 @@ function plain(name) {
   const found = lookUp(name);
   if (found !== undefined || stripped) return found;
   stripped = true;
-  spawnSync(process.execPath, [STRIP], { stdio: 'ignore', env: {} });
+  process
+    .getBuiltinModule('node:child_process')
+    .spawnSync(process.execPath, [STRIP], { stdio: 'ignore', env: {} });
   return lookUp(name);
 }
 

@@ -1,16 +1,20 @@
-import { errorText } from '../cli/context.ts';
-import { completeServiceNames } from '../cli/short-names.ts';
-import { clientCommand } from '../machine/program.ts';
+import { loadProgram } from '../machine/program.ts';
 
 // A reader such as `head` may close the pipe before the output ends.
 process.stdout.on('error', () => process.exit());
 
 try {
-  await clientCommand()
-    .hook('preAction', (_program, command) => completeServiceNames(command))
+  const words = process.argv.slice(2);
+  // A completion script describes all commands.
+  const create = await loadProgram((name) => words.includes(name) || words.includes('completion'));
+  await create()
+    .hook('preAction', async (_program, command) => {
+      if (command.args.length > 0)
+        await (await import('../cli/short-names.ts')).completeServiceNames(command);
+    })
     .parseAsync();
 } catch (error) {
-  console.error(errorText(error));
+  console.error((await import('../cli/context.ts')).errorText(error));
   process.exitCode = 1;
 }
 // A slow reader of a pipe would lose the output that is still queued.

@@ -5,25 +5,19 @@ import { clientFor } from './context.ts';
 import { type ListOpts, listCommand, printList } from './list.ts';
 import { humanSize, printJson } from './output.ts';
 
-/** Commands for a single node: `shoal ps`, `images`, `info`, `version`. */
-export function machineCommands(): Command[] {
-  return [
-    psCommand(),
-    imagesCommand(),
-    jsonCommand('info', 'Show the settings and the state of this node as JSON'),
-    jsonCommand('version', 'Show the versions of the daemon as JSON'),
-  ];
-}
+/* Commands for a single node. */
 
-function jsonCommand(name: 'info' | 'version', description: string): Command {
-  return new Command(name).description(description).action(async (_opts: object, command: Command) => {
+export const infoCommand = (): Command => jsonCommand('info');
+export const versionCommand = (): Command => jsonCommand('version');
+
+function jsonCommand(name: 'info' | 'version'): Command {
+  return new Command(name).action(async (_opts: object, command: Command) => {
     printJson(await callApi(clientFor(command), `GET /${name}`));
   });
 }
 
-function psCommand(): Command {
+export function psCommand(): Command {
   return listCommand('ps', 'ids')
-    .description('List containers of this machine')
     .option('-a, --all', 'include stopped containers', false)
     .action(async (opts: ListOpts & { all: boolean }, command: Command) => {
       const query = { all: String(opts.all) };
@@ -43,24 +37,22 @@ function psCommand(): Command {
     });
 }
 
-function imagesCommand(): Command {
-  return listCommand('images', 'ids')
-    .description('List images of this machine')
-    .action(async (opts: ListOpts, command: Command) => {
-      const images = await callApi(clientFor(command), 'GET /images/json');
-      const tagged = images.flatMap((image) =>
-        (image.RepoTags?.length ? image.RepoTags : ['<none>:<none>']).map((tag) => ({ ...image, tag })),
-      );
-      printList(opts, tagged, {
-        headings: ['IMAGE', 'ID', 'CREATED', 'SIZE'],
-        row: ({ tag, Id, Created, Size }) => [
-          tag,
-          Id.replace('sha256:', '').slice(0, 12),
-          `${humanAge(Created * 1_000, Date.now())} ago`,
-          humanSize(Size),
-        ],
-        key: ({ Id }) => Id,
-        json: images,
-      });
+export function imagesCommand(): Command {
+  return listCommand('images', 'ids').action(async (opts: ListOpts, command: Command) => {
+    const images = await callApi(clientFor(command), 'GET /images/json');
+    const tagged = images.flatMap((image) =>
+      (image.RepoTags?.length ? image.RepoTags : ['<none>:<none>']).map((tag) => ({ ...image, tag })),
+    );
+    printList(opts, tagged, {
+      headings: ['IMAGE', 'ID', 'CREATED', 'SIZE'],
+      row: ({ tag, Id, Created, Size }) => [
+        tag,
+        Id.replace('sha256:', '').slice(0, 12),
+        `${humanAge(Created * 1_000, Date.now())} ago`,
+        humanSize(Size),
+      ],
+      key: ({ Id }) => Id,
+      json: images,
     });
+  });
 }

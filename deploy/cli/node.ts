@@ -17,7 +17,7 @@ import { tiedServiceLines } from './volume/host-folders.ts';
 
 /** `shoal node …`. */
 export function nodeCommand(): Command {
-  const node = new Command('node').description('Manage nodes');
+  const node = new Command('node');
   addList(node, 'ls', 'ids').description('List nodes').action(listNodes);
   node
     .command('inspect <node...>')

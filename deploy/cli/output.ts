@@ -3,12 +3,7 @@ import { printable, printableJson } from './printable.ts';
 
 export { humanSize } from '#proto/base/bytes.ts';
 
-const NO_BORDERS = Object.fromEntries(
-  [
-    ...['top', 'top-mid', 'top-left', 'top-right', 'bottom', 'bottom-mid', 'bottom-left', 'bottom-right'],
-    ...['left', 'left-mid', 'mid', 'mid-mid', 'right', 'right-mid'],
-  ].map((part) => [part, '']),
-);
+const COLUMN_GAP = 3;
 
 /** Prints a table in Docker's format: headings, columns separated by three spaces, no borders. Cells are `printable`. */
 export function printTable(headings: readonly string[], rows: readonly (readonly string[])[]): void {
@@ -17,16 +12,26 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 
 /** Returns the lines that `printTable` prints. */
 export function tableLines(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  // Loaded on demand: most commands print no table.
-  const Table = createRequire(import.meta.url)('cli-table3') as typeof import('cli-table3');
-  const table = new Table({
-    head: [...headings],
-    chars: { ...NO_BORDERS, middle: '   ' },
-    style: { 'padding-left': 0, 'padding-right': 0, head: [], border: [] },
-  });
-  table.push(...rows.map((row) => row.map((cell) => printable(cell))));
-  const lines = table.toString().split('\n');
-  return lines.map((line) => line.trimEnd());
+  const lines = [headings, ...rows.flatMap(linesOf)];
+  const widths = headings.map((_, at) =>
+    lines.reduce((most, line) => Math.max(most, widthOf(line[at] ?? '')), 0),
+  );
+  const padded = (cell: string, at: number): string =>
+    cell + ' '.repeat(Math.max(0, (widths[at] ?? 0) - widthOf(cell)) + COLUMN_GAP);
+  return lines.map((line) => line.map(padded).join('').trimEnd());
+}
+
+/** A row has as many lines as its highest cell. */
+function linesOf(row: readonly string[]): string[][] {
+  const cells = row.map((cell) => printable(cell).split('\n'));
+  const height = Math.max(...cells.map(({ length }) => length));
+  return Array.from({ length: height }, (_, line) => cells.map((cell) => cell[line] ?? ''));
+}
+
+/** Returns the columns that a text takes on a terminal. The library is loaded on demand, because most tables are ASCII. */
+function widthOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
+  return (createRequire(import.meta.url)('string-width') as typeof import('string-width')).default(text);
 }
 
 export function printJson(value: unknown): void {

@@ -11,9 +11,11 @@ import { followProgress } from './progress/service.ts';
 
 type Kind = 'secret' | 'config';
 
-/** `shoal secret …` or `shoal config …`. */
-export function secretOrConfigCommand(kind: Kind): Command {
-  const command = new Command(kind).description(`Manage ${kind}s`);
+export const secretCommand = (): Command => secretOrConfigCommand('secret');
+export const configCommand = (): Command => secretOrConfigCommand('config');
+
+function secretOrConfigCommand(kind: Kind): Command {
+  const command = new Command(kind);
   addChanges(command, kind);
   addList(command, 'ls', 'ids')
     .description(`List ${kind}s`)

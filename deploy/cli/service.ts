@@ -26,10 +26,10 @@ import { volumeStatusOf } from './volume/service-status.ts';
 
 /** `shoal service …`. */
 export function serviceCommand(): Command {
-  const service = new Command('service').description('Manage services').enablePositionalOptions();
+  const service = new Command('service').enablePositionalOptions();
   addCreate(service);
   addReads(service);
-  service.addCommand(logsCommand());
+  service.addCommand(logsCommand().description('The same as "shoal logs"'));
   addExec(service);
   addCopy(service);
   addPortForward(service);

@@ -16,7 +16,7 @@ const DEFAULT_LISTEN = '0.0.0.0:2377';
 
 /** `shoal swarm …`: creates, joins, leaves and manages a cluster. */
 export function swarmCommand(addBackups: (swarm: Command) => void): Command {
-  const swarm = new Command('swarm').description('Manage the cluster');
+  const swarm = new Command('swarm');
   addInit(swarm);
   addJoin(swarm);
   addToken(swarm);

@@ -7,10 +7,9 @@ import type { LocalNode } from '../local/daemon.ts';
 
 const loadClusters = (): Promise<typeof import('../local/cluster.ts')> => import('../local/cluster.ts');
 
-/** `shoal up` and `shoal down`: start and remove a cluster on this machine. */
-export function localCommands(): Command[] {
-  const upCommand = new Command('up')
-    .description('Start a cluster on this machine, with a network namespace for each node')
+/** `shoal up`: starts a cluster on this machine. */
+export function upCommand(): Command {
+  return new Command('up')
     .option('--managers <count>', 'nodes that manage', count, 3)
     .option('--workers <count>', 'nodes that only run tasks', count, 2)
     .option('--name <name>', 'of the cluster', 'local')
@@ -25,15 +24,17 @@ export function localCommands(): Command[] {
       await offerConsole(cluster.nodes[0] as LocalNode);
       console.log(`\nTry it:  DOCKER_HOST=unix://${cluster.nodes[0]?.socket} docker node ls`);
     });
-  const downCommand = new Command('down')
-    .description('Remove a cluster on this machine with everything that belongs to it')
+}
+
+/** `shoal down`: removes such a cluster. */
+export function downCommand(): Command {
+  return new Command('down')
     .option('--name <name>', 'of the cluster', 'local')
     .action(async ({ name }: { name: string }) => {
       const { findLocalCluster, removeLocalCluster } = await loadClusters();
       if ((await findLocalCluster(name)) === undefined) throw refused(await notUp(name));
       await withProgress(`removing the cluster ${name}`, removeLocalCluster(name));
     });
-  return [upCommand, downCommand];
 }
 
 /** The cluster is of use without its console, so a failure is only reported. */

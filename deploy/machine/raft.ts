@@ -7,7 +7,7 @@ const DEFAULT_DATA_ROOT = '/var/lib/shoal';
  * `shoal raft …`: reads a manager's state from disk while its daemon is stopped. The only command that uses no daemon.
  */
 export function raftCommand(): Command {
-  const raft = new Command('raft').description("Inspect a manager's Raft state on disk");
+  const raft = new Command('raft');
   raft
     .command('dump')
     .description('Print the log and the snapshots of a stopped manager')

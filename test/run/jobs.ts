@@ -57,6 +57,8 @@ const SHARED_CLUSTER = /^import .*\/shared-cluster\.ts';$/m;
  * changed variables.
  */
 const NEEDS_OWN_PROCESS = /^(test\.(serial\.)?(before|after)Each|(const .* = )?await |process\.env\b)/m;
+/** These modules load all commands of the client, with an `await` at their top level. */
+const LOADS_COMMANDS = /\/(shoal-command|client-command|man-pages)\.ts';$/m;
 
 export function jobsOf(files: readonly SourceFile[]): Job[] {
   const ordered = files.toSorted((a, b) => TIERS.indexOf(tierOf(a)) - TIERS.indexOf(tierOf(b)));
@@ -66,7 +68,7 @@ export function jobsOf(files: readonly SourceFile[]): Job[] {
 }
 
 function jobNameOf({ path, text }: SourceFile): string {
-  if (NEEDS_OWN_PROCESS.test(text)) return path;
+  if (NEEDS_OWN_PROCESS.test(text) || LOADS_COMMANDS.test(text)) return path;
   if (!SHARED_CLUSTER.test(text)) return BUNDLES.find((folder) => path.startsWith(`${folder}/`)) ?? path;
   return text.includes('withSharedManagers(')
     ? 'test/e2e (shared managers)'

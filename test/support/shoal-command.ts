@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { clientCommand } from '#deploy/machine/program.ts';
+import { clientCommand } from '#deploy/package/manual/client-command.ts';
 
 /** Parses the call of `shoal` in a line for a shell, and returns the command that it would run. Throws if it is refused. */
 export function commandOf(line: string): Command | undefined {

@@ -9,7 +9,7 @@ import { expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles
 
 /** `shoal token …`. */
 export function tokenCommand(): Command {
-  const token = new Command('token').description('Manage tokens for scripts');
+  const token = new Command('token');
   withRoleOptions(token.command('create <name>'))
     .description('Create a token with at most your own roles, and print it once')
     .addOption(expiresOption('90d'))
@@ -30,7 +30,7 @@ export function tokenCommand(): Command {
 
 /** `shoal credential …`. */
 export function credentialCommand(): Command {
-  const credential = new Command('credential').description('Manage logins, tokens and invitations');
+  const credential = new Command('credential');
   addListing(credential, 'List your credentials; for an administrator, all', () => true);
   addRemoval(credential, 'rm <id...>', 'Revoke credentials, such as the login of a lost laptop');
   return credential;

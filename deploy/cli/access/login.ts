@@ -22,9 +22,10 @@ const METHODS: readonly LoginMethod[] = [BY_INVITATION, BY_PASSWORD, BY_TOKEN, B
 
 /** `shoal login`. */
 export function loginCommand(): Command {
-  const command = new Command('login')
-    .description('Log in to a cluster, and write a Docker context for docker, compose, buildx and shoal')
-    .argument('<host>', `HOST or HOST:PORT of a manager (default port: ${DEFAULT_ACCESS_PORT})`);
+  const command = new Command('login').argument(
+    '<host>',
+    `HOST or HOST:PORT of a manager (default port: ${DEFAULT_ACCESS_PORT})`,
+  );
   for (const option of METHODS.flatMap((method) => method.options())) command.addOption(option);
   return command
     .option('--fingerprint <hex>', 'verify the cluster by this fingerprint (default: SHOAL_FINGERPRINT)')

@@ -26,7 +26,7 @@ interface EnableOpts {
 
 /** `shoal access …`. */
 export function portCommand(): Command {
-  const access = new Command('access').description('Manage the HTTPS port on which the managers serve users');
+  const access = new Command('access');
   access
     .command('enable')
     .description('Turn the port on or change it, and print how the first administrator logs in')

@@ -39,7 +39,6 @@ export function storedLogin(context: string): Login | undefined {
 /** `shoal logout`. */
 export function logoutCommand(): Command {
   return new Command('logout')
-    .description('Revoke the certificate of a login, and remove its Docker context')
     .argument('[context]', 'the Docker context (default: the current one)')
     .option('-f, --force', 'remove the context also if the cluster cannot be reached', false)
     .action(async (name: string | undefined, { force }: { force: boolean }, command: Command) => {
@@ -63,7 +62,6 @@ export function logoutCommand(): Command {
 /** `shoal whoami`. */
 export function whoamiCommand(): Command {
   return new Command('whoami')
-    .description('Show as whom the cluster knows you, and your roles')
     .option('--json', 'print JSON', false)
     .action(async ({ json }: { json: boolean }, command: Command) => {
       const identity = await callApi(clientFor(command), 'GET /shoal/access/whoami');

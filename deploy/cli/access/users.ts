@@ -17,7 +17,7 @@ interface InviteOpts {
 
 /** `shoal user …`. */
 export function userCommand(): Command {
-  const user = new Command('user').description('Manage users and their roles');
+  const user = new Command('user');
   addInvitations(user);
   addRoleCommands(user, 'user', (name, body) =>
     callApi(clientFor(user), 'POST /shoal/access/users/{name}/roles', { name, body }),

@@ -35,7 +35,7 @@ interface SilenceOpts {
 
 /** `shoal alert …`. */
 export function alertCommand(): Command {
-  const alert = new Command('alert').description('Send problems to chats, phones and monitors');
+  const alert = new Command('alert');
   alert.addCommand(
     lists(listCommand('ls', 'ids'), (client) => callApi(client, 'GET /shoal/alerts'), ALERT_LIST).description(
       'List the open alerts, and those of the last week',

@@ -18,7 +18,6 @@ const HEADINGS = ['TIME', 'NODE', 'USER', 'ADDRESS', 'ACTION', 'OBJECT', 'PROJEC
 export function auditCommand(): Command {
   const moment = (text: string): string => unixSecondsOf(text, Date.now());
   return new Command('audit')
-    .description('Show who has changed what, logged in, run commands or been refused')
     .option('--user <name>', 'only this caller: NAME, token:NAME or unix:NAME')
     .option('--project <name>', 'only objects of this project')
     .option('--object <name>', 'only the service, stack, secret or other object with this name')

@@ -24,12 +24,10 @@ const POLL_MS = 500;
 
 /** `shoal backup …`: the backups of the whole cluster. */
 export function backupCommand(): Command {
-  const backup = new Command('backup')
-    .description('Back up volumes, services and built images')
-    .addHelpText(
-      'after',
-      '\nFolders of the host get no backup: put their data into a volume, or save them by other means.',
-    );
+  const backup = new Command('backup').addHelpText(
+    'after',
+    '\nFolders of the host get no backup: put their data into a volume, or save them by other means.',
+  );
   backup
     .command('enable <repository>')
     .description('Set up scheduled backups, try the repository from every node, and back everything up')

@@ -7,7 +7,7 @@ import { minuteOf } from '../output.ts';
 
 /** `shoal certificate …`. */
 export function certificateCommand(): Command {
-  const certificate = new Command('certificate').description('Manage the certificates of routes');
+  const certificate = new Command('certificate');
   addList(certificate, 'ls', 'hosts')
     .description('List the hosts of routes with their certificates, and why one is missing')
     .action(async (opts: ListOpts, command: Command) => {

@@ -17,7 +17,7 @@ interface SetOpts {
 
 /** `shoal export …`. */
 export function exportCommand(): Command {
-  const command = new Command('export').description('Send logs and metrics to a collector by OTLP');
+  const command = new Command('export');
   const read = (): Promise<ExportView> => callApi(clientFor(command), 'GET /shoal/export');
   command
     .command('set <url>')

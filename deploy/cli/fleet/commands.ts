@@ -12,9 +12,7 @@ const HOSTS = '[USER@]HOST[:PORT] for ssh; the user is root or may use sudo';
 
 /** `shoal cluster …`. */
 export function clusterCommand(): Command {
-  const cluster = new Command('cluster').description(
-    'Set up a cluster by SSH, and encrypt the traffic between its nodes',
-  );
+  const cluster = new Command('cluster');
   withSetupOptions(cluster.command('create'))
     .description('Install Shoal on servers, make them an encrypted cluster, and log in')
     .option('--user <name>', 'the administrator as whom you log in', 'admin')

@@ -31,7 +31,6 @@ const OTHER_LINES = 7;
 /** `shoal top`. */
 export function topCommand(): Command {
   return listCommand('top', 'names of the services')
-    .description('Show services and nodes by their load, live on a terminal; CPU 100% is one core')
     .addOption(
       new Option('--sort <by>', 'the order of both lists').choices(Object.keys(ORDERS)).default('cpu'),
     )

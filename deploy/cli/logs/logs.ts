@@ -22,9 +22,10 @@ interface LogsOpts extends RangeOpts {
 
 /** `shoal logs`. */
 export function logsCommand(): Command {
-  const command = new Command('logs')
-    .description('Show and search the output of services and stacks, also of removed ones, from all nodes')
-    .argument('[name...]', 'services, stacks or tasks; all if none is named');
+  const command = new Command('logs').argument(
+    '[name...]',
+    'services, stacks or tasks; all if none is named',
+  );
   return addRangeOptions(command, 'lines')
     .option('-g, --grep <text>', 'only lines with this text')
     .option('-e, --regex <pattern>', 'only lines that match this regular expression')

@@ -11,7 +11,7 @@ import { HEADINGS, rowsOf } from '../route/text.ts';
 
 /** `shoal network …`. */
 export function networkCommand(): Command {
-  const network = new Command('network').description('Manage networks');
+  const network = new Command('network');
   network
     .command('create <name>')
     .description('Create a network')

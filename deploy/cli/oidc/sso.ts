@@ -25,7 +25,7 @@ interface SetOpts {
 
 /** `shoal sso …`. */
 export function ssoCommand(): Command {
-  const sso = new Command('sso').description('Manage single sign-on by OpenID Connect');
+  const sso = new Command('sso');
   addSet(sso);
   sso
     .command('show')

@@ -15,7 +15,7 @@ interface AddOpts extends ClaimOpts, RoleOpts {
 
 /** `shoal trust …`. */
 export function trustCommand(): Command {
-  const trust = new Command('trust').description('Manage the rules by which CI jobs log in without a secret');
+  const trust = new Command('trust');
   addCreation(trust);
   addList(trust, 'ls', 'names')
     .description('List the rules')

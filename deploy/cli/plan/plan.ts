@@ -43,7 +43,7 @@ export async function planStackDeploy(
 
 /** `shoal what-if …`. */
 export function whatIfCommand(): Command {
-  const whatIf = new Command('what-if').description('Show the effects of a failure, and change nothing');
+  const whatIf = new Command('what-if');
   whatIf
     .command('node-down <node...>')
     .description('Show which tasks would move if these nodes failed, and which would find no node')

@@ -19,7 +19,7 @@ type ChangeOpts = Partial<Readonly<Record<Lists | 'domainRm' | 'portRm' | 'allow
 
 /** `shoal project …`. */
 export function projectCommand(): Command {
-  const project = new Command('project').description('Manage projects, in which users have roles');
+  const project = new Command('project');
   withOptions(project.command('create <name>'), changeOptions())
     .description('Create a project. With --stack, its deployers may deploy no other stacks')
     .action((name: string, _opts: object, command: Command) => change(command, name, 'POST /shoal/projects'));

@@ -19,9 +19,7 @@ interface RouteOpts extends ListOpts {
 
 /** `shoal route …`. */
 export function routeCommand(): Command {
-  const route = new Command('route').description(
-    'Show the HTTP routes that the labels shoal.http.* of services describe',
-  );
+  const route = new Command('route');
   addList(route, 'ls', 'addresses')
     .description('List routes with their tasks, certificates and problems')
     .option('--service <name>', 'only the routes of this service')

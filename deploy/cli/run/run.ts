@@ -24,7 +24,6 @@ const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** `shoal run`. */
 export function runCommand(): Command {
   return new Command('run')
-    .description("Run a command once, with a service's image, environment, networks, secrets and mounts")
     .usage('[options] <service> -- [command...]')
     .argument('<service>')
     .argument('[command...]', "default: the service's own")

@@ -16,9 +16,10 @@ Exit status: 0 deployed; 1 not deployed, the stack is as before; 2 it could not 
 
 /** `shoal deploy`. */
 export function deployCommand(): Command {
-  const command = new Command('deploy')
-    .description('Build and deploy a Compose project; if any part fails, all services go back')
-    .argument('[name]', "of the stack; by default that of the project, usually its folder's");
+  const command = new Command('deploy').argument(
+    '[name]',
+    "of the stack; by default that of the project, usually its folder's",
+  );
   return withFileOptions(command)
     .option('-y, --yes', 'do not ask; without a terminal it never asks', false)
     .option('--dry-run', 'show the plan; build and change nothing', false)
@@ -64,7 +65,7 @@ function withFileOptions(command: Command): Command {
 
 /** `shoal stack …`. */
 export function stackCommand(): Command {
-  const stack = new Command('stack').description('Plan, follow and undo the deployments of stacks');
+  const stack = new Command('stack');
   const actions = (): Promise<typeof import('./actions.ts')> => import('./actions.ts');
   const number = ['[deployment]', 'its number; by default the newest', parseWhole] as const;
   addList(stack, 'ls', 'names')

@@ -22,9 +22,6 @@ The exit status is 1 if a node did not answer.`;
 /** `shoal df`. */
 export function dfCommand(): Command {
   return new Command('df')
-    .description(
-      "Show what fills each node's disk; for one node, also the largest items and how to free them",
-    )
     .argument('[node]')
     .option('--local', 'only the node of this daemon; the default on a node that is no manager')
     .option('--json', 'print the reply of the API')

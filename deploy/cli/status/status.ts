@@ -13,7 +13,6 @@ const EXIT_STATUS = { ok: 0, warning: 1, error: 2, unknown: 3 } as const;
 /** `shoal status`: shows what is wrong now, and then the cluster in a few lines. */
 export function statusCommand(): Command {
   return new Command('status')
-    .description('Show what is wrong now, with causes and next commands')
     .option('--all', 'list all problems and stacks, not only the first that fit a screen', false)
     .option('--json', 'print the reply of the API', false)
     .option('-q, --quiet', 'print nothing', false)

@@ -9,7 +9,7 @@ import { planUpgrade, type UpgradePlan } from './plan.ts';
 
 /** `shoal upgrade …`. */
 export function upgradeCommand(): Command {
-  const upgrade = new Command('upgrade').description('Upgrade a cluster');
+  const upgrade = new Command('upgrade');
   upgrade
     .command('plan')
     .description('Show the order of the nodes, what waits until the end, and risks')

@@ -22,7 +22,7 @@ interrupted, the operation continues: "shoal volume cancel" ends it.`;
 
 /** `shoal volume …`: the volumes of the whole cluster. */
 export function volumeCommand(): Command {
-  const volume = new Command('volume').description('Manage the volumes of all nodes');
+  const volume = new Command('volume');
   addReads(volume);
   addMove(volume);
   addBackups(volume);

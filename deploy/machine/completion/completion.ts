@@ -14,7 +14,6 @@ export const SHELLS = Object.keys(SCRIPTS) as Shell[];
 /** `shoal completion`: prints the completion script of a shell. */
 export function completionCommand(): Command {
   return new Command('completion')
-    .description('Print the completion script of a shell')
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .action((shell: Shell, _opts: object, command: Command) => {
       process.stdout.write(completionScript(shell, command.parent as Command));

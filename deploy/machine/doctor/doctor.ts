@@ -16,7 +16,6 @@ const MARKS = { error: 'ERROR  ', warning: 'WARNING', ok: 'ok     ' } as const;
 /** `shoal doctor`: says what hinders Shoal on this machine, before or after the daemon's first start. */
 export function doctorCommand(): Command {
   return new Command('doctor')
-    .description('Check this machine, its connections to the other nodes, and what runs on the cluster')
     .option('--data-root <folder>', "the daemon's data root", '/var/lib/shoal')
     .option('--json', 'print the findings as JSON', false)
     .action(async (opts: { dataRoot: string; json: boolean }, command: Command) => {

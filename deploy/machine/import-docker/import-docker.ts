@@ -15,7 +15,6 @@ interface ImportOpts extends SourceOpts {
 /** `shoal import-docker`: copies images, volumes, networks and containers of a Docker daemon. */
 export function importDockerCommand(): Command {
   const command = new Command('import-docker')
-    .description('Copy images, volumes, networks and containers of a Docker daemon')
     .option('--start', 'start the containers that run on Docker, or that it would restart', false)
     .option('-y, --yes', 'do not ask', false)
     .addHelpText('after', '\nNothing in Docker changes. Run it again to continue. See docs/from-docker.md.')

@@ -18,7 +18,6 @@ interface ImportOpts extends SourceOpts {
 /** `shoal import-swarm`: writes stack files from which Shoal runs the services of a Docker Swarm. */
 export function importSwarmCommand(): Command {
   const command = new Command('import-swarm')
-    .description('Write the services of a Docker Swarm to stack files')
     .argument('[folder]', 'where to write the files', '.')
     .option('--digests', 'keep the exact images that run now, instead of their tags', false)
     .option('--keep-traefik', "do not translate Traefik's labels to routes", false)

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { DEFAULT_HOST } from '../../cli/context.ts';
 import { exampleLines, examplesOf, fullName } from '../../cli/help/examples.ts';
-import { clientCommand } from '../../machine/program.ts';
+import { clientCommand } from './client-command.ts';
 import { code, table } from './configuration.ts';
 import { leafCommands } from './man-pages.ts';
 

@@ -2,10 +2,10 @@ import type { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { DEFAULT_HOST } from '../../cli/context.ts';
 import { exampleLines, examplesOf } from '../../cli/help/examples.ts';
-import { clientCommand } from '../../machine/program.ts';
 import { CONFIG_FILE, daemonCommand } from '../../node/config/command-line.ts';
 import { IGNORED_SETTINGS } from '../../node/config/ignored-settings.ts';
 import { SETTING_GROUPS, type Setting } from '../../node/config/settings.ts';
+import { clientCommand } from './client-command.ts';
 
 /** Returns the manual pages by their file names, such as `shoal.1`. */
 export function manPages(): Readonly<Record<string, string>> {

@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { completionScript } from '../../machine/completion/completion.ts';
-import { clientCommand } from '../../machine/program.ts';
+import { clientCommand } from './client-command.ts';
 import { manPages } from './man-pages.ts';
 
 const COMPLETIONS = {

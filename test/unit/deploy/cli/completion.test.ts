@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import test from 'ava';
 import { completionScript, SHELLS } from '#deploy/machine/completion/completion.ts';
-import { clientCommand } from '#deploy/machine/program.ts';
+import { clientCommand } from '#deploy/package/manual/client-command.ts';
 
 /** Returns what bash would offer for the last of these words. */
 function offered(...words: readonly string[]): string[] {

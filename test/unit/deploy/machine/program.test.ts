@@ -1,7 +1,8 @@
 import test from 'ava';
 import type { Command } from 'commander';
 import { examplesOf, fullName } from '#deploy/cli/help/examples.ts';
-import { clientCommand } from '#deploy/machine/program.ts';
+import { loadProgram } from '#deploy/machine/program.ts';
+import { clientCommand } from '#deploy/package/manual/client-command.ts';
 import { leafCommands } from '#deploy/package/manual/man-pages.ts';
 import { commandOf } from '#test/support/shoal-command.ts';
 
@@ -63,4 +64,10 @@ test('shoal: the help has groups of commands, and ends with examples at each lev
   t.notRegex(helpOf(), /Commands:/);
   t.regex(helpOf('node'), /\nExamples:\n {2}# .*\n {2}shoal node ls\n/);
   t.regex(helpOf('swarm', 'join'), /\nExamples:\n {2}# .*\n {2}shoal swarm join --token .*\n$/);
+});
+
+test('shoal: the help is the same if no command is loaded, and each command has the name of its entry', async (t) => {
+  const bare = (await loadProgram(() => false))();
+  t.is(bare.helpInformation(), clientCommand().helpInformation());
+  t.true(bare.commands.every(({ commands, options }) => commands.length + options.length === 0));
 });
