@@ -1,3 +1,4 @@
+import { flushCompileCache } from 'node:module';
 import { giveBackMemory } from '#agent/core/linux/memory.ts';
 import { trimAllocatorAsync } from '#agent/core/linux/sys.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -16,6 +17,8 @@ export function keepMemorySmall(log: Log): Disposable {
 
 function giveBack(log: Log): void {
   try {
+    // Node holds the compiled code of all modules until it has written it.
+    flushCompileCache();
     collectGarbage();
     giveBackMemory();
   } catch (error) {
@@ -36,6 +39,8 @@ export interface IdleMemoryModules {
 const LOOK_MS = 4_000;
 /** An interval with less processor time than this counts as idle. A manager of an idle cluster uses about half as much. */
 const IDLE_CPU_MS_MAX = 200;
+/** So much of an interval is no work, but the daemon's own checks. They leave only young garbage. */
+const CHECKS_CPU_MS = 40;
 /** Processor time after which another collection is worthwhile. */
 const WORK_CPU_MS_MIN = 1_000;
 /** Processor time after which the allocator's free pages are returned even without an idle interval. */
@@ -46,16 +51,17 @@ const TRIM_CPU_MS_MIN = 5_000;
  * never idle returns the allocator's free pages from time to time.
  */
 export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemoryModules): Disposable {
-  let sinceMs = Number.NEGATIVE_INFINITY;
+  let workMs = Number.POSITIVE_INFINITY;
   let lastMs = cpuMs();
   let trimmedMs = lastMs;
   const look = (): void => {
     const nowMs = cpuMs();
     const isIdle = nowMs - lastMs < IDLE_CPU_MS_MAX;
-    if (isIdle && nowMs - sinceMs >= WORK_CPU_MS_MIN) {
+    workMs += Math.max(0, nowMs - lastMs - CHECKS_CPU_MS);
+    if (isIdle && workMs >= WORK_CPU_MS_MIN) {
       giveBack();
-      sinceMs = cpuMs();
-      trimmedMs = sinceMs;
+      workMs = 0;
+      trimmedMs = cpuMs();
     } else if (!isIdle && nowMs - trimmedMs >= TRIM_CPU_MS_MIN) {
       trim();
       trimmedMs = nowMs;
@@ -68,7 +74,7 @@ export function returnMemoryWhenIdle({ clock, cpuMs, giveBack, trim }: IdleMemor
 }
 
 /** Larger heaps are left to V8: a forced full collection of a large cluster's heap would block the daemon for too long. */
-const COLLECTED_BYTES_MAX = 64 * 1024 * 1024;
+const COLLECTED_BYTES_MAX = 96 * 1024 * 1024;
 
 /** Collects all garbage now, if Node was started with --expose-gc. */
 function collectGarbage(): void {

@@ -13,7 +13,7 @@ export interface MetricsRegistry extends Metrics {
 /** Creates a registry per daemon: several daemons in one process share no metrics. */
 export function openMetrics(): MetricsRegistry {
   const registry = new prom.Registry();
-  prom.collectDefaultMetrics({ register: registry });
+  let wasScraped = false;
   const refreshers = new Set<() => void>();
   const known = new Map<string, unknown>();
   const once = <T>(name: string, make: () => T): T => {
@@ -37,6 +37,9 @@ export function openMetrics(): MetricsRegistry {
       return () => void refreshers.delete(refresh);
     },
     scrape() {
+      // The metrics of Node wake the process 100 times a second, so they begin when they are first read.
+      if (!wasScraped) prom.collectDefaultMetrics({ register: registry });
+      wasScraped = true;
       for (const refresh of refreshers) refresh();
       return registry.metrics();
     },

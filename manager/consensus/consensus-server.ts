@@ -39,6 +39,8 @@ const STOP_TRANSFER_ELECTIONS = 3;
 const TIMED_OUT_LINE_MS = 4_000;
 /** Ticks of silence after which contact counts as lost: two probes in a row got no answer. */
 const CONTACT_TICKS = 2 * PROBE_EVERY_TICKS;
+/** The only member has no heartbeats to send. After so many ticks without a commit, it leaves out as many each time. */
+const RESTING_TICKS = 100;
 
 /**
  * The Raft thread's side of consensus: owns the state on disk, the Raft loop and the connections to other managers, and
@@ -67,6 +69,8 @@ export class ConsensusServer implements AsyncDisposable {
   #failed = false;
   #removalReported = false;
   #isOutOfContact = false;
+  #quietTicks = 0;
+  #isResting = false;
 
   /** Opens the state, connects to the other managers and starts the Raft loop. Throws what openState throws. */
   static async start(opts: ServerOpts, modules: ServerModules, port: ServerPort): Promise<ConsensusServer> {
@@ -210,6 +214,7 @@ export class ConsensusServer implements AsyncDisposable {
     const { tickMs } = this.#opts.limits;
     this.#cancelTick = clock.timer(Math.max(0, dueMs - clock.monotonicMs()), () => {
       const nowMs = clock.monotonicMs();
+      this.#isResting = false;
       this.#metrics.ticked(nowMs - dueMs, tickMs);
       this.#stalls.tickArrived(nowMs, nowMs - dueMs, this.#timeouts.harmlessDelayMs);
       this.#timeouts.tick(nowMs, nowMs - dueMs);
@@ -217,8 +222,20 @@ export class ConsensusServer implements AsyncDisposable {
       // After a pause, messages that arrived meanwhile are still unread, so contact would wrongly appear lost.
       if (nowMs - dueMs < tickMs) this.#reportContact();
       if (this.#loop.leadership.leading) this.#transferWhenStalled(nowMs);
-      this.#tickAt(dueMs + tickMs > nowMs ? dueMs + tickMs : nowMs + tickMs);
+      const isAlone = this.#history.current.peers.length === 1 && this.#loop.leadership.leading;
+      this.#quietTicks = isAlone ? this.#quietTicks + 1 : 0;
+      this.#isResting = this.#quietTicks >= RESTING_TICKS;
+      if (this.#isResting) this.#tickAt(nowMs + RESTING_TICKS * tickMs);
+      else this.#tickAt(dueMs + tickMs > nowMs ? dueMs + tickMs : nowMs + tickMs);
     });
+  }
+
+  #endRest(): void {
+    this.#quietTicks = 0;
+    if (!this.#isResting || this.#failed || this.#stopped) return;
+    this.#isResting = false;
+    this.#cancelTick?.();
+    this.#tickAt(this.#modules.clock.monotonicMs() + this.#opts.limits.tickMs);
   }
 
   #tick(): void {
@@ -360,6 +377,7 @@ export class ConsensusServer implements AsyncDisposable {
   }
 
   #committed(entries: readonly Entry[], membersChanged: boolean): void {
+    this.#endRest();
     this.#admin.committed(entries);
     this.#metrics.committed(this.#loop.sentIndex, this.#loop.proposalsWaiting);
     if (membersChanged) this.#membersChanged();

@@ -1,9 +1,10 @@
 import * as grpc from '@grpc/grpc-js';
 import { LIMITS } from '../base/limits.ts';
 import type { NodeRole } from '../types/states.ts';
+import { channelCredentials } from './credentials.ts';
 import { invoke } from './invoke.ts';
 import { methodsOf } from './methods.ts';
-import { channelCredentials, serverName } from './tls.ts';
+import { serverName } from './tls.ts';
 import type { Client, IdentitySource, RpcDialer, ServiceName } from './types.ts';
 
 export interface RpcDialerOpts {

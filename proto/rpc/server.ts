@@ -5,9 +5,10 @@ import { LIMITS } from '../base/limits.ts';
 import type { Log } from '../base/log.ts';
 import type { ClusterId } from '../types/ids.ts';
 import { Admission, type Calls, grpcHandlerOf } from './calls.ts';
+import { serverCredentials } from './credentials.ts';
 import { HeldIdentity } from './identity.ts';
 import { methodsOf, SERVICE_NAMES } from './methods.ts';
-import { identityOf, serverCredentials } from './tls.ts';
+import { identityOf } from './tls.ts';
 import type {
   IdentitySource,
   Implementation,

@@ -8,6 +8,8 @@ interface Timer {
 
 /** A clock that only advances when a test calls `advance`, so that no test waits for real time. */
 export class VirtualClock implements Clock {
+  /** How many timers have fired. */
+  fired = 0;
   #nowMs = 0;
   #serial = 0;
   readonly #startedAtMs: number;
@@ -42,6 +44,7 @@ export class VirtualClock implements Clock {
     for (let next = this.#next(untilMs); next !== undefined; next = this.#next(untilMs)) {
       this.#timers.delete(next);
       this.#nowMs = next.atMs;
+      this.fired += 1;
       next.fire();
       await settlePromises();
     }

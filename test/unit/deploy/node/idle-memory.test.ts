@@ -39,10 +39,14 @@ test('idle memory: is returned again when the daemon is idle after work', (t) =>
 });
 
 test('idle memory: small amounts of work add up', (t) => {
-  t.deepEqual(lookAfter([0, ...Array.from({ length: 30 }, () => 70)]), {
+  t.deepEqual(lookAfter([0, ...Array.from({ length: 30 }, () => 110)]), {
     givenBackAt: [1, 16, 31],
     trimmedAt: [],
   });
+});
+
+test('idle memory: the checks of an idle daemon cause no collection', (t) => {
+  t.deepEqual(lookAfter(Array.from({ length: 1_000 }, () => 30)).givenBackAt, [1]);
 });
 
 test('idle memory: a daemon that is never idle returns freed memory periodically', (t) => {

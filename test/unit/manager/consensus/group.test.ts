@@ -429,3 +429,18 @@ test('failure: another disk error stops the manager, and waiting calls are rejec
   await t.throwsAsync(raftLog.propose(Buffer.from('x')), { code: 'UNAVAILABLE' });
   await group.close();
 });
+
+test('one manager: hardly wakes while nothing is written, and then takes a second manager at once', async (t) => {
+  const group = await Group.of(1);
+  await group.clock.advance(2_000);
+  const firedBefore = group.clock.fired;
+  await group.clock.advance(10_000);
+  t.true(group.clock.fired - firedBefore < 100, `${group.clock.fired - firedBefore} timers`);
+  const { term } = await group.resolved(group.consensus('m1').status());
+  const { raftId } = await group.join('m2');
+  await group.until(() => group.isVoter(raftId), 'm2 votes', 500);
+  await group.clock.advance(5_000);
+  await allHave(group, await group.writeAll('w', 3));
+  t.is((await group.resolved(group.consensus('m1').status())).term, term);
+  await group.close();
+});
