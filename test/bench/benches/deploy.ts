@@ -1,3 +1,4 @@
+import { timeDistantDeploys } from '../engines/distant-deploy.ts';
 import { DockerEngine } from '../engines/docker-engine.ts';
 import { EngineSubject, type Slice } from '../engines/engine-subject.ts';
 import { ShoalEngine } from '../engines/shoal-engine.ts';
@@ -6,7 +7,7 @@ import { StackWork } from '../engines/stack-work.ts';
 import { DOCKERD } from '../peers/dockerd.ts';
 import type { Bench } from '../subject.ts';
 
-const GOALS_MS = { unchanged: 1_000, folder: 1_000, source: 5_000 } as const;
+const GOALS_MS = { unchanged: 1_000, folder: 1_000, source: 5_000, distant: 1_500 } as const;
 const UNCHANGED_RUNS = 5;
 const FOLDER_FILES = 10_000;
 
@@ -42,8 +43,15 @@ export const bench: Bench = {
       goal: 1,
       peer: 'goal',
     },
+    {
+      name: 'distant',
+      meaning: 'what a round trip of 100 ms adds to a run without changes',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
   ],
-  slices: ['stack', 'unchanged', 'folder', 'source'],
+  slices: ['stack', 'unchanged', 'folder', 'source', 'distant'],
   warmUp: 'warm-up',
   sliceMsMax: 1_800_000,
   runs: 3,
@@ -54,6 +62,7 @@ export const bench: Bench = {
         stack: firstAndUpdate((work) => work.shoalDeploy()),
         unchanged,
         folder,
+        distant: async () => (await timeDistantDeploys()).map((value) => ({ figure: 'distant', value })),
         source: async (_socket, signal) =>
           (await timeSourceChanges(signal)).map((value) => ({ figure: 'source', value })),
       }),
@@ -63,6 +72,7 @@ export const bench: Bench = {
         unchanged: goal('unchanged'),
         folder: goal('folder'),
         source: goal('source'),
+        distant: goal('distant'),
       }),
     }),
 };

@@ -7,12 +7,17 @@ import { architectureOf } from '#deploy/package/architecture.ts';
 import { writeProgram } from '#deploy/package/program.ts';
 import { LoneDaemon } from '../../support/engine/lone-daemon.ts';
 import { DockerEngine } from '../engines/docker-engine.ts';
+import { startPackaged } from '../engines/packaged.ts';
+import { Services } from '../engines/services.ts';
 import { dockerCli } from '../peers/docker-cli.ts';
 import { DOCKERD } from '../peers/dockerd.ts';
+import { untilQuiet } from '../quiet.ts';
 import type { Bench, Sample, Subject } from '../subject.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
-const HELP_CALLS = 10;
+const CALLS = 10;
+const SERVICES = 10;
+const SETTLE_MS = 10_000;
 
 /** Starts of the packaged program, beside Docker's. */
 export const bench: Bench = {
@@ -22,8 +27,16 @@ export const bench: Bench = {
     { name: 'ready-vs-dockerd', meaning: 'daemon, from its start until it answers', unit: 'ms' },
     { name: 'ready-swarm-vs-dockerd', meaning: 'the same as manager of a swarm', unit: 'ms' },
     { name: 'help-vs-docker', meaning: 'the client with --help', unit: 'ms' },
+    { name: 'help-vs-node', meaning: 'the same', unit: 'ms', peer: 'node -e 0', goal: 1.5 },
+    {
+      name: 'ls-vs-node',
+      meaning: 'shoal service ls, with 10 services',
+      unit: 'ms',
+      peer: 'node -e 0',
+      goal: 2.5,
+    },
   ],
-  slices: ['ready', 'ready-swarm', 'help'],
+  slices: ['ready', 'ready-swarm', 'help', 'node'],
   warmUp: 'help',
   sliceMsMax: 60_000,
   runs: 5,
@@ -34,12 +47,14 @@ export const bench: Bench = {
       ours: new Starts('shoal', {
         prepare: () => writeProgram(REPO, folder, architectureOf()),
         client: join(folder, 'deploy/bin/shoal'),
+        besideNode: timeClient,
         alone: shoal('benchp', join(folder, 'deploy/bin/shoald')),
         swarm: shoal('benchq', join(folder, 'deploy/bin/shoald'), true),
         remove: () => rmSync(join(folder, '..'), { recursive: true, force: true }),
       }),
       theirs: new Starts('dockerd', {
         client: dockerCli(programs),
+        besideNode: timeNode,
         alone: new DockerEngine(programs, docker.alone),
         swarm: new DockerEngine(programs, docker.swarm),
       }),
@@ -72,6 +87,7 @@ function shoal(name: string, program: string, inSwarm = false): Daemon {
 
 interface StartsModules {
   readonly client: string;
+  readonly besideNode: (signal: AbortSignal) => Promise<Sample[]>;
   readonly alone: Daemon;
   readonly swarm: Daemon;
   readonly prepare?: () => void;
@@ -102,12 +118,8 @@ class Starts implements Subject {
     if (slice === 'ready') return [{ figure: 'ready-vs-dockerd', value: await this.#readyMs(alone, signal) }];
     if (slice === 'ready-swarm')
       return [{ figure: 'ready-swarm-vs-dockerd', value: await this.#readyMs(swarm, signal) }];
-    const samples: Sample[] = [];
-    for (let call = 0; call < HELP_CALLS; call++) {
-      const value = await msOf(() => promisify(execFile)(client, ['--help'], { signal }));
-      samples.push({ figure: 'help-vs-docker', value });
-    }
-    return samples;
+    if (slice === 'node') return await this.#modules.besideNode(signal);
+    return await timeCalls('help-vs-docker', [client, '--help'], signal);
   }
 
   /** Measures a restart, because the first start also creates folders and keys. */
@@ -119,6 +131,35 @@ class Starts implements Subject {
     await daemon.halt();
     return await msOf(() => daemon.resume(signal));
   }
+}
+
+async function timeClient(signal: AbortSignal): Promise<Sample[]> {
+  await using stack = new AsyncDisposableStack();
+  const { node, folder } = await startPackaged('benchr', stack);
+  const services = new Services(node.socket, { pollMs: 100, signal });
+  for (let at = 0; at < SERVICES; at++) await services.create(`s${at}`, 1);
+  await untilQuiet(SETTLE_MS, signal);
+  const client = [join(folder, 'deploy/bin/shoal'), '--host', `unix://${node.socket}`] as const;
+  return [
+    ...(await timeCalls('help-vs-node', [...client, '--help'], signal)),
+    ...(await timeCalls('ls-vs-node', [...client, 'service', 'ls'], signal)),
+  ];
+}
+
+async function timeNode(signal: AbortSignal): Promise<Sample[]> {
+  const samples = await timeCalls('help-vs-node', [process.execPath, '-e', '0'], signal);
+  return [...samples, ...samples.map(({ value }) => ({ figure: 'ls-vs-node', value }))];
+}
+
+async function timeCalls(
+  figure: string,
+  [program, ...args]: readonly [string, ...string[]],
+  signal: AbortSignal,
+): Promise<Sample[]> {
+  const samples: Sample[] = [];
+  for (let call = 0; call < CALLS; call++)
+    samples.push({ figure, value: await msOf(() => promisify(execFile)(program, args, { signal })) });
+  return samples;
 }
 
 async function msOf(work: () => Promise<unknown>): Promise<number> {

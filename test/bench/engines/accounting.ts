@@ -1,6 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
+import { runCommand } from '#deploy/local/lan.ts';
 import { processesNaming } from './leftovers.ts';
 
 const CONTROL_GROUPS = '/sys/fs/cgroup';
@@ -61,4 +63,32 @@ function childrenOf(pid: number): number[] {
   } catch {
     return [];
   }
+}
+
+export interface Usage {
+  readonly pssMib: number;
+  /** Since the start of the processes, with that of their children that have ended. */
+  readonly cpuMs: number;
+  readonly writtenKb: number;
+}
+
+const MS_PER_TICK = 10;
+
+/** Returns what all processes in a named network namespace use. Containers have other namespaces. */
+export async function usageIn(namespace: string): Promise<Usage> {
+  const pids = (await runCommand(['ip', 'netns', 'pids', namespace])).split('\n').filter(Boolean).map(Number);
+  const sum = (of: (pid: number) => number): number => pids.reduce((total, pid) => total + of(pid), 0);
+  const read = (pid: number, file: string): string => maybeReadText(`/proc/${pid}/${file}`) ?? '';
+  // utime, stime, cutime and cstime; see proc_pid_stat(5).
+  const ticksOf = (pid: number): number[] =>
+    read(pid, 'stat')
+      .replace(/^.*\) /s, '')
+      .split(' ')
+      .slice(11, 15)
+      .map(Number);
+  return {
+    pssMib: sum((pid) => kbOf(pid, 'Pss')) / 1024,
+    cpuMs: sum((pid) => ticksOf(pid).reduce((all, ticks) => all + ticks, 0)) * MS_PER_TICK,
+    writtenKb: sum((pid) => Number(/^write_bytes: (\d+)/m.exec(read(pid, 'io'))?.[1] ?? 0)) / 1000,
+  };
 }
