@@ -12,12 +12,12 @@ export function printTable(headings: readonly string[], rows: readonly (readonly
 
 /** Returns the lines that `printTable` prints. */
 export function tableLines(headings: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  const lines = [headings, ...rows.flatMap(linesOf)];
-  const widths = headings.map((_, at) =>
-    lines.reduce((most, line) => Math.max(most, widthOf(line[at] ?? '')), 0),
-  );
+  const lines = [...(headings.length > 0 ? [headings] : []), ...rows.flatMap(linesOf)];
+  const widths: number[] = [];
+  for (const line of lines)
+    for (const [at, cell] of line.entries()) widths[at] = Math.max(widths[at] ?? 0, widthOf(cell));
   const padded = (cell: string, at: number): string =>
-    cell + ' '.repeat(Math.max(0, (widths[at] ?? 0) - widthOf(cell)) + COLUMN_GAP);
+    cell + ' '.repeat((widths[at] ?? 0) - widthOf(cell) + COLUMN_GAP);
   return lines.map((line) => line.map(padded).join('').trimEnd());
 }
 

@@ -201,7 +201,7 @@ test('metric text: any value of a label is read as it was set', async (t) => {
     fc.asyncProperty(text, text, fc.integer(), async (a, b, value) => {
       gauge.reset?.();
       gauge.set(value, { a, b });
-      t.deepEqual(parseMetrics(await metrics.scrape()).at(-1)?.samples, [
+      t.deepEqual(parseMetrics(await metrics.scrape()).find(({ name }) => name === 'x')?.samples, [
         { name: 'x', labels: { a, b }, value },
       ]);
     }),
