@@ -15,7 +15,8 @@ export type NamedMount = Mount & { readonly source: string };
 export function isNamedFolder(mount: Mount): mount is NamedMount {
   const { name, options = {} } = mount.volume?.driver ?? {};
   const isFolder = (name || 'local') === 'local' && Object.keys(options).length === 0;
-  return mount.type === 'volume' && Boolean(mount.source) && isFolder;
+  // Nodes refuse a name of one letter, as Docker does. Its task must reach a node to get that error.
+  return mount.type === 'volume' && (mount.source ?? '').length > 1 && isFolder;
 }
 
 /**

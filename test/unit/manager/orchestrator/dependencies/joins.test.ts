@@ -143,9 +143,9 @@ test('join: tasks of global services and of jobs join the task on their node', (
 });
 
 for (const [title, webVolumes, sideVolumes] of [
-  ['the host', ['w'], []],
-  ['the joining service', [], ['s']],
-  ['both services', ['w'], ['s']],
+  ['the host', ['pages'], []],
+  ['the joining service', [], ['spool']],
+  ['both services', ['pages'], ['spool']],
 ] as [string, string[], string[]][])
   test(`join: with a volume of ${title}, tasks and data stay together in updates and drains`, (t) => {
     const [sim, web, side] = pair(webVolumes, sideVolumes);
@@ -164,11 +164,11 @@ for (const [title, webVolumes, sideVolumes] of [
 
 test('join: services that have their data on different nodes are brought together', (t) => {
   const sim = new ReportingCluster();
-  const [web, side] = [sim.deploy('web', [mount('w')]), sim.deploy('side', [mount('s')])];
-  t.not(sim.volume('w').data?.nodeId, sim.volume('s').data?.nodeId);
+  const [web, side] = [sim.deploy('web', [mount('pages')]), sim.deploy('side', [mount('spool')])];
+  t.not(sim.volume('pages').data?.nodeId, sim.volume('spool').data?.nodeId);
   sim.service('side', { labels });
   sim.advance(600_000);
-  t.is(sharedNode(sim, web, side), String(sim.volume('s').data?.nodeId));
+  t.is(sharedNode(sim, web, side), String(sim.volume('spool').data?.nodeId));
 });
 
 test("join: a member's task does not enter a host to which an administrator has given more rights", (t) => {

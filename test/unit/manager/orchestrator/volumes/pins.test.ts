@@ -106,10 +106,10 @@ test('pin: a new volume joins the other volumes of its task; volumes on differen
   sim.folder('data', 'c');
   t.is(sim.describeTasks(sim.deploy('db', [mount('wal'), ...DATA])), '1:db:1@c');
   t.like(sim.volume('wal').data, { nodeId: 'c' });
-  sim.deploy('x', [mount('x')], { on: 'a' });
-  sim.deploy('y', [mount('y')], { on: 'b' });
-  const both = sim.deploy('both', [mount('x'), mount('y')], JOB);
-  t.regex(sim.reason(both), /^volume x is on a and volume y on b.*"shoal volume move y a"$/);
+  sim.deploy('x', [mount('xx')], { on: 'a' });
+  sim.deploy('y', [mount('yy')], { on: 'b' });
+  const both = sim.deploy('both', [mount('xx'), mount('yy')], JOB);
+  t.regex(sim.reason(both), /^volume xx is on a and volume yy on b.*"shoal volume move yy a"$/);
 });
 
 test('pin: rebalancing ends without replacing tasks that are bound', (t) => {
@@ -130,4 +130,11 @@ test('pin: services with one volume name and constraints for different nodes are
     sim.reason(sim.deploy('two', DATA, { on: 'b' })),
     /^volume data is on a: .*give each its own volume$/,
   );
+});
+
+test('pin: a volume with a name of one letter is not followed, so its task reaches a node that refuses the name', (t) => {
+  const sim = new ReportingCluster();
+  const db = sim.deploy('db', [mount('d')]);
+  t.is(sim.view.volumes.size, 0);
+  t.truthy(sim.tasks(db)[0]?.nodeId);
 });

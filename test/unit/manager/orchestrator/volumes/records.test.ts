@@ -248,15 +248,15 @@ test('adoption: a single folder is used; among several the task waits until a co
   const sim = new ReportingCluster();
   sim.folder('single', 'c');
   t.is(sim.describeTasks(sim.deploy('one', [mount('single')])), '1:one:1@c');
-  for (const name of ['x', 'y']) for (const node of ['b', 'c']) sim.folder(name, node);
-  const [x, y] = [sim.deploy('x', [mount('x')]), sim.deploy('y', [mount('y')])];
+  for (const name of ['xx', 'yy']) for (const node of ['b', 'c']) sim.folder(name, node);
+  const [x, y] = [sim.deploy('x', [mount('xx')]), sim.deploy('y', [mount('yy')])];
   t.regex(
     sim.reason(x),
-    /^volume x exists on several nodes: b, c, .*node.hostname==NODE.*"docker volume rm x"/,
+    /^volume xx exists on several nodes: b, c, .*node.hostname==NODE.*"docker volume rm xx"/,
   );
-  sim.deploy('x', [mount('x')], { on: 'c' });
+  sim.deploy('x', [mount('xx')], { on: 'c' });
   t.is(sim.describeTasks(x), '1:x:1@c');
-  sim.folder('y', 'c', null);
+  sim.folder('yy', 'c', null);
   sim.settle();
   t.is(sim.describeTasks(y), '1:y:1@b');
 });
