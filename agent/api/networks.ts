@@ -1,4 +1,5 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isIpv6 } from '#proto/base/ip.ts';
 import {
   type Filters,
   flagFilter,
@@ -170,7 +171,16 @@ async function create({ engine, cluster }: Networks, request: ApiRequest): Promi
   const wanted = localRequest(body, { defaultOptions, networks: networks.list() });
   if (await findClusterNetworkByName(cluster, wanted.name)) throw nameTaken(wanted.name);
   const record = await networks.create(wanted);
-  return json({ Id: record.id, Warning: optionsWarning(record.options) }, 201);
+  return json({ Id: record.id, Warning: optionsWarning(record.options) || subnetWarning(record) }, 201);
+}
+
+/** As in Docker, an IPv4 subnet of a network without IPv4 is accepted. */
+function subnetWarning({ subnet, configOnly, ipamConfigs = [] }: NetworkRecord): string {
+  const given = ipamConfigs.find(({ Subnet }) => Subnet && !isIpv6(Subnet))?.Subnet;
+  const hasIpv4 = configOnly?.ipv4 ?? subnet !== undefined;
+  return given && !hasIpv4
+    ? `the subnet ${given} is not used, because IPv4 is off: leave out one of the two settings`
+    : '';
 }
 
 export function isForCluster({ ConfigOnly, Driver, Scope }: CreateNetworkBody): boolean {

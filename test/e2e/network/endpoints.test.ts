@@ -101,6 +101,15 @@ test.serial(
     await t.throwsAsync(docker('network create --ipv4=false six'), {
       message: /IPv4 or IPv6 must be enabled/,
     });
+    const body = {
+      Name: 'both',
+      EnableIPv4: false,
+      EnableIPv6: true,
+      IPAM: { Config: [{ Subnet: '172.29.0.0/24' }] },
+    };
+    const { Warning } = await daemon.client.call<{ Warning: string }>('POST', '/networks/create', { body });
+    t.regex(Warning, /^the subnet 172\.29\.0\.0\/24 is not used, because IPv4 is off/);
+    await docker('network rm both');
     await docker('network create --ipv4=false --ipv6 --subnet fd00:6::/64 --ip-range fd00:6::100/120 six');
     await docker('run -d --name server --network six -p 8080:80 busybox sleep 600');
     t.is(await docker('port server'), '80/tcp -> [::]:8080');
