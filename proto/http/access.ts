@@ -31,7 +31,7 @@ interface ActionRule {
   /** The lowest role that has the right. `anyone` needs no credential, `any user` no role. */
   readonly role: Role | 'administrator' | 'anyone' | 'any user';
   readonly changesNothing?: true;
-  /** For docs/api.md. */
+  /** For docs/reference/api.md. */
   readonly text: string;
 }
 

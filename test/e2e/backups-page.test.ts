@@ -9,9 +9,9 @@ import { pageSteps } from '#test/support/page-steps.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* Runs the commands of docs/backups.md. A cluster with autolock is deleted, and returns from its repository and password. */
+/* Runs the commands of docs/guides/backups.md. A cluster with autolock is deleted, and returns from its repository and password. */
 
-const STEPS = new Map(pageSteps('backups.md'));
+const STEPS = new Map(pageSteps('guides/backups.md'));
 /** No registry has it: nothing listens at this address in a node's network namespace. */
 const IMAGE = '127.0.0.1:5000/db:1';
 const STACK = `services:
@@ -39,7 +39,7 @@ async function outputOf(command: Promise<DockerAnswer>): Promise<string> {
 
 function follow(lab: SwarmLab, title: string): Promise<string> {
   const commands = STEPS.get(title)?.replaceAll('/mnt/backups', folder);
-  if (!commands) throw new Error(`docs/backups.md has no commands under "${title}"`);
+  if (!commands) throw new Error(`docs/guides/backups.md has no commands under "${title}"`);
   return outputOf(
     lab.shell('m1', `export HOME=${folder} ADDRESS=${lab.node('m1').address}\n${commands}`, folder),
   );

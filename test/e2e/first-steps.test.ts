@@ -7,9 +7,9 @@ import { pageSteps } from '#test/support/page-steps.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
-/* Runs the commands of docs/first-steps.md as they are. Small images stand in for the published ones. */
+/* Runs the commands of docs/start/first-steps.md as they are. Small images stand in for the published ones. */
 
-const STEPS = pageSteps('first-steps.md');
+const STEPS = pageSteps('start/first-steps.md');
 
 /** Serves the folder in which nginx keeps its pages. */
 const DOCKERFILE = `WORKDIR /usr/share/nginx/html

@@ -15,7 +15,7 @@ import { startPebble } from '#test/support/servers/pebble.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /*
- * Runs the commands of docs/three-servers.md as they are, on three clean Debian servers with systemd. A registry in their network
+ * Runs the commands of docs/guides/three-servers.md as they are, on three clean Debian servers with systemd. A registry in their network
  * has small images in place of the published ones, and pebble stands in for Let's Encrypt.
  *
  *   SHOAL_TEST_DEBIAN=trixie       the release, by default bookworm
@@ -26,7 +26,7 @@ const REPO = join(import.meta.dirname, '../..');
 const RELEASE = (process.env['SHOAL_TEST_DEBIAN'] ?? 'bookworm') as DebianRelease;
 const TRAEFIK = process.env['SHOAL_TEST_TRAEFIK'];
 const SITE = 'www.example.com';
-const STEPS = new Map(pageSteps('three-servers.md'));
+const STEPS = new Map(pageSteps('guides/three-servers.md'));
 
 const SERVE = `cd /bin && ./busybox mkdir /www && echo 'Welcome to nginx!' >/www/index.html && exec ./busybox httpd -f -h /www -p`;
 const LOOKUPS = 'while /bin/busybox usleep 20000; do /bin/busybox nslookup lookups 2>&1; done';

@@ -3,8 +3,15 @@ import { join } from 'node:path';
 
 const DOCS = join(import.meta.dirname, '../../docs');
 
-/** Returns the commands below each heading of a page of the manual; none where a section has no `sh` block. */
+/** Returns the `sh` blocks below each heading of a page of the manual. */
+export function pageBlocks(page: string): Map<string, string[]> {
+  const sections = readFileSync(join(DOCS, page), 'utf8').replace(/^# /, '').split(/^## /m);
+  const blocksOf = (text: string): string[] =>
+    [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = '']) => block);
+  return new Map(sections.map((text) => [text.split('\n', 1)[0] ?? '', blocksOf(text)]));
+}
+
+/** Returns the first block of each section after the introduction; an empty text where it has none. */
 export function pageSteps(page: string): [title: string, commands: string][] {
-  const sections = readFileSync(join(DOCS, page), 'utf8').split(/^## /m).slice(1);
-  return sections.map((text) => [text.split('\n', 1)[0] ?? '', /^```sh\n(.*?)^```/ms.exec(text)?.[1] ?? '']);
+  return [...pageBlocks(page)].slice(1).map(([title, [first = '']]) => [title, first]);
 }

@@ -1,6 +1,6 @@
 /*
  * What becomes of each key of the Compose specification. The translation reports the keys that this table warns of or refuses,
- * and docs/compose.md prints it.
+ * and docs/reference/compose.md prints it.
  */
 
 export type Verdict = 'translated' | 'warned' | 'refused';
@@ -47,7 +47,7 @@ const SERVICE_KEYS: readonly Row[] = [
   ),
   translated(
     'labels',
-    'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](https.md) counts in both',
+    'labels of the containers; those of the service are `deploy.labels`; [`shoal.http.*`](../guides/https.md) counts in both',
   ),
   translated('restart', '`unless-stopped` means `always`; for the default, see above'),
   translated('scale', 'the number of replicas'),
@@ -58,7 +58,7 @@ const SERVICE_KEYS: readonly Row[] = [
   ),
   translated(
     'network_mode',
-    '`host`, `none`, `bridge`, a network, or [another service of the file](services.md#sharing-the-network-of-another-service)',
+    '`host`, `none`, `bridge`, a network, or [another service of the file](../concepts/services.md#sharing-the-network-of-another-service)',
   ),
   translated('pid ipc', 'also those of another service of the file'),
   translated('security_opt', 'a seccomp profile is read from its file'),
@@ -107,7 +107,7 @@ const GPU_KEYS: readonly Row[] = [
 ];
 
 const HOOK_KEYS: readonly Row[] = [
-  translated('command user privileged working_dir environment', 'see [hooks](services.md#hooks)'),
+  translated('command user privileged working_dir environment', 'see [hooks](../concepts/services.md#hooks)'),
 ];
 
 /** Compose replaces the old form `external.name` by `name`. */

@@ -1,4 +1,4 @@
-# For .github/workflows/deploy.yml. Deploys main after its tests, and gives each pull request a preview. See docs/ci.md.
+# For .github/workflows/deploy.yml. Deploys main after its tests, and gives each pull request a preview. See docs/guides/ci.md.
 name: Deploy
 on:
   push:

@@ -1,4 +1,4 @@
-# For .gitlab-ci.yml, GitLab 16 or later. Deploys main after its tests, and gives each merge request a preview. See docs/ci.md.
+# For .gitlab-ci.yml, GitLab 16 or later. Deploys main after its tests, and gives each merge request a preview. See docs/guides/ci.md.
 stages: [test, deploy]
 workflow:
   rules:

@@ -17,7 +17,10 @@ export function importDockerCommand(): Command {
   const command = new Command('import-docker')
     .option('--start', 'start the containers that run on Docker, or that it would restart', false)
     .option('-y, --yes', 'do not ask', false)
-    .addHelpText('after', '\nNothing in Docker changes. Run it again to continue. See docs/from-docker.md.')
+    .addHelpText(
+      'after',
+      '\nNothing in Docker changes. Run it again to continue. See docs/start/from-docker.md.',
+    )
     .action(importDocker);
   for (const option of sourceOptions('the Docker daemon')) command.addOption(option);
   return command;

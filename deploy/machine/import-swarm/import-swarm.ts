@@ -22,7 +22,7 @@ export function importSwarmCommand(): Command {
     .option('--digests', 'keep the exact images that run now, instead of their tags', false)
     .option('--keep-traefik', "do not translate Traefik's labels to routes", false)
     .option('-f, --force', 'overwrite files', false)
-    .addHelpText('after', '\nNothing in the Docker Swarm changes. See docs/from-docker.md.')
+    .addHelpText('after', '\nNothing in the Docker Swarm changes. See docs/start/from-docker.md.')
     .action(async (folder: string, opts: ImportOpts) => {
       const { stackFilesOf } = await import('./stack-files.ts');
       const stacks = stackFilesOf(

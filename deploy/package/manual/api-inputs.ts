@@ -1,5 +1,5 @@
 /*
- * The inputs of the Engine API that Shoal does not apply. docs/api.md lists them, and test/conformance/api checks that every
+ * The inputs of the Engine API that Shoal does not apply. docs/reference/api.md lists them, and test/conformance/api checks that every
  * other input has a tested effect.
  *
  * An input is `?name` in the query, `?filters.key`, `header:Name`, `body` if that is no JSON object, or the path of a field,

@@ -20,7 +20,7 @@ import { code, table } from './configuration.ts';
  */
 const OPERATIONS = join(import.meta.dirname, 'engine-api.txt');
 
-/** Returns docs/api.md: every operation of the Engine API, and whether this engine has it. */
+/** Returns docs/reference/api.md: every operation of the Engine API, and whether this engine has it. */
 export function apiPage(): string {
   const groups = readFileSync(OPERATIONS, 'utf8').split(/^# /m).slice(1);
   const routes = routesOfNode();

@@ -7,7 +7,7 @@ import { code, table } from './configuration.ts';
 const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/package/manual/compose-page.ts by \`npm run gen\`. Do not edit. -->
 # Compose files
 
-[\`shoal deploy\`](deploy.md) lets Docker Compose read the files: \`docker compose\` or \`docker-compose\`, version 2 or later. So \`.env\`, variables,
+[\`shoal deploy\`](../guides/deploy.md) lets Docker Compose read the files: \`docker compose\` or \`docker-compose\`, version 2 or later. So \`.env\`, variables,
 \`include\`, \`extends\`, profiles and override files mean what they mean there. This page says what becomes of the result in a cluster.
 
 ## Variables
@@ -38,13 +38,13 @@ that folder counts as relative, also as \`\${PWD}/data\`.
 
 | item of \`volumes\` | result |
 | --- | --- |
-| \`./data:/var/lib/mysql\`, a writable folder | a [volume](volumes.md), filled from the folder. Services with the same path, or one in it, share the volume and its node |
+| \`./data:/var/lib/mysql\`, a writable folder | a [volume](../concepts/volumes.md), filled from the folder. Services with the same path, or one in it, share the volume and its node |
 | \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to. Without \`:ro\` a warning says so, and an empty file or a database gets a volume |
 | \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${CONFIG_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
 | \`./site:/srv:ro\`, anything larger | an image, mounted read-only on any node |
-| \`data:/var/lib/mysql\` | a volume. All its users, replicas too, [run where it is](volumes.md#shared-volumes) |
-| \`/srv/data:/data\`, \`~/data:/data\` | that path on the node, created if it is missing. If it is writable, the service [stays on its first node](volumes.md#folders-of-the-host) |
-| \`/cache\` | a volume for each replica, which [outlives updates](updates.md#volumes-without-a-name) |
+| \`data:/var/lib/mysql\` | a volume. All its users, replicas too, [run where it is](../concepts/volumes.md#shared-volumes) |
+| \`/srv/data:/data\`, \`~/data:/data\` | that path on the node, created if it is missing. If it is writable, the service [stays on its first node](../concepts/volumes.md#folders-of-the-host) |
+| \`/cache\` | a volume for each replica, which [outlives updates](../guides/updates.md#volumes-without-a-name) |
 
 A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. It belongs to
 root, unless the file is not readable for everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords
@@ -81,16 +81,16 @@ volumes:
 ## Ports
 
 A published port is open on all addresses of every node, or with \`mode: host\` of the task's node. A port that the file limits to one address never
-becomes public: \`127.0.0.1:5432:5432\` is open [at that address of every node](networking.md#ports-of-loopback-addresses), and any address other than
+becomes public: \`127.0.0.1:5432:5432\` is open [at that address of every node](../concepts/networking.md#ports-of-loopback-addresses), and any address other than
 a loopback address is refused. Services of the same network need no published port to reach each other, and
-[their names](networking.md#names-of-starting-tasks) work while they start.
+[their names](../concepts/networking.md#names-of-starting-tasks) work while they start.
 
 ## Starts and updates
 
 - A service without \`restart\` and \`deploy\` is done if it exits with 0 during its deployment, and runs again only when it changes. One that fails,
   or ends later, is restarted as in Docker Swarm. So give a step that takes longer than the deployment \`restart: "no"\`.
-- An image's \`VOLUME\` and an anonymous volume [outlive updates](updates.md#volumes-without-a-name).
-- A service that another one needs \`service_completed_successfully\` is a [job](services.md#jobs). A step that gains or loses such a
+- An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#volumes-without-a-name).
+- A service that another one needs \`service_completed_successfully\` is a [job](../concepts/services.md#jobs). A step that gains or loses such a
   dependent later keeps the mode that it has.
 - In an update, the new task starts before the old one stops, so that no request fails. The old one stops first if the service has a writable
   volume or bind, a port with \`mode: host\`, a namespace of the host, devices, \`privileged\`, reservations or \`max_replicas_per_node\`. Set
@@ -111,7 +111,7 @@ const RESULTS: Readonly<Record<Verdict, string>> = {
 };
 const SERVICE = /^services\.\*\.?/;
 
-/** Returns docs/compose.md, with the table of all keys of the Compose specification. */
+/** Returns docs/reference/compose.md, with the table of all keys of the Compose specification. */
 export function composePage(): string {
   const titles = ['in', 'keys', 'result', 'effect or reason'];
   const rowsOf = (ofService: boolean): string[][] =>

@@ -2,7 +2,7 @@ import { CONFIG_FILE, daemonCommand } from '../../node/config/command-line.ts';
 import { IGNORED_SETTINGS } from '../../node/config/ignored-settings.ts';
 import { SETTING_GROUPS, SETTINGS, type Setting } from '../../node/config/settings.ts';
 
-/** Returns docs/configuration.md: every setting of the daemon. */
+/** Returns docs/reference/configuration.md: every setting of the daemon. */
 export function configurationPage(): string {
   return [
     '<!-- Generated from deploy/node/config by `npm run gen`. Do not edit. -->',

@@ -11,14 +11,14 @@ import { openApi } from './open-api.ts';
 import { ownApiPage } from './own-api-page.ts';
 import { policyPage } from './policy-page.ts';
 
-const DOCS = join(import.meta.dirname, '../../../docs');
+const DOCS = join(import.meta.dirname, '../../../docs/reference');
 const api = openApi();
 
 for (const [name, text] of Object.entries({
   'configuration.md': configurationPage(),
   'api.md': apiPage(),
   'shoal-api.md': ownApiPage(api),
-  '../proto/gen/openapi.json': `${JSON.stringify(api, undefined, 1).replaceAll(/\n {4,}|\n {3}(?=})/g, '')}\n`,
+  '../../proto/gen/openapi.json': `${JSON.stringify(api, undefined, 1).replaceAll(/\n {4,}|\n {3}(?=})/g, '')}\n`,
   'labels.md': labelsPage(),
   'cli.md': cliPage(),
   'compose.md': composePage(),
@@ -28,7 +28,9 @@ for (const [name, text] of Object.entries({
   const file = join(DOCS, name);
   if (!process.argv.includes('--check')) writeFileSync(file, text);
   else if (readFileSync(file, 'utf8') !== text) {
-    console.error(`docs/${name} is not what the program says: run \`npm run gen\` and commit the result`);
+    console.error(
+      `docs/reference/${name} is not what the program says: run \`npm run gen\` and commit the result`,
+    );
     process.exitCode = 1;
   }
 }

@@ -6,7 +6,7 @@ const INTRODUCTION = `<!-- Generated from proto/types/settings/table.ts by \`npm
 # Labels
 
 Settings that Docker's client has no option for are labels that start with \`shoal.\`. Set them with \`--label\`, \`--label-add\`, or \`deploy.labels\` in a
-stack file. [Services](services.md), [updates](updates.md), [networking](networking.md) and [operating](operating.md) describe their effects.
+stack file. [Services](../concepts/services.md), [updates](../guides/updates.md), [networking](../concepts/networking.md) and [operating](../guides/operating.md) describe their effects.
 
 - Durations are written as in Docker: \`90s\`, \`1h30m\`. \`yes\` and \`on\` mean \`true\`, and so does \`1\` where no number is expected; \`no\`, \`off\` and \`0\` mean \`false\`.
 - An invalid value is refused. One that an older release has stored has no effect, and switches off the autoscaling or schedule that it belongs to.
@@ -14,11 +14,11 @@ stack file. [Services](services.md), [updates](updates.md), [networking](network
   \`docker info\` has it too: on a manager for services, nodes and the swarm, and on each node for its volumes.
 - On a service or its containers, such a label is refused if it starts with \`shoal.network.\`, \`shoal.placement.\`, \`shoal.update.\`,
   \`shoal.autoscale.\`, \`shoal.http.\`, \`shoal.schedule\` or \`shoal.depends-on\`.
-- \`shoal.http.KEY\` describes one [route](https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit nothing. Each needs its \`host\`.
-- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](nodes.md)), and \`shoal.version-of\` on the other versions of a secret or config.
+- \`shoal.http.KEY\` describes one [route](../guides/https.md). Further routes of the service have a name, as in \`shoal.http.admin.host\`, and inherit nothing. Each needs its \`host\`.
+- Shoal itself writes the engine labels \`shoal.condition.KIND\` ([conditions](../concepts/nodes.md)), and \`shoal.version-of\` on the other versions of a secret or config.
 `;
 
-/** Returns docs/labels.md: every label that is a setting. */
+/** Returns docs/reference/labels.md: every label that is a setting. */
 export function labelsPage(): string {
   const sections = [...Map.groupBy(SETTINGS, ({ kind }) => kind)].flatMap(([kind, settings]) => [
     `## Labels of a ${kind}\n`,

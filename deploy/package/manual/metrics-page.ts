@@ -10,7 +10,7 @@ const DECLARATION =
 const METRIC_NAME = /'((?:shoal|swarm)_\w+)'/g;
 
 /**
- * Returns docs/metrics.md. Modules declare their metrics when they start, so the declarations are read from the source.
+ * Returns docs/reference/metrics.md. Modules declare their metrics when they start, so the declarations are read from the source.
  * Throws if the source names a metric whose declaration is not found.
  */
 export function metricsPage(): string {
@@ -35,8 +35,8 @@ export function metricsPage(): string {
     '<!-- Generated from the declarations in the source by `npm run gen`. Do not edit. -->',
     '# Metrics\n',
     "`shoald --metrics-addr HOST:PORT` serves `/metrics` in Prometheus' format, without TLS or authentication. The API has them, too, as",
-    '`GET /metrics`: a [token](access.md) with the role viewer gets the series of its projects, and the totals of the node and the cluster. Every node has',
-    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`, which count from the first scrape on. [Ingress nodes](https.md) have `shoal_http_*`;\nnodes that [export by OTLP](prometheus.md#export-by-otlp) have `shoal_export_*`. The other metrics are those of managers, and those with the label `project` or\n`node` are only the leader's. [Prometheus, Grafana and OpenTelemetry](prometheus.md) has a configuration, alert rules and a dashboard.\n",
+    '`GET /metrics`: a [token](../guides/access.md) with the role viewer gets the series of its projects, and the totals of the node and the cluster. Every node has',
+    "`shoal_node_condition`, `shoal_disk_cleanup_removed_total` and prom-client's `process_*` and `nodejs_*`, which count from the first scrape on. [Ingress nodes](../guides/https.md) have `shoal_http_*`;\nnodes that [export by OTLP](../guides/prometheus.md#export-by-otlp) have `shoal_export_*`. The other metrics are those of managers, and those with the label `project` or\n`node` are only the leader's. [Prometheus, Grafana and OpenTelemetry](../guides/prometheus.md) has a configuration, alert rules and a dashboard.\n",
     "## Shoal's own\n",
     ...tableOf('shoal_'),
     "## With Docker Swarm's names\n",

@@ -2,7 +2,7 @@ import { code, table } from './configuration.ts';
 import { REFERENCE, type Schema } from './json-schemas.ts';
 import { JSON_TYPE, LINES_TYPE, type OpenApi, type OpenApiOperation } from './open-api.ts';
 
-/** Returns docs/shoal-api.md: Shoal's own routes with their fields. */
+/** Returns docs/reference/shoal-api.md: Shoal's own routes with their fields. */
 export function ownApiPage({ paths, components }: OpenApi): string {
   const routes = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, operation]) =>

@@ -25,7 +25,7 @@ has the exception \`managers\`. The Compose file needs no constraint, and \`shoa
 
 - **If all servers are managers**, create the project with \`--allow managers\`. Without it, a deployment is refused at once.
 - Services that only administrators have written run where they did. At a member's first change, also of the number of replicas, their tasks
-  leave the managers, and [followed volumes](volumes.md) move with them. Bind mounts do not.
+  leave the managers, and [followed volumes](../concepts/volumes.md) move with them. Bind mounts do not.
 - Granting or withdrawing the exception, and promoting a node, act on running services.
 
 ## Shared networks
@@ -37,7 +37,7 @@ project that owns the network. Services of one stack use its own network to reac
 ## Exceptions
 `;
 
-/** Returns docs/policy.md: the exceptions, and each field that members cannot set freely. */
+/** Returns docs/reference/policy.md: the exceptions, and each field that members cannot set freely. */
 export function policyPage(): string {
   const exceptions = EXCEPTION_NAMES.map((name) => [
     code(formOf(name)),

@@ -79,7 +79,7 @@ function backupSeries(metrics: Metrics): Series {
 function problemSeries(metrics: Metrics): Series {
   const gauge = metrics.gauge(
     'shoal_problem',
-    '1 for each [problem](status.md#problems). `effect` is `true` if a lost node causes it',
+    '1 for each [problem](../guides/status.md#problems). `effect` is `true` if a lost node causes it',
     PROBLEM_LABELS,
   );
   return {

@@ -31,7 +31,7 @@ export function serviceSeries(metrics: Metrics): Series {
     ),
     state: metrics.gauge(
       'shoal_service_state',
-      '1 for the [state of a service](status.md#states-of-services)',
+      '1 for the [state of a service](../guides/status.md#states-of-services)',
       SERVICE_STATE_LABELS,
     ),
     update: metrics.gauge(

@@ -154,7 +154,7 @@ function byLabel<Table extends Record<keyof Table, Setting>>(
 
 /** A later release could give an unknown label a meaning, and would not check the stored ones. */
 const UNKNOWN = rule<string>('', () => [
-  { found: 'a label that is no setting of this kind of object', advice: 'see docs/labels.md' },
+  { found: 'a label that is no setting of this kind of object', advice: 'see docs/reference/labels.md' },
 ]);
 
 /** Returns the rule of an object's labels. Shoal gives no meaning to those outside `shoal.*`. */

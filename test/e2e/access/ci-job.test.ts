@@ -10,9 +10,9 @@ import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { startIdentityProvider } from '#test/support/servers/identity-provider.ts';
 import { IS_RELEASE } from '#test/support/suite.ts';
 
-/* Runs the commands and recipes of docs/ci.md. */
+/* Runs the commands and recipes of docs/guides/ci.md. */
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/ci.md'), 'utf8');
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/guides/ci.md'), 'utf8');
 const [GITHUB = [], GITLAB = []] = [...PAGE.matchAll(/^```sh\n(.*?)\n^```/gms)].map(([, text = '']) =>
   text.split('\n'),
 );

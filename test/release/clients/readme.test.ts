@@ -8,15 +8,16 @@ import { busyboxContext } from '#test/support/busybox-image.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
 const README = readFileSync(join(REPO, 'README.md'), 'utf8');
+const INSTALL = readFileSync(join(REPO, 'docs/start/install.md'), 'utf8');
 const COMPOSE = /^```yaml\n(.*?)^```/ms.exec(README)?.[1] ?? '';
-const COMMANDS = /^```\n(deploy\/setup\n.*?)^```/ms.exec(README)?.[1] ?? '';
+const COMMANDS = /^```\n(deploy\/setup\n.*?)^```/ms.exec(INSTALL)?.[1] ?? '';
 const DOCKERFILE = `RUN printf '#!/bin/sh\\n' >migrate && chmod +x migrate
 EXPOSE 80
 STOPSIGNAL SIGKILL
 CMD ["httpd", "-f", "-p", "80"]
 `;
 
-test("README: its commands deploy its Compose file for a user who has no plugins of docker's client", async (t) => {
+test("a local cluster runs the Compose file of the README, for a user who has no plugins of docker's client", async (t) => {
   t.is(await findLocalCluster('local'), undefined, 'the name of the cluster is free');
   t.teardown(() => removeLocalCluster('local'));
   using home = mkdtempDisposableSync(join(tmpdir(), 'shoal-readme-'));

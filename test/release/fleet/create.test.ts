@@ -221,8 +221,9 @@ test.serial(
     const out = await laptop.output(join(REPO, 'deploy/bin/shoal'), 'cluster', 'create', '--yes', ...hosts);
     const fingerprint = /^Fingerprint: +(\w+)/m.exec(out)?.[1] ?? '';
     const steps =
-      /```sh\n(curl[^`]*shoal\.tgz[^`]*)```/.exec(readFileSync(join(REPO, 'docs/install.md'), 'utf8'))?.[1] ??
-      'false';
+      /```sh\n(curl[^`]*shoal\.tgz[^`]*)```/.exec(
+        readFileSync(join(REPO, 'docs/start/install.md'), 'utf8'),
+      )?.[1] ?? 'false';
     const install = (expected: string) =>
       laptop.run(
         'env',

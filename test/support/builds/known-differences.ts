@@ -97,5 +97,5 @@ const WITH_CLASSIC_BUILDER: Rules = {
     shoal === peer.replace(/"-e?c"\]$/, (end) => `${end.slice(0, -1)},""]`),
 };
 
-/** Differences that are meant, by the words with which docs/builds.md lists them. */
+/** Differences that are meant, by the words with which docs/concepts/builds.md lists them. */
 export const KNOWN_DIFFERENCES = { buildkit: WITH_BUILDKIT, classic: WITH_CLASSIC_BUILDER } as const;

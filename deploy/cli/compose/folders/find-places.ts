@@ -270,7 +270,7 @@ function newVolumeNote(
 function unsentDataNotes(shown: string, volume: string, data: readonly Entry[]): string[] {
   if (data.length === 0) return [];
   return [
-    `${namesOf(shown, data)}: this data is not sent, because volume ${volume} has its own. For files that each deployment should update, see x-shoal-path in docs/compose.md`,
+    `${namesOf(shown, data)}: this data is not sent, because volume ${volume} has its own. For files that each deployment should update, see x-shoal-path in docs/reference/compose.md`,
   ];
 }
 

@@ -7,9 +7,9 @@ import { SETTINGS } from '#deploy/node/config/settings.ts';
 import { configurationPage } from '#deploy/package/manual/configuration.ts';
 import { item, manPages, plain } from '#deploy/package/manual/man-pages.ts';
 
-const PAGE = join(import.meta.dirname, '../../../../docs/configuration.md');
+const PAGE = join(import.meta.dirname, '../../../../docs/reference/configuration.md');
 
-test('docs/configuration.md: is what `npm run gen` writes', (t) => {
+test('docs/reference/configuration.md: is what `npm run gen` writes', (t) => {
   t.is(readFileSync(PAGE, 'utf8'), configurationPage());
 });
 

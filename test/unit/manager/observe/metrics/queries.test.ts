@@ -4,7 +4,7 @@ import { dashboardQueries, otherQueries } from '#test/support/monitoring-files.t
 
 /** The labels of each series, from the page that is generated from the source. */
 function declaredSeries(): Map<string, string[]> {
-  const page = readFileSync(new URL('../../../../../docs/metrics.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../../../docs/reference/metrics.md', import.meta.url), 'utf8');
   return new Map(
     [...page.matchAll(/^\| `(\w+)` \| (\w+) \|([^|]*)\|/gm)].map(([, name = '', type, labels = '']) => [
       type === 'histogram' ? `${name}_bucket` : name,

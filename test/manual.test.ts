@@ -1,0 +1,96 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import test from 'ava';
+import { git, REPO } from './run/files.ts';
+
+const read = (path: string): string => readFileSync(join(REPO, path), 'utf8');
+const tracked = (...patterns: string[]): string[] =>
+  git('ls-files', '--cached', '--others', '--exclude-standard', '--', ...patterns).filter((path) =>
+    existsSync(join(REPO, path)),
+  );
+const PAGES = tracked('*.md', ':!test/data');
+const GROUPED = PAGES.filter((path) => /^docs\/(start|guides|concepts|reference)\//.test(path));
+const WRITTEN = GROUPED.filter((path) => !read(path).startsWith('<!-- Generated'));
+/** Messages of released versions name these. */
+const RELEASED_ADDRESSES = ['docs/labels.md', 'docs/from-docker.md'];
+
+function proseOf(page: string): string {
+  return read(page).replaceAll(/^```.*?^```/gms, '');
+}
+
+/** Returns the targets of a page's links within the repository, as paths from its root. */
+function linksOf(page: string): string[] {
+  return [...proseOf(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, target = '']) =>
+    target.startsWith('#') ? page + target : join(dirname(page), target),
+  );
+}
+
+/** Anchors are made as GitHub makes them. */
+function exists(address: string): boolean {
+  const [path = '', anchor] = address.split('#');
+  if (!existsSync(join(REPO, path))) return false;
+  if (anchor === undefined) return true;
+  const headings = proseOf(path).match(/(?<=^#+ ).*/gm) ?? [];
+  return headings.some(
+    (heading) =>
+      heading
+        .toLowerCase()
+        .replaceAll(/[^\w -]/g, '')
+        .replaceAll(' ', '-') === anchor,
+  );
+}
+
+test('manual: every link leads to a file, and to a heading of it', (t) => {
+  t.true(PAGES.flatMap(linksOf).length > 300);
+  t.deepEqual(
+    PAGES.flatMap((page) =>
+      linksOf(page)
+        .filter((link) => !exists(link))
+        .map((link) => `${page}: ${link}`),
+    ),
+    [],
+  );
+});
+
+test('manual: the pages that messages, examples and comments name exist', (t) => {
+  const named = tracked('agent', 'deploy', 'manager', 'proto', 'scheduler').flatMap(
+    (path) => read(path).match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? [],
+  );
+  t.true(named.length > 10);
+  t.deepEqual(
+    [...named, ...RELEASED_ADDRESSES].filter((address) => !exists(address)),
+    [],
+  );
+});
+
+test('manual: the index names every page, and every page is in a group', (t) => {
+  const indexed = linksOf('docs/README.md');
+  t.deepEqual(
+    GROUPED.filter((page) => !indexed.includes(page)),
+    [],
+  );
+  t.deepEqual(
+    PAGES.filter((page) => /^docs\/(?!design\/)/.test(page) && !GROUPED.includes(page)).sort(),
+    ['docs/README.md', 'docs/limits.md', ...RELEASED_ADDRESSES].sort(),
+  );
+});
+
+test('manual: each written page begins with an example', (t) => {
+  const beginsWithExample = (page: string): boolean =>
+    /\n\n(```(?!mermaid)| {4}\S|!\[)/.test(read(page).split('\n', 12).join('\n'));
+  t.deepEqual(
+    WRITTEN.filter((page) => !beginsWithExample(page)),
+    [],
+  );
+});
+
+test('manual: only the page of upgrades speaks of earlier releases', (t) => {
+  t.deepEqual(
+    WRITTEN.filter((page) => /(?<![\d.])0\.[1-4]\.0\b/.test(read(page))),
+    ['docs/guides/upgrades.md'],
+  );
+});
+
+test('README: has at most 100 lines', (t) => {
+  t.true(read('README.md').split('\n').length <= 100);
+});

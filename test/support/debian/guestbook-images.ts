@@ -1,0 +1,58 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { runCommand } from '#deploy/local/lan.ts';
+import type { Laptop } from './laptop.ts';
+import { debianArchive } from './root-folder.ts';
+
+/* Stand-ins for the published images of deploy/examples/guestbook, with Debian's PostgreSQL, Python and psycopg2. */
+
+const DATA = '/var/lib/postgresql/data';
+/** Does what the entrypoint of the official image does with these settings. */
+const ENTRYPOINT = `#!/bin/sh
+set -e
+chown postgres:postgres "$PGDATA" && chmod 700 "$PGDATA"
+as='setpriv --reuid postgres --regid postgres --clear-groups'
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  $as initdb --pwfile "$POSTGRES_PASSWORD_FILE"
+  echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
+fi
+exec $as postgres -h '*'
+`;
+const DOCKERFILE = `FROM packages AS postgres
+ENV PATH=/usr/lib/postgresql/15/bin:/usr/bin:/bin PGDATA=${DATA}
+COPY --chmod=755 entrypoint /
+VOLUME ${DATA}
+STOPSIGNAL SIGINT
+ENTRYPOINT ["/entrypoint"]
+
+FROM packages AS python
+RUN ln -s /usr/bin/python3 /usr/local/bin/python && ln -s /bin/true /usr/local/bin/pip
+`;
+
+/** Builds them on the manager at which the laptop is logged in. */
+export async function buildGuestbookBases(laptop: Laptop): Promise<void> {
+  const folder = join(laptop.home, 'bases');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'entrypoint'), ENTRYPOINT);
+  writeFileSync(join(folder, 'Dockerfile'), DOCKERFILE);
+  const archive = join(laptop.home, 'packages.tar');
+  await runCommand([
+    'install',
+    '-m',
+    '644',
+    await debianArchive(['postgresql-15', 'python3-psycopg2']),
+    archive,
+  ]);
+  await laptop.output('docker', 'import', archive, 'packages');
+  for (const image of ['postgres:17', 'python:3.13-slim'])
+    await laptop.output(
+      'docker',
+      'build',
+      '-q',
+      '--target',
+      image.split(':')[0] as string,
+      '-t',
+      image,
+      folder,
+    );
+}
