@@ -10,7 +10,7 @@ import { tasksByVolume } from './bindings.ts';
 import { whyBusy } from './operations/begin.ts';
 import { lossOf } from './operations/nodes.ts';
 import { findVolume } from './operations/requests.ts';
-import { knowsSharing } from './sharing.ts';
+import { knowsSharing, liveCopiesOf } from './sharing.ts';
 
 /**
  * Returns the node that gets all files of a volume, and the others with a folder. That is the node of the data, or else that
@@ -21,8 +21,7 @@ export function mergeOf(
   name: string,
 ): { readonly target: Node; readonly sources: readonly Node[] } {
   const volume = findVolume(view, name);
-  const ids = volume.copies
-    .filter(({ folder }) => folder)
+  const ids = liveCopiesOf(volume)
     .toSorted((a, b) => (b.folder?.sizeBytes ?? 0) - (a.folder?.sizeBytes ?? 0))
     .map(({ nodeId }) => nodeId);
   const ordered = [...new Set([...(volume.data?.nodeId ? [volume.data.nodeId] : []), ...ids])];

@@ -4,7 +4,7 @@ import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { isOneOff, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
-import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeCopy, VolumeStamp, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { managersRun, runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { nodesWithFolder } from './adoption.ts';
@@ -83,9 +83,16 @@ export function knowsSharing(node: Node): boolean {
   return runsRelease(node, PLACE_SETTINGS.sharesVolumes.since);
 }
 
+/** Returns the copies with a folder, except those of an earlier generation: their nodes set them aside, at the latest when they return. */
+export function liveCopiesOf({ copies, data }: Volume): VolumeCopy[] {
+  const isReplaced = (stamp: VolumeStamp | undefined): boolean =>
+    stamp !== undefined && stamp.uid === data?.stamp.uid && stamp.generation < data.stamp.generation;
+  return copies.filter(({ folder }) => folder !== undefined && !isReplaced(folder.stamp));
+}
+
 /** Whether services that are meant to share a volume have files in the folders of several nodes, or use several. */
 export function isSplit(view: StoreView, volume: Volume): boolean {
-  const copies = volume.copies.filter(({ folder }) => folder);
+  const copies = liveCopiesOf(volume);
   if (copies.length < 2 || copies.some(({ folder }) => folder?.hasDriver)) return false;
   if (!volumeSettingsOf(volume).follows) return false;
   const uses = volume.users.flatMap(({ serviceId }) => usesOf(view, serviceId).get(volume.id) ?? []);

@@ -10,7 +10,7 @@ import { outcomeOf, settingsOfVolume } from '../../../orchestrator/volumes/opera
 import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
 import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
-import { isSplit } from '../../../orchestrator/volumes/sharing.ts';
+import { isSplit, liveCopiesOf } from '../../../orchestrator/volumes/sharing.ts';
 import { stateOf } from '../../../volumes/state.ts';
 import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
 
@@ -64,8 +64,8 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
 
 function splitOf({ view }: ProblemContext, volume: Volume): Fault | undefined {
   if (!isSplit(view, volume)) return undefined;
-  const { id, copies } = volume;
-  const folders = copies.flatMap(({ nodeId, folder }) => {
+  const { id } = volume;
+  const folders = liveCopiesOf(volume).flatMap(({ nodeId, folder }) => {
     const size = folder?.sizeBytes === undefined ? 'not measured yet' : humanSize(folder.sizeBytes);
     return folder === undefined ? [] : `${nodeNameOf(view.nodes, nodeId)} (${size})`;
   });

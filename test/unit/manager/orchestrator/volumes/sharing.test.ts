@@ -4,6 +4,7 @@ import { beginRemove } from '#manager/orchestrator/volumes/operations/remove.ts'
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import { hasWriter } from '#manager/orchestrator/volumes/writers.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { VolumeData } from '#proto/types/volumes/volume.ts';
 import { OperatedCluster } from './operations/operated-cluster.ts';
 import { mount } from './reporting-cluster.ts';
 
@@ -133,4 +134,18 @@ test('sharing: a stop-first update leaves one of two replicas running', (t) => {
   sim.image(web, 'web:2');
   sim.advance(60_000);
   t.deepEqual([sim.describeTasks(web), Math.min(...counts)], ['1:web:2@a 2:web:2@a', 1]);
+});
+
+test('sharing: the folder of a lost node is no split after a failover or restore, and is not merged', (t) => {
+  const sim = new OperatedCluster();
+  sim.deploy('db', DATA, { ...SHARED, on: 'a' });
+  const data = sim.volume('data').data as VolumeData;
+  const stamp = { ...data.stamp, generation: 2 };
+  sim.changeVolume('data', () => ({ data: { ...data, stamp } }));
+  sim.folder('data', 'a', { stamp, sizeBytes: 1 });
+  sim.folder('data', 'b', { stamp: data.stamp, sizeBytes: 1 });
+  t.false(isSplit(sim.view, sim.volume('data')));
+  t.throws(() => mergeOf(sim.view, 'data'), { message: /no folders on several nodes/ });
+  sim.folder('data', 'b', { sizeBytes: 1 });
+  t.true(isSplit(sim.view, sim.volume('data')));
 });
