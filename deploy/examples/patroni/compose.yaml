@@ -60,7 +60,9 @@ services:
       # A restarted member needs this time to become the synchronous one again.
       update_config: { delay: 20s }
       labels:
-        shoal.traffic.check: :8008/primary
+        # /primary alone passes as soon as a member has the leader's lock, while it is still read-only.
+        shoal.traffic.check: >-
+          busybox wget -qO- http://127.0.0.1:8008/primary | grep -Eq '"role": "(master|primary)"'
 
 networks:
   members: { internal: true }
