@@ -71,7 +71,12 @@ test.serial(
       await waitFor('the moved task answers', () => load.answered > before + 300);
       t.not(await nodeOfTask(cluster), source);
       t.is(await inTask(cluster, 'cat', '/data/file'), 'kept');
-      t.deepEqual((await load.stop()).failures, []);
+      // The streams of a route's last task are cut, so that held requests need not wait for them.
+      const { failures } = await load.stop();
+      t.deepEqual(
+        failures.filter((failure) => !failure.includes('WebSocket closed')),
+        [],
+      );
     });
   },
 );
