@@ -127,10 +127,9 @@ test('the guide leads to production, and its site survives a change, a failed ch
   reader.lost = (await databaseVolume(fleet)).Node as string;
   await servers[Number(reader.lost.at(-1)) - 1]?.[Symbol.asyncDispose]();
   const lostAtMs = Date.now();
-  t.regex(
-    await reader.follow('A lost server', 2),
-    new RegExp(`<p>Hello</p>.*node ${reader.lost} is down`, 's'),
-  );
+  const afterLoss = await reader.follow('A lost server', 1);
+  t.regex(afterLoss, new RegExp(`<p>Hello</p>.*manager ${reader.lost} is down`, 's'));
+  t.notRegex(afterLoss, /is split/);
   t.log(`the site was back after ${Date.now() - lostAtMs} ms`);
   await reader.follow('A lost server');
   await waitFor('the cluster has three nodes again', async () =>

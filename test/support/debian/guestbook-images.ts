@@ -10,7 +10,7 @@ const DATA = '/var/lib/postgresql/data';
 /** Does what the entrypoint of the official image does with these settings. */
 const ENTRYPOINT = `#!/bin/sh
 set -e
-chown postgres:postgres "$PGDATA" && chmod 700 "$PGDATA"
+install -d -o postgres -g postgres -m 700 "$PGDATA" /run/postgresql
 as='setpriv --reuid postgres --regid postgres --clear-groups'
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
   $as initdb --pwfile "$POSTGRES_PASSWORD_FILE"
