@@ -169,7 +169,8 @@ export class IngressReconciler implements AsyncDisposable {
     program: HaproxyProgram,
   ): Promise<void> {
     const isSameProgram = worker !== undefined && runsProgram(worker, program);
-    const verified = isSameProgram ? this.#previous : undefined;
+    // A load can fail on parts that pass their checks separately. The next check then has all of them.
+    const verified = isSameProgram && !this.#hasFailed ? this.#previous : undefined;
     await this.#rejections.check(state, verified, (some) => this.#check(some, program));
     const plan = this.#planOf(state);
     // Without its rejected parts, the state may need no reload.

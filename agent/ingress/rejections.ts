@@ -66,14 +66,16 @@ export class Rejections implements Disposable {
   }
 
   /**
-   * Finds the rejected parts of a state. Leaves out the certificates that `running` has, because they take most of the time.
+   * Finds the rejected parts of a state. With `running`, what that serves already is left out at first, because it takes most of the time.
    * Throws if HAProxy rejects even a state without routes.
    */
   async check(state: IngressState, running: Certificates | undefined, check: Check): Promise<void> {
     const old = pemsOf(running);
     const fresh = [...pemsOf(state)].filter(([host, pem]) => host === undefined || pem !== old.get(host));
     this.#checkedAtMs = this.#clock.monotonicMs();
-    if ((await check(withPems(state, new Map(fresh)))) === undefined) {
+    const isServed = this.#servedTest();
+    const routes = state.routes.filter((route) => running === undefined || !isServed(route));
+    if ((await check({ ...withPems(state, new Map(fresh)), routes })) === undefined) {
       [this.#routes, this.#certificates] = [new Map(), new Map()];
       return;
     }
@@ -87,7 +89,7 @@ export class Rejections implements Disposable {
     this.#certificates = await refusedCertificates(fresh, (some) =>
       check(withPems(bare, new Map([...pemsOf(bare), ...some]))),
     );
-    this.#routes = await this.#rejectedRoutes(state.routes, (routes) => check({ ...bare, routes }));
+    this.#routes = await this.#rejectedRoutes(state.routes, (some) => check({ ...bare, routes: some }));
   }
 
   /** Notes that the accepted parts of this state are served, and reports the others as conditions. */
@@ -119,12 +121,17 @@ export class Rejections implements Disposable {
     this.#reported = new Set(reasons.keys());
   }
 
+  #servedTest(): (route: ServedRoute) => boolean {
+    const served = new Map(this.#served.map((route) => [keyOf(route), route]));
+    return (route) => haveSameOptions(route, served.get(keyOf(route)));
+  }
+
   async #rejectedRoutes(
     routes: readonly ServedRoute[],
     check: (routes: readonly ServedRoute[]) => Promise<string | undefined>,
   ): Promise<Map<string, RejectedRoute>> {
     const served = new Map(this.#served.map((route) => [keyOf(route), route]));
-    const isServed = (route: ServedRoute): boolean => haveSameOptions(route, served.get(keyOf(route)));
+    const isServed = this.#servedTest();
     const { accepted, refused } = await bisect(
       [routes.filter(isServed), routes.filter((route) => !isServed(route))],
       check,
