@@ -46,7 +46,7 @@ const WORK: Readonly<Record<string, Work>> = {
   'killed-task': { pollMs: POLL_MS.one, run: changeOf('killed-task', 1, (of) => of.killTask(NAME)) },
 };
 
-/** Services on one node each of Shoal, Docker Swarm and Nomad, on this machine. */
+/** Services on one node each of Shoal, Docker Swarm and Nomad, on this machine. A checkout in SHOAL_OLD_RELEASE takes Swarm's place. */
 export const bench: Bench = {
   about: 'services on one node, beside Docker Swarm and Nomad',
   peer: DOCKERD,
@@ -65,11 +65,14 @@ export const bench: Bench = {
     const cli: Slice = (socket, signal) =>
       creations(dockerCli(programs), socket, new Services(socket, { pollMs: POLL_MS.one, signal }));
     const common = { ...slicesBeside('swarm', services), cli };
+    const former = process.env['SHOAL_OLD_RELEASE'];
+    const ours = new EngineSubject(new ShoalEngine(), { ...common, ...slicesBeside('nomad', services) });
+    if (former) return { ours, theirs: new EngineSubject(new ShoalEngine(former), common) };
     const docker = new DockerEngine(programs);
     const nomad = new NomadAgent(second, docker.socket);
     const jobs: Connect = (socket, opts) => new NomadJobs({ nomad: nomad.socket, docker: socket }, opts);
     return {
-      ours: new EngineSubject(new ShoalEngine(), { ...common, ...slicesBeside('nomad', services) }),
+      ours,
       theirs: withNomad(new EngineSubject(docker, { ...common, ...slicesBeside('nomad', jobs) }), nomad),
     };
   },
