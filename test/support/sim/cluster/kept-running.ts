@@ -31,7 +31,7 @@ export class KeptRunning {
       // A snapshot was installed, which has the results of many entries.
       if (task.version !== version) continue;
       const service = view.services.get(task.serviceId);
-      if (service === undefined || service.pendingDelete || isJustChanged(service)) continue;
+      if (service === undefined || service.pendingDelete || isJustChanged(service, version)) continue;
       // Its node was removed, and its container with it.
       if (task.nodeId && view.nodes.get(task.nodeId) === undefined) continue;
       // A task with a volume stops first whatever the update order is, and also for moves and backups.
@@ -73,9 +73,12 @@ export class KeptRunning {
   }
 }
 
-/** The leader may have decided by the settings before a change whose update has not begun. */
-function isJustChanged({ update, specVersion }: Service): boolean {
-  return update !== undefined && update.targetVersion !== specVersion;
+/**
+ * The leader may have decided by the settings before a change whose update has not begun, or before one that a later controller
+ * has made in the same pass.
+ */
+function isJustChanged({ update, specVersion }: Service, version: number): boolean {
+  return specVersion === version || (update !== undefined && update.targetVersion !== specVersion);
 }
 
 /** A rollback does not stop what the update has begun, and the other way round. */
