@@ -5,7 +5,7 @@ import { median, quantile } from '../statistics.ts';
 import type { Sample } from '../subject.ts';
 import { serviceName, serviceSpec, type Workload } from './workload.ts';
 
-const PAUSE_MS = 250;
+const PAUSE_MS = 100;
 const COMMAND_MS_MAX = 30_000;
 
 /** An operator who sends the requests of `service ls`, `service ps` and `service create` to each manager in turn. */

@@ -82,13 +82,15 @@ export class ControlPlane implements Subject {
     const limit = (share: number): AbortSignal =>
       AbortSignal.any([signal, AbortSignal.timeout(this.#opts.startMsMax * share)]);
     await this.#create(0, signal);
-    const commands = new Commands(this.#managers.map(clientOf), this.#opts);
+    const inStart = new Commands(this.#managers.map(clientOf), this.#opts);
     const start = limit(1);
     await Promise.all([
       this.#withCpu('start', () => durationOf(this.#startTasks(start)), start),
       this.#figure('lost-node-in-start', () => this.#loseNodeInStart(start), start),
     ]);
+    for (const { figure, value } of await inStart.stop()) this.#record(`${figure}-in-start`, value);
     await this.#figure('lost-node', (within) => this.#loseIdleNodes(within), limit(1 / 4));
+    const commands = new Commands(this.#managers.map(clientOf), this.#opts);
     await this.#withCpu('update', (within) => durationOf(this.#update(within)), limit(2));
     for (const { figure, value } of await commands.stop()) this.#record(figure, value);
     await this.#figure('manager-memory', () => peakMibOf(this.#pids), signal);
