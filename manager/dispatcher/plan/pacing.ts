@@ -1,4 +1,4 @@
-/** From this many nodes on, managers accept small delays to reduce load and avoid needless elections (docs/concepts/cluster.md). */
+/** From this many nodes on, managers accept small delays to reduce load and avoid needless elections (docs/limits.md). */
 const LARGE_CLUSTER_NODES_MIN = 200;
 
 const REPORT_GAP_MS_PER_NODE = 0.025;
