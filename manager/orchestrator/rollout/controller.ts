@@ -49,10 +49,11 @@ function planCurrent(state: ServiceState, context: ReconcileContext): Plan {
   if (isFinal(state, stored) || isUpdating(service) || isBeingDeployed(view, service)) return EMPTY_PLAN;
   const { verdict, dueAtMs } = judgeStart(state, context.nowMs);
   if (stored === undefined)
-    return verdict ? { changes: [verdictChange(service, verdict)] } : waitUntil(dueAtMs);
+    return { ...waitUntil(dueAtMs), changes: verdict ? [verdictChange(service, verdict)] : [] };
   if (verdict === undefined) return waitUntil(dueAtMs);
-  if (!ranWell(verdict) && (hasFailed(stored) || !hasFailed(verdict))) return EMPTY_PLAN;
-  return { changes: [verdictChange(service, { ...verdict, ...(stored.cause && { cause: stored.cause }) })] };
+  if (!ranWell(verdict) && (hasFailed(stored) || !hasFailed(verdict))) return waitUntil(dueAtMs);
+  const changed = { ...verdict, ...(stored.cause && { cause: stored.cause }) };
+  return { ...waitUntil(dueAtMs), changes: [verdictChange(service, changed)] };
 }
 
 /** Tasks that run do not refute failed requests. A success without tasks stands until the service has some. */

@@ -71,7 +71,8 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, nowMs: 
   }
   const limits = policy.followsSwarm ? [] : limitsOf(state, policy, nowMs);
   const missed = limits.find(({ atMs }) => atMs <= nowMs);
-  if (missed !== undefined) return ended('failed', missed.cause());
+  // The verdict becomes a success if the tasks that run now last until then.
+  if (missed !== undefined) return { ...ended('failed', missed.cause()), dueAtMs: settledMs };
   const deadlines = [...limits, ...(policy.obstacles ?? [])].map(({ atMs }) => atMs);
   return { ...counts, dueAtMs: deadlines.reduce((a, b) => Math.min(a, b), settledMs) };
 }

@@ -13,7 +13,7 @@ import { clusterRow, networkRow } from '../leader/rows.ts';
 import { type Outcome, SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 /** SHOAL_SEED=n replays the history with that seed, SHOAL_SEEDS=n runs the first n seeds. */
-const { SHOAL_SEED, SHOAL_SEEDS = sized({ short: 8, full: 40 }) } = process.env;
+const { SHOAL_SEED, SHOAL_SEEDS = sized({ short: 11, full: 40 }) } = process.env;
 const SEEDS = SHOAL_SEED
   ? [Number(SHOAL_SEED)]
   : Array.from({ length: Number(SHOAL_SEEDS) }, (_, i) => i + 1);
