@@ -1,4 +1,5 @@
 import type { NamedJson } from '#proto/api/stacks.ts';
+import { followsCompose } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { sharesNamespace } from './container.ts';
@@ -115,9 +116,12 @@ export function attachmentsOf(context: ServiceContext): AttachmentJson[] {
  * they serve no requests, and a new label would stop a run in progress.
  */
 export function nameLabelOf(context: ServiceContext): LabelMap {
-  const { label } = SERVICE_SETTINGS.nameRules;
+  const { nameRules, lifecycle } = SERVICE_SETTINGS;
   const { labels = {} } = context.service.deploy ?? {};
-  return becomesJob(context) || label in labels ? {} : { [label]: 'compose' };
+  if (becomesJob(context)) return {};
+  if (!(nameRules.label in labels)) return { [nameRules.label]: 'compose' };
+  // A file that asks for Swarm's names has not asked for its rules about data.
+  return lifecycle.label in labels || followsCompose({ labels }) ? {} : { [lifecycle.label]: 'compose' };
 }
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {

@@ -78,6 +78,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   followsHostFolders: allowed,
   // It has an effect only with a bind, and beside a constraint for the same node.
   hostFolderNode: allowed,
+  lifecycle: allowed,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */

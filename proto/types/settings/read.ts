@@ -32,6 +32,15 @@ export function isOneOff(spec: { readonly labels?: LabelMap | undefined } | unde
   return settingsOf(spec).oneOffOf !== undefined;
 }
 
+/**
+ * Whether the tasks of a service live by the rules of Compose instead of Swarm's. Stacks of 0.5.0 have only `shoal.names`, and
+ * their data must be safe before their next deployment.
+ */
+export function followsCompose(spec: { readonly labels?: LabelMap | undefined } | undefined): boolean {
+  const { lifecycle, nameRules } = settingsOf(spec);
+  return (lifecycle ?? nameRules) === 'compose';
+}
+
 /** Returns the ports at which a task of a revision gets requests: the published ones, and those of loopback addresses. */
 export function servedPortsOf(revision: Pick<Revision, 'ports' | 'serviceLabels'>): readonly PortConfig[] {
   const { loopbackPorts = [] } = settingsOf({ labels: revision.serviceLabels });

@@ -1,6 +1,7 @@
 import { LIMITS } from '../../base/limits.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
+import { LIFECYCLE_SETTINGS } from './lifecycle-table.ts';
 import { NETWORK_SETTINGS } from './network-table.ts';
 import { PLACE_SETTINGS } from './place-table.ts';
 import type { Setting } from './setting.ts';
@@ -247,6 +248,7 @@ export const SERVICE_SETTINGS = {
   ...SOCKET_SETTINGS,
   ...TASK_SETTINGS,
   ...PLACE_SETTINGS,
+  ...LIFECYCLE_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
