@@ -57,11 +57,21 @@ export class VolumeClaims {
     return this.#claims.get(name)?.stamp !== undefined;
   }
 
+  /** Whether this node has the data that the tasks of an existing service follow. */
+  isNeeded(name: string): boolean {
+    return this.hasData(name) && this.#claims.get(name)?.isNamed === true;
+  }
+
+  /** Whether the claims can change now. */
+  get areCurrent(): boolean {
+    return this.#source?.isCurrent() === true;
+  }
+
   /** Whether `prune` must leave the volume. Without managers, a service may have begun to name any followed volume. */
   keeps(name: string): boolean {
     const claim = this.#claims.get(name);
     if (claim === undefined) return false;
-    const mayBeNamed = claim.stamp !== undefined && !this.#source?.isCurrent();
+    const mayBeNamed = claim.stamp !== undefined && !this.areCurrent;
     return claim.isNamed || claim.operation !== undefined || mayBeNamed;
   }
 
@@ -72,9 +82,14 @@ export class VolumeClaims {
   }
 
   /** Throws CONFLICT if a user may not remove the volume now. */
-  requireIdle(name: string): void {
+  requireRemovable(name: string): void {
     const claim = this.#claims.get(name);
     if (claim?.operation !== undefined) throw busy(`remove ${name}`, name, claim);
+    if (this.isNeeded(name))
+      throw new ShoalError(
+        'CONFLICT',
+        `remove ${name}: volume is in use by a service of the cluster, even while that has no task. To delete the data, remove the service first. "shoal volume reset ${name}" gives it an empty volume`,
+      );
   }
 
   /** Call this before the record of a volume that a user removes is deleted. */

@@ -39,6 +39,8 @@ export interface VolumeRequest {
 const OPTIONS = ['type', 'device', 'o', 'size'];
 const RESTRICTIONS = ['ro', 'nosuid', 'nodev', 'noexec'];
 const ANONYMOUS = 'com.docker.volume.anonymous';
+/** The container of a removed service ends a moment before this node learns that its volume is free. */
+const RELEASE_WAIT = { tries: 30, everyMs: 100 };
 
 interface Modules {
   readonly table: JsonTable<unknown>;
@@ -174,17 +176,24 @@ export class LocalVolumes {
     }
   }
 
-  /** Removes a volume for a user. Throws CONFLICT if a container or an operation of the swarm uses it. */
+  /** Removes a volume for a user. Throws CONFLICT if a container, a service or an operation of the swarm uses it. */
   async remove(name: string, force = false): Promise<void> {
     if (force && !this.#byName.has(name)) return;
     const record = this.find(name);
+    this.#requireUnused(name);
+    for (
+      let tries = 0;
+      tries < RELEASE_WAIT.tries && this.claims.areCurrent && this.claims.isNeeded(name);
+      tries++
+    )
+      await this.#modules.clock.sleep(RELEASE_WAIT.everyMs);
     await this.#remove(name);
     await this.#announceRemoval(record);
   }
 
   async #remove(name: string): Promise<void> {
     this.#requireUnused(name);
-    this.claims.requireIdle(name);
+    this.claims.requireRemovable(name);
     if (this.#isMounted(name)) {
       await this.#unmount(name);
       this.#requireUnused(name);
@@ -389,7 +398,7 @@ export function restrictionsAt(path: string): string[] {
 }
 
 function missingData(name: string, path: string): ShoalError {
-  const waysOut = `put the files back or mount their disk, or start empty after "docker volume rm ${name}"`;
+  const waysOut = `put the files back or mount their disk, or start empty after "shoal volume reset ${name}" or, if no service names it, "docker volume rm ${name}"`;
   return refused(`volume ${name}: its data is missing from ${path}: ${waysOut}`);
 }
 

@@ -176,3 +176,23 @@ test('prune: after a restart leaves what is named, busy or followed; takes the l
   using third = new RealDisk(root, tables);
   t.deepEqual((await third.disk.read('followed')).removed, stampOf(1));
 });
+
+test('remove: refuses followed data that a service names, also with force, until the service is gone', async (t) => {
+  using real = new RealDisk(scratch(t), new Tables());
+  const { volumes, disk } = real;
+  for (const name of ['data', 'stray']) volumes.create({ name });
+  const claim = (isNamed: boolean): void =>
+    disk.claim(
+      new Map([
+        ['data', { isNamed, stamp: stampOf(1) }],
+        ['stray', { isNamed }],
+      ]),
+    );
+  claim(true);
+  await t.throwsAsync(volumes.remove('data', true), { code: 'CONFLICT', message: /in use by a service/ });
+  await volumes.remove('stray');
+  t.deepEqual([disk.names(), volumes.claims.removals.size], [['data'], 0]);
+  claim(false);
+  await volumes.remove('data');
+  t.false(volumes.has('data'));
+});
