@@ -28,6 +28,12 @@ export function dataRoutes({ engine }: { engine: Engine }): Route[] {
     implement('GET /shoal/folders/{name}', async ({ ref }) =>
       streamReply('application/x-tar', await folders.pack(ref)),
     ),
+    implement('GET /shoal/folders/{name}/sent-files', async ({ ref }) => {
+      const { volumes, helpers } = engine.modules;
+      return json(
+        await helpers.run(`record of volume ${ref}`, 'sentFiles', volumes.path(volumes.find(ref).name)),
+      );
+    }),
     implement('PUT /shoal/folders/{name}', async ({ ref, body }) => json(await folders.merge(ref, body))),
     implement('POST /shoal/folders/{name}/set-aside', ({ ref }) =>
       folders.setAside(ref).then(() => emptyReply()),

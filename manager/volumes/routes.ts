@@ -1,21 +1,24 @@
 import type { IncomingMessage } from 'node:http';
-import type { MergeReply } from '#proto/api/node.ts';
+import type { MergeReply, SentFiles } from '#proto/api/node.ts';
 import { implement } from '#proto/api/routes.ts';
 import type { MergedView, StartedView, VolumeView } from '#proto/api/volumes.ts';
-import { invalid, refused } from '#proto/base/errors.ts';
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, json } from '#proto/http/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { BYTE_RATE } from '#proto/types/settings/value-types.ts';
+import { MANIFEST_RELEASE } from '#proto/types/volumes/folders.ts';
 import type { Handlers } from '../api/handlers.ts';
 import type { ClusterApiModules, ManagerApiModules } from '../api/manager.ts';
-import type { NodeCallModules } from '../api/node-call.ts';
+import type { NodeCallModules, NodeRequest } from '../api/node-call.ts';
 import { callNode, nameOf, wholeBody } from '../api/node-call.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { mergeOf } from '../orchestrator/volumes/merge.ts';
 import { type ForceRequest, findVolume, type Started } from '../orchestrator/volumes/operations/requests.ts';
-import type { StoreView } from '../store/view.ts';
+import { runsRelease } from '../store/releases.ts';
+import { type StoreView, wholeOf } from '../store/view.ts';
 import type { Volumes } from './control.ts';
 import { volumeViews } from './view.ts';
 
@@ -42,6 +45,10 @@ export function volumeRoutes(
     implement(
       'POST /shoal/volumes/{name}/merge',
       reads(async (view, request, { dialer }) => json(await mergeFolders(view, request, { dialer, clock }))),
+    ),
+    implement(
+      'GET /shoal/volumes/{name}/sent-files',
+      reads(async (view, request, { dialer }) => json(await sentFilesOf(view, request, { dialer, clock }))),
     ),
     ...operationRoutes(handlers),
   ];
@@ -147,11 +154,7 @@ async function mergeFolders(
     body?: IncomingMessage,
   ): Promise<IncomingMessage> => {
     const asked = { caller, signal, method, target: `/shoal/folders/${ref}${path}`, ...(body && { body }) };
-    const { head } = await callNode(node, asked, modules);
-    if ((head.statusCode ?? 500) < 300) return head;
-    const reply = maybeParseJson((await wholeBody(node, head)).toString());
-    const reason = isJsonObject(reply) ? reply['message'] : head.statusMessage;
-    throw refused(`node ${nameOf(node)}: ${reason}`);
+    return await callOrThrow(node, asked, modules);
   };
   const Merged: MergedView['Merged'][number][] = [];
   for (const source of sources) {
@@ -162,4 +165,37 @@ async function mergeFolders(
     Merged.push({ Node: nameOf(source), Conflicts, Examples });
   }
   return { Node: nameOf(target), Merged };
+}
+
+/** The caller's view has only the volumes of its projects, so the node is asked with the manager's rights. */
+async function sentFilesOf(
+  view: StoreView,
+  { ref, signal }: ApiRequest,
+  modules: NodeCallModules,
+): Promise<SentFiles> {
+  const { id, data, copies } = findVolume(view, ref);
+  const nodeId = data?.nodeId ?? copies.find(({ folder }) => folder)?.nodeId;
+  const node = nodeId && wholeOf(view).nodes.get(nodeId);
+  if (!node) return { Tracked: [], Untracked: [], Left: [] };
+  if (!runsRelease(node, MANIFEST_RELEASE))
+    throw new ShoalError('NOT_IMPLEMENTED', `upgrade node ${nameOf(node)} to Shoal ${MANIFEST_RELEASE}`);
+  const asked = {
+    caller: ADMINISTRATOR,
+    signal,
+    method: 'GET',
+    target: `/shoal/folders/${encodeURIComponent(id)}/sent-files`,
+  };
+  return JSON.parse((await wholeBody(node, await callOrThrow(node, asked, modules))).toString());
+}
+
+async function callOrThrow(
+  node: Node,
+  request: NodeRequest,
+  modules: NodeCallModules,
+): Promise<IncomingMessage> {
+  const { head } = await callNode(node, request, modules);
+  if ((head.statusCode ?? 500) < 300) return head;
+  const reply = maybeParseJson((await wholeBody(node, head)).toString());
+  const reason = isJsonObject(reply) ? reply['message'] : head.statusMessage;
+  throw refused(`node ${nameOf(node)}: ${reason}`);
 }

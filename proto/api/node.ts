@@ -91,6 +91,15 @@ export interface ClusterDisks {
   readonly Missing: readonly { readonly Node: string; readonly Error: string }[];
 }
 
+/** The files that deployments have written to the volume of a project's directory. Each byte of a path is one character. */
+export interface SentFiles {
+  /** A deployment that lacks one of these deletes it. */
+  readonly Tracked: readonly string[];
+  readonly Untracked: readonly string[];
+  /** The project no longer has these, and they have stayed. */
+  readonly Left: readonly string[];
+}
+
 /** The routes by which managers ask a node about its data, and merge the folders of a volume. */
 export const DATA_ROUTES = {
   /** Returns what fills the disk of this node, with the largest items. */
@@ -103,6 +112,8 @@ export const DATA_ROUTES = {
   'PUT /shoal/folders/{name}': operation<{ takes: 'application/x-tar'; reply: MergeReply }>('engine'),
   /** Sets such a folder aside. */
   'POST /shoal/folders/{name}/set-aside': operation('engine'),
+  /** Lists the files that deployments have written to this node's folder of a volume. */
+  'GET /shoal/folders/{name}/sent-files': operation<{ reply: SentFiles }>('engine'),
 };
 
 export const NODE_ROUTES = {

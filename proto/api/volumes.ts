@@ -1,6 +1,6 @@
 import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
 import type { CheckedRepositoryView } from './managers.ts';
-import type { MergeReply } from './node.ts';
+import type { MergeReply, SentFiles } from './node.ts';
 import { operation } from './operation.ts';
 
 /** An item in the reply of GET /shoal/volumes/{name}/backups, which lists the oldest first. */
@@ -194,6 +194,8 @@ export const VOLUME_ROUTES = {
   'GET /shoal/volumes/{name}': operation<{ reply: VolumeView }>('view'),
   /** Lists the backups of a volume in its repository, the oldest first; for a removed volume, in the swarm's. */
   'GET /shoal/volumes/{name}/backups': operation<{ reply: readonly BackupView[] }>('view'),
+  /** Lists the files that deployments have written to the volume of a project's directory. Status 501 if its node is too old. */
+  'GET /shoal/volumes/{name}/sent-files': operation<{ reply: SentFiles }>('deploy'),
   /** Adds the files that other nodes have under a volume's name to its folder, and sets their folders aside. */
   'POST /shoal/volumes/{name}/merge': operation<{ reply: MergedView }>('administer'),
   /** Begins to move a volume, at most at `rate` bytes a second. With `force`, also while other replicas are down. */

@@ -132,6 +132,7 @@ deployer:
   - POST /shoal/volumes/{name}/move
   - POST /shoal/volumes/{name}/reset
   - POST /shoal/volumes/{name}/restore
+  - GET /shoal/volumes/{name}/sent-files
 operator:
   - GET /shoal/audit
   - GET /containers/{id}/archive
@@ -212,6 +213,7 @@ administrator:
   - POST /shoal/survey
   - GET /shoal/folders/{name}
   - PUT /shoal/folders/{name}
+  - GET /shoal/folders/{name}/sent-files
   - POST /shoal/folders/{name}/set-aside
   - POST /shoal/volumes/{name}/merge
   - DELETE /shoal/export

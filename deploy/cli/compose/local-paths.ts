@@ -2,6 +2,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
+import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 import type { LocalFile, LocalPath } from './project.ts';
 import { compareText } from './values.ts';
 
@@ -16,7 +17,7 @@ export function readLocalPath(path: string): LocalPath {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return { kind: 'missing', reason: 'does not exist' };
-    if (stats.isDirectory()) return { kind: 'folder', files: readFolder(path) };
+    if (stats.isDirectory()) return { kind: 'folder', files: readSmallFolder(path) };
     if (!stats.isFile()) throw new Unusable('is neither a file nor a folder');
     const file = readSmallFile(path, LIMITS.configBytesEnd);
     if (file === undefined) throw new Unusable(`has ${LIMITS.configBytesEnd} bytes or more`);
@@ -29,7 +30,16 @@ export function readLocalPath(path: string): LocalPath {
   }
 }
 
-function readFolder(root: string): Map<string, LocalFile> {
+/** The files of desktops are read for services that have them from 0.5.0, but they make no folder too large. */
+function readSmallFolder(root: string): Map<string, LocalFile> {
+  try {
+    return readFolder(root, () => true);
+  } catch {
+    return readFolder(root, (name) => !isDesktopFile(name));
+  }
+}
+
+function readFolder(root: string, isRead: (name: string) => boolean): Map<string, LocalFile> {
   const files = new Map<string, LocalFile>();
   const entries = [''];
   let bytesLeft: number = LIMITS.configBytesEnd;
@@ -37,7 +47,7 @@ function readFolder(root: string): Map<string, LocalFile> {
     const path = join(root, entry);
     const stats = statSync(path);
     if (stats.isDirectory()) {
-      const names = readdirSync(path).sort(compareText);
+      const names = readdirSync(path).filter(isRead).sort(compareText);
       if (entries.length + names.length > CONFIG_ENTRIES_MAX + 1)
         throw new Unusable(`is a folder with more than ${CONFIG_ENTRIES_MAX} entries`);
       entries.push(...names.map((name) => join(entry, name)));

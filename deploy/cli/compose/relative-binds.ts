@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
+import { isDesktopFile } from '#proto/types/volumes/folders.ts';
+import { runsAsConfig } from './folders/binds.ts';
 import type { Compose as Json } from './json.ts';
 import type { ComposeMount } from './model.ts';
 import { type LocalFile, type Project, type ServiceContext, withStackLabel } from './project.ts';
@@ -29,10 +31,14 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
   const { project } = context;
   const { target = '', read_only } = mount;
   const found = project.paths.get(source);
+  // A leader of 0.5.0 would replace the tasks that lose such a file.
+  const isSent = (path: string): boolean =>
+    !isDesktopFile(path) ||
+    runsAsConfig(project, context.name, { ...mount, target: posix.join(target, path) });
   if (found?.kind === 'folder')
-    return [...found.files].map(([path, file]) =>
-      boundFile(project, join(source, path), posix.join(target, path), file),
-    );
+    return [...found.files]
+      .filter(([path]) => isSent(path))
+      .map(([path, file]) => boundFile(project, join(source, path), posix.join(target, path), file));
   if (found?.kind !== 'file') {
     context.warn('volumes', `${shownPath(project, source)} does not exist, so ${target} is an empty folder`);
     return [];

@@ -49,13 +49,24 @@ that folder counts as relative, also as \`\${PWD}/data\`.
 A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. It belongs to
 root, unless the file is not readable for everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords
 under \`secrets\`. Other files keep their owners and modes. A folder may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries; it is sent whole when a file has
-changed, so an empty subfolder alone is no change. \`.git\`, sockets, pipes and devices are left out.
+changed, so an empty subfolder alone is no change. \`.git\`, sockets, pipes and devices are left out. So are the files of desktops and editors,
+such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
+
+**Files outside volumes end with their task, also in a crash.** Compose restarts the same container, and keeps its files until it recreates it. Shoal
+starts a new container each time. To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
 
 ### Writable folders
 
 - **Data is copied once**, when the volume is new, and the plan gives its size: the files of databases, and what Git ignores. Stop a local database first.
-- **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added, changed or removed
-  since the last deployment. A rollback undoes that. A folder that is missing or empty, as in CI, removes nothing.
+  A preview gets none of it. Read-only mounts are sent whole, also to a preview.
+- **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
+  since the last deployment. A rollback writes the earlier versions.
+- **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
+  \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
+  So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.
+- **An incomplete checkout deletes nothing**: a directory that is missing or empty, as in CI, a submodule that is not checked out, or a sparse checkout.
+  A file that Git has begun to ignore stays, too, if the deploying checkout still has it.
+- **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.
 - **What a task has written is never overwritten.** If the project has changed the same file, the deployment warns of it, as does \`docker service ps\`.
   For the project's version, delete the file in the container and restart the task.
 
@@ -73,7 +84,7 @@ volumes:
 
 | \`x-shoal-path\` | the source is |
 | --- | --- |
-| \`files\` | kept up to date, even if Git ignores it. A small writable file gets a volume, too |
+| \`files\` | kept up to date, even if Git ignores it. Removed files are deleted, also those that have stayed so far. A small writable file gets a volume, too |
 | \`data\` | copied once |
 | \`empty\` | not copied |
 | \`host\` | a path of the node. So is an absolute path that the stack already mounts from its node |

@@ -13,6 +13,7 @@ import {
   withPinnedImage,
 } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 
 /*
  * The normal form of a spec: two specs have the same effect if their normal forms are equal. Clients differ in the defaults
@@ -67,7 +68,9 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
       env: sorted([...new Map(env.map((entry) => [entry.split('=', 1)[0], entry])).values()]),
       mounts: sorted(mounts.map((mount) => normalMountOf(mount, configs))),
       secrets: sorted(secrets.map((each) => normalReferenceOf(each, '/run/secrets'))),
-      configs: sorted(configs.map((each) => normalReferenceOf(each, ''))),
+      configs: sorted(
+        configs.filter((each) => !isOfDesktop(each, mounts)).map((each) => normalReferenceOf(each, '')),
+      ),
       capabilityAdd: sorted(container.capabilityAdd?.map(capabilityName)),
       capabilityDrop: sorted(container.capabilityDrop?.map(capabilityName)),
       groups: sorted(container.groups),
@@ -80,6 +83,16 @@ function normalContainerOf({ registryAuth: _, ...container }: ContainerSpec): Co
     image: container.image,
     stopGracePeriodNs: container.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS,
   };
+}
+
+/** Whether a config is a file such as `.DS_Store` in a folder of the project, which clients of 0.5.0 send. */
+function isOfDesktop({ target: file }: SecretOrConfigReference, mounts: readonly Mount[]): boolean {
+  return mounts.some(
+    ({ type, target }) =>
+      type === 'tmpfs' &&
+      file?.name.startsWith(`${target}/`) &&
+      isDesktopFile(file.name.slice(target.length)),
+  );
 }
 
 /** They matter only to a new volume, and differ between the checkouts of a project. */

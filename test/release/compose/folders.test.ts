@@ -32,6 +32,11 @@ class Project {
     }
   }
 
+  track(): void {
+    execFileSync('git', ['init', '-q', this.folder]);
+    execFileSync('git', ['-C', this.folder, 'add', '-A']);
+  }
+
   /** Writes the Compose file: an idle service for each list of volumes. */
   mount(volumes: Record<string, readonly unknown[]>, more: object = {}): void {
     const services = Object.entries(volumes).map(([name, each]) => [
@@ -99,10 +104,12 @@ test.serial("folders: a deployment writes the project's changes, and never over 
     });
     symlinkSync('ours', join(project.folder, 'conf/link'));
     project.mount({ app: ['./conf:/conf'] });
+    project.track();
     await project.deploy();
     await project.run('app', 'cd /conf; printf task | tee theirs both new; rm deleted');
     project.write({ 'conf/ours': '2', 'conf/both': '2', 'conf/sub/ädded': '2' });
     rmSync(join(project.folder, 'conf/gone'));
+    project.track();
     t.regex(
       await project.deploy(),
       /Warning: merge_app: both a task and the project have changed \.\/conf\/both\./,
@@ -158,6 +165,27 @@ test.serial(
       t.is(await project.run('db', 'ls /db/base | xargs'), '1 2');
       t.is(await project.run('web', 'ls -A /up | xargs; cat /up/photo'), '.keep photo\nlaptop');
     }),
+);
+
+test.serial('folders: files that Git did not track stay, and both remedies of the plan remove them', (t) =>
+  withProject(t, 'stay', async (project, cluster) => {
+    project.write({ 'up/keep': '', 'up/a': '', 'up/b': '' });
+    project.mount({ web: ['./up:/up'] });
+    await project.deploy();
+    const names = (): Promise<string> => project.run('web', 'ls /up | xargs');
+    rmSync(join(project.folder, 'up/a'));
+    await project.deploy();
+    rmSync(join(project.folder, 'up/b'));
+    project.track();
+    const [, command = ''] = /To remove them, run "shoal (.+?)"/.exec(await project.deploy()) ?? [];
+    t.is(await names(), 'a b keep');
+    await cluster.shoal('m1', command.split(' '));
+    t.is(await names(), 'a keep');
+    project.mount({ web: [{ type: 'bind', source: './up', target: '/up', 'x-shoal-path': 'files' }] });
+    await project.deploy();
+    t.is(await names(), 'keep');
+    t.regex(await project.deploy(), /is up to date/);
+  }),
 );
 
 test.serial('folders: nested paths are shared, also with a mount that is added around or in them', (t) =>

@@ -9,7 +9,7 @@ import type { MountPoint } from '../../containers/record.ts';
 import type { CoreModules } from '../../core-modules.ts';
 import { randomId } from '../../names.ts';
 import { volumeMount } from '../mount-config.ts';
-import type { Conflicts } from './sync-job.ts';
+import type { Paths, SyncResult } from './sync-job.ts';
 
 type Modules = Pick<CoreModules, 'opts' | 'random' | 'images' | 'rootfs' | 'volumes' | 'helpers'>;
 
@@ -24,20 +24,21 @@ export class FolderFills {
     this.#modules = modules;
   }
 
-  /** Fills the volumes of a task before its container is created. Returns a warning for each mount with conflicts. */
+  /** Fills the volumes of a task before its container is created. Returns warnings of files that differ from the project's. */
   async fill(mounts: readonly Mount[], ensure: Ensure): Promise<string[]> {
     const warnings: string[] = [];
     for (const mount of mounts.filter(isNamedFolder)) {
       const { folder } = volumeSettingsOf(mount.volume);
       if (folder === undefined) continue;
-      const conflicts = await this.#inUse(mount, () => this.#fill(mount, ensure));
+      const { conflicts, left } = await this.#inUse(mount, () => this.#fill(mount, ensure));
       if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
+      if (left.count > 0) warnings.push(leftText(folder, left));
     }
     return warnings;
   }
 
   /** Refuses a volume whose data is missing or being moved, as the start of a container would. */
-  async #inUse(mount: NamedMount, work: () => Promise<Conflicts>): Promise<Conflicts> {
+  async #inUse(mount: NamedMount, work: () => Promise<SyncResult>): Promise<SyncResult> {
     const { volumes, random } = this.#modules;
     const { source: name, target: destination, volume } = mount;
     const point: MountPoint = { ...volumeMount({ destination, mode: '', rw: true }), name };
@@ -51,7 +52,7 @@ export class FolderFills {
     }
   }
 
-  async #fill(mount: NamedMount, ensure: Ensure): Promise<Conflicts> {
+  async #fill(mount: NamedMount, ensure: Ensure): Promise<SyncResult> {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
     const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
@@ -95,8 +96,16 @@ function subpathOf({ source, volume: { subpath = '' } = {} }: NamedMount): strin
   );
 }
 
-function conflictText(folder: string, { count, first }: Conflicts): string {
+function conflictText(folder: string, paths: Paths): string {
+  return `both a task and the project have changed ${pathsText(folder, paths)}. The task's version stays. For the project's, delete the file in the container, and restart the task.`;
+}
+
+/** The plans of rollbacks and of older clients do not say this. */
+function leftText(folder: string, paths: Paths): string {
+  return `the volume keeps ${pathsText(folder, paths)}, which this version lacks, because such files may be data. If they are not, delete them in the container.`;
+}
+
+function pathsText(folder: string, { count, first }: Paths): string {
   const more = count > first.length ? ` and ${count - first.length} more` : '';
-  const paths = first.map((path) => folder + path).join(', ');
-  return `both a task and the project have changed ${paths}${more}. The task's version stays. For the project's, delete the file in the container, and restart the task.`;
+  return first.map((path) => folder + path).join(', ') + more;
 }

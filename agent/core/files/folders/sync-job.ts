@@ -1,31 +1,25 @@
 import {
   closeSync,
-  constants,
-  fsyncSync,
   lchownSync,
   mkdirSync,
   openSync,
-  readFileSync,
   readlinkSync,
-  renameSync,
   rmSync,
   type Stats,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { invalid, refused } from '#proto/base/errors.ts';
-import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY } from '#proto/image/tar-writer.ts';
 import type { FolderOwner } from '#proto/types/settings/folder-table.ts';
-import { FILES } from '#proto/types/volumes/folders.ts';
+import { deletionRuleOf, FILES, type FolderManifest, isDesktopFile } from '#proto/types/volumes/folders.ts';
 import { setTime } from '../../image/tree/attributes.ts';
 import { contentOf, filesOf } from '../../image/tree/tree-reader.ts';
-import { syncToDiskNow } from '../../linux/files/durable.ts';
-import { Handle, unlessMissing } from '../../linux/files/handle.ts';
 import { syncFileSystemNow } from '../../linux/sys.ts';
 import type { JobContext } from '../helpers/container-view.ts';
+import { type FillRecord, readManifest, readRecord, writeRecord } from './fill-record.ts';
 import { FolderTree, setOwner } from './folder-tree.ts';
 import { type Action, actionFor, FOLDER, type Version } from './merge.ts';
 
@@ -39,30 +33,45 @@ export interface SyncArgs {
   readonly owner?: FolderOwner | undefined;
 }
 
-/** The paths that tasks and the project have both changed, relative to the volume's folder of the project. */
-export interface Conflicts {
+/** Relative to the volume's folder of the project. */
+export interface Paths {
   readonly count: number;
   readonly first: readonly string[];
 }
 
-const CONFLICTS_NAMED_MAX = 10;
+export interface SyncResult {
+  /** The project's version was not written, because the volume has another that must stay. */
+  readonly conflicts: Paths;
+  /** The files that stay although the project has just lost them. */
+  readonly left: Paths;
+}
+
+type Merged = Record<keyof SyncResult, string[]>;
+
+const PATHS_NAMED_MAX = 10;
 /** In the volume, so that a rename puts each file in place whole. */
 const INCOMING = 'incoming';
 
 /** Writes what the project has changed to a path of a volume, and creates that path if it is missing. */
-export function syncFolder({ volume, image, owner, ...args }: SyncArgs, { progress }: JobContext): Conflicts {
+export function syncFolder(
+  { volume, image, owner, ...args }: SyncArgs,
+  { progress }: JobContext,
+): SyncResult {
   const subpath = nameOf(args.subpath);
   using tree = new FolderTree(volume, progress);
   const record = readRecord(volume);
   const isDue = image !== undefined && record.images.get(subpath) !== image.id;
   using source = isDue ? new FolderTree(image.root, progress) : undefined;
-  const conflicts = image && source ? merge({ volume, subpath, tree, source, record, progress }, image) : [];
+  const { conflicts = [], left = [] } =
+    image && source ? merge({ volume, subpath, tree, source, record, progress }, image) : {};
   if (tree.at(subpath, (_, stats) => stats) === undefined) tree.makeFolder(subpath);
   if (owner !== undefined) tree.maybeSetOwner(subpath, owner);
-  const first = conflicts
-    .slice(0, CONFLICTS_NAMED_MAX)
-    .map((name) => decodeFileName(name.slice(FILES.length)));
-  return { count: conflicts.length, first };
+  return { conflicts: pathsOf(conflicts), left: pathsOf(left) };
+}
+
+function pathsOf(names: readonly string[]): Paths {
+  const first = names.slice(0, PATHS_NAMED_MAX).map((name) => decodeFileName(name.slice(FILES.length)));
+  return { count: names.length, first };
 }
 
 interface Merging extends Pick<JobContext, 'progress'> {
@@ -79,10 +88,13 @@ interface Change {
   readonly action: Action;
 }
 
-/** Returns the conflicts. The record lists old and new versions while files change, so that a crash makes none look like a task's. */
-function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): string[] {
+/** The record lists old and new versions while files change, so that a crash makes none look like a task's. */
+function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): Merged {
   const { volume, subpath, record } = merging;
-  const changes = changesOf(merging, versionsOf(merging, image.root));
+  const [versions, manifest] = [versionsOf(merging, image.root), readManifest(image.root)];
+  const changes = changesOf(merging, versions, manifest);
+  for (const name of versions.keys()) record.tracked.delete(name);
+  for (const name of manifest.tracked) record.tracked.add(subpath + name);
   const writes = changes.filter(({ action }) => action === 'write');
   const incoming = join(volume, INCOMING);
   rmSync(incoming, { recursive: true, force: true });
@@ -92,16 +104,27 @@ function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): string[
     syncFileSystemNow(volume);
     record.images.delete(subpath);
     for (const { name, wanted } of writes)
-      if (wanted) record.written.set(name, [...(record.written.get(name) ?? []), wanted]);
+      if (wanted) record.written.set(name, [...writtenAt(record, name), wanted]);
     writeRecord(volume, record);
     const conflicts = apply(merging, changes, incoming);
     syncFileSystemNow(volume);
     if (conflicts.length === 0) record.images.set(subpath, image.id);
     writeRecord(volume, record);
-    return conflicts;
+    return { conflicts, left: leftFilesOf(merging, changes) };
   } finally {
     rmSync(incoming, { recursive: true, force: true });
   }
+}
+
+function writtenAt({ written, left }: FillRecord, name: string): readonly Version[] {
+  return written.get(name) ?? left.get(name) ?? [];
+}
+
+function leftFilesOf({ tree }: Merging, changes: readonly Change[]): string[] {
+  return changes
+    .flatMap(({ name, action }) => (action === 'leave' && !isDesktopFile(name) ? name : []))
+    .filter((name) => tree.at(name, (_, stats) => stats?.isDirectory()) === false)
+    .sort();
 }
 
 /** Returns the project's files by their names in the volume, each folder before its content. */
@@ -120,13 +143,24 @@ function versionsOf({ subpath, source }: Merging, root: string): Map<string, Ver
 }
 
 /** Removals come first, the deepest first, because they may make room for another kind of file. */
-function changesOf({ subpath, tree, record }: Merging, versions: ReadonlyMap<string, Version>): Change[] {
-  const gone = [...record.written.keys()].filter(
+function changesOf(
+  { subpath, tree, record }: Merging,
+  versions: ReadonlyMap<string, Version>,
+  manifest: FolderManifest,
+): Change[] {
+  const deletes = deletionRuleOf(manifest);
+  const gone = [...new Set([...record.written.keys(), ...record.left.keys()])].filter(
     (name) => name.startsWith(`${subpath}/`) && !versions.has(name),
   );
   const changeOf = (name: string): Change => {
-    const [wanted, written = []] = [versions.get(name), record.written.get(name)];
-    return { name, wanted, action: actionFor({ wanted, written, current: () => tree.content(name) }) };
+    const facts = {
+      wanted: versions.get(name),
+      written: writtenAt(record, name),
+      wasLeft: record.left.has(name) && !record.written.has(name),
+      mayDelete: () => deletes(name.slice(subpath.length), record.tracked.has(name)),
+      current: () => tree.content(name),
+    };
+    return { name, wanted: facts.wanted, action: actionFor(facts) };
   };
   return [...gone.sort().reverse(), ...versions.keys()]
     .map(changeOf)
@@ -171,20 +205,29 @@ function apply(merging: Merging, changes: readonly Change[], incoming: string): 
   const conflicts: string[] = [];
   let staged = 0;
   for (const change of changes) {
-    const { name, wanted, action } = change;
+    const { name, action } = change;
     const file = action === 'write' ? join(incoming, String(staged++)) : undefined;
     if (action === 'remove' && isUntouched(merging, name)) tree.remove(name);
     if (action === 'conflict' || (file && !write(merging, change, file))) conflicts.push(name);
-    else if (wanted === undefined) record.written.delete(name);
-    else record.written.set(name, [wanted]);
+    else note(record, change);
   }
   return conflicts;
+}
+
+/** With it, the record stays readable however many files the project has had. One that is forgotten counts as a task's. */
+const LEFT_MAX = 200_000;
+
+function note(record: FillRecord, { name, wanted, action }: Change): void {
+  if (action === 'leave' && record.left.size < LEFT_MAX) record.left.set(name, writtenAt(record, name));
+  else record.left.delete(name);
+  if (wanted !== undefined) record.written.set(name, [wanted]);
+  else for (const names of [record.written, record.tracked]) names.delete(name);
 }
 
 /** Reads the volume again: a running task may have written while the files were staged. */
 function isUntouched({ tree, record }: Merging, name: string): boolean {
   const found = tree.content(name);
-  return found === undefined || (record.written.get(name) ?? []).some(([content]) => content === found);
+  return found === undefined || writtenAt(record, name).some(([content]) => content === found);
 }
 
 function write(merging: Merging, { name, wanted }: Change, file: string): boolean {
@@ -198,44 +241,4 @@ function write(merging: Merging, { name, wanted }: Change, file: string): boolea
     name,
     source.at(inImage(merging, name), (_, stats) => stats),
   );
-}
-
-/** Beside `files` in the volume, where tasks do not see it. So it moves, and is backed up, with the data. */
-const RECORD = 'deployed.json';
-/** Above the record of the most files that a client sends, with paths of 200 bytes. */
-const RECORD_BYTES_MAX = 256 * 1024 * 1024;
-
-/** What deployments have written to a volume. Paths start at its top, and are in latin1 form (../../image/tar/entry.ts). */
-interface FillRecord {
-  readonly written: Map<string, readonly Version[]>;
-  /** By mounted path: the id of the image that was applied there without a conflict. */
-  readonly images: Map<string, string>;
-}
-
-function readRecord(volume: string): FillRecord {
-  using file = unlessMissing(() => Handle.openUnfollowed(join(volume, RECORD)));
-  if (file === undefined) return { written: new Map(), images: new Map() };
-  const stats = file.stat();
-  const isReadable = stats.isFile() && stats.size <= RECORD_BYTES_MAX;
-  const found = isReadable ? maybeParseJson(readFileSync(file.path, 'utf8')) : undefined;
-  const { written, images } = isJsonObject(found) ? found : {};
-  if (Array.isArray(written) && Array.isArray(images))
-    return { written: new Map(written), images: new Map(images) };
-  throw refused(
-    `${join(volume, RECORD)} is damaged: delete it. Files that differ from the project's then count as written by tasks`,
-  );
-}
-
-function writeRecord(volume: string, { written, images }: FillRecord): void {
-  const next = join(volume, `${RECORD}.new`);
-  rmSync(next, { force: true });
-  const fd = openSync(next, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);
-  try {
-    writeFileSync(fd, JSON.stringify({ written: [...written], images: [...images] }));
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
-  renameSync(next, join(volume, RECORD));
-  syncToDiskNow(volume);
 }

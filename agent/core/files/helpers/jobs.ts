@@ -1,5 +1,6 @@
 import { mountVolume, unmountVolume } from '../../linux/files/volume-mount.ts';
 import { accountsIn } from '../accounts.ts';
+import { sentFiles } from '../folders/fill-record.ts';
 import { syncFolder } from '../folders/sync-job.ts';
 import { inspectVolume } from '../volume-state.ts';
 import {
@@ -33,6 +34,7 @@ export const JOBS = {
   changes: changesOf,
   fill: fillVolume,
   syncFolder,
+  sentFiles,
   merge: mergeArchive,
 };
 

@@ -12,6 +12,7 @@ import {
 import { humanSize } from '#proto/base/bytes.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
+import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 
 /* Lists the files of a folder that is sent to the cluster. The messages of errors continue a sentence that begins with the folder. */
 
@@ -24,7 +25,7 @@ export interface Entry {
   readonly name: string;
   readonly path: string;
   readonly stats: Stats;
-  /** Only a place for another mount: its content is not sent. */
+  /** Only a place for another mount, or for a preview's data: its content is not sent. */
   readonly isHollow?: boolean;
 }
 
@@ -33,6 +34,8 @@ export interface ListOpts {
   readonly hollow: ReadonlySet<string>;
   /** Whether an entry is data, which is not listed with the project's files. */
   readonly isData?: (entry: Entry, children: readonly string[] | undefined) => boolean;
+  /** Lists `.DS_Store` and its kind, too. */
+  readonly hasDesktopFiles?: boolean;
 }
 
 export interface Listing {
@@ -49,7 +52,7 @@ export function topOf(path: string): Entry | undefined {
 }
 
 /** Leaves out `.git`, which changes without a change of the project, and sockets, pipes and devices. */
-export function list(tops: readonly Entry[], { hollow, isData }: ListOpts): Listing {
+export function list(tops: readonly Entry[], { hollow, isData, hasDesktopFiles }: ListOpts): Listing {
   const [entries, data, waiting] = [[] as Entry[], [] as Entry[], tops.toReversed()];
   let bytes = 0;
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
@@ -62,7 +65,8 @@ export function list(tops: readonly Entry[], { hollow, isData }: ListOpts): List
     }
     bytes += sizeOf(entry);
     checkLimits(entries.push(entry), bytes);
-    for (const name of (children ?? []).toReversed()) waiting.push(...childOf(entry, name));
+    for (const name of (children ?? []).toReversed())
+      if (hasDesktopFiles || !isDesktopFile(name)) waiting.push(...childOf(entry, name));
   }
   return { entries, data };
 }
@@ -73,7 +77,7 @@ export function isOfDatabase({ stats, path }: Entry, children: readonly string[]
   return stats.isFile() && isDatabaseFile(pathOf(path));
 }
 
-function childrenOf({ path }: Entry, mayBeClosed: boolean): string[] | undefined {
+export function childrenOf({ path }: Entry, mayBeClosed: boolean): string[] | undefined {
   try {
     return readdirSync(pathOf(path), 'latin1').sort();
   } catch (error) {

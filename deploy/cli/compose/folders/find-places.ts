@@ -1,14 +1,12 @@
 import { relative, resolve } from 'node:path';
 import type { MountJson } from '#proto/api/docker.ts';
-import { humanSize } from '#proto/base/bytes.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
-import { FILES, filesTag, parseFilesTag } from '#proto/types/volumes/folders.ts';
+import { FILES, filesTag, isDesktopFile, NO_MANIFEST, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
-import { counted } from '../../stack/terminal.ts';
 import type { ComposeMount } from '../model.ts';
-import type { Project } from '../project.ts';
+import { type Project, serviceNameOf } from '../project.ts';
 import { derivedName, INIT_SCRIPTS } from '../relative-binds.ts';
 import { shownPath } from '../secrets-and-configs.ts';
 import {
@@ -20,18 +18,10 @@ import {
   volumeLabelsOf,
   volumeRootsOf,
 } from './binds.ts';
-import {
-  type Entry,
-  fileCountOf,
-  fingerprintOf,
-  isOfDatabase,
-  type Listing,
-  list,
-  topOf,
-  totalSizeOf,
-} from './entries.ts';
-import type { FolderVolume, InVolume, Place, Upload } from './places.ts';
-import { splitData } from './split-data.ts';
+import { type Entry, fileCountOf, fingerprintOf, isOfDatabase, list, topOf } from './entries.ts';
+import { emptyFolderNote, type MountedPath, newVolumeNote, removalsOf, unsentDataNotes } from './notes.ts';
+import type { FolderVolume, InVolume, Note, Place, Upload } from './places.ts';
+import { manifestBelow, type Split, splitData } from './split-data.ts';
 
 /** A mount of a path of the project. */
 export interface Bind {
@@ -40,7 +30,7 @@ export interface Bind {
   readonly path: string;
 }
 
-type Facts = BindFacts & Pick<Project, 'paths'>;
+type Facts = BindFacts & Pick<Project, 'paths'> & { readonly isPreview?: boolean };
 
 /** Reads the folders that are not sent as configs, and decides where each is in the cluster. */
 export async function findPlaces(
@@ -65,7 +55,8 @@ function reasonOf(error: unknown): string {
 /** Whether tasks may keep data at the path of a bind. */
 function needsVolume(project: Facts, { service, mount, path }: Bind, existing: readonly string[]): boolean {
   const local = project.paths.get(path);
-  const isEmpty = local?.kind === 'missing' || (local?.kind === 'folder' && local.files.size === 0);
+  const isEmpty =
+    local?.kind === 'missing' || (local?.kind === 'folder' && [...local.files.keys()].every(isDesktopFile));
   const kind = pathKindOf(mount);
   if (kind === 'data' || kind === 'empty') return true;
   if (mount.read_only) return isEmpty && rootOf(path, existing) !== undefined;
@@ -101,12 +92,16 @@ class PlaceFinder {
     const root = rootOf(path, this.#roots);
     if (root !== undefined) return await this.#inVolume(path, root, await this.#innerOf(path));
     const inner = await this.#innerOf(path);
-    if (inner.size === 0 && this.#project.paths.get(path)?.kind !== 'unusable') return undefined;
-    const top = topOf(path);
+    const isSmall = inner.size === 0 && this.#project.paths.get(path)?.kind !== 'unusable';
+    const last = this.#runningImageOf(path);
+    const top = isSmall && last === undefined ? undefined : topOf(path);
     if (top === undefined) return undefined;
     const hollow = this.#hollowOf(path);
-    const entries = withMountPoints(list([checkedKind(top)], { hollow }).entries, hollow);
-    return { kind: 'image', image: this.#sendFiles(path, entries), inner, notes: [] };
+    const listed = (hasDesktopFiles: boolean): Entry[] =>
+      withMountPoints(list([checkedKind(top)], { hollow, hasDesktopFiles }).entries, hollow);
+    const upload = this.#formerUploadOf(path, () => listed(true), last, this.#uploadOf(path, listed(false)));
+    if (isSmall && !hasSameFiles(last, upload.image)) return undefined;
+    return { kind: 'image', image: this.#send(upload), inner };
   }
 
   async #innerOf(path: string): Promise<Map<string, InVolume>> {
@@ -118,31 +113,61 @@ class PlaceFinder {
 
   async #inVolume(path: string, root: string, inner: InVolume['inner']): Promise<InVolume> {
     if (!this.#volumes.has(root)) this.#volumes.set(root, this.#readRoot(root));
-    const { volume, files, notes } = await (this.#volumes.get(root) as Promise<Root>);
-    const name = nameIn(root, path);
-    const own = files
-      .filter((entry) => isWithin(entry.name, name))
-      .map((entry) => ({ ...entry, name: entry.name.slice(name.length) }));
-    const subpath = FILES + decodeFileName(name);
-    const last = this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);
-    // A checkout that lacks the folder, such as that of CI, must not delete the files.
-    const image = fileCountOf(own) > 0 ? this.#sendFiles(path, own) : last;
+    const read = await (this.#volumes.get(root) as Promise<Root>);
+    const subpath = FILES + decodeFileName(nameIn(root, path));
+    const { image, notes } = await this.#sendFiles(path, subpath, read);
     const stats = topOf(path)?.stats;
     const owner = stats?.isDirectory()
       ? `${stats.uid}:${stats.gid}:${(stats.mode & 0o7777).toString(8)}`
       : undefined;
-    const fewer = fewerFilesNotes(this.#shown(path), last, fileCountOf(own));
-    return { kind: 'volume', volume, subpath, image, owner, inner, notes: [...notes, ...fewer] };
+    return {
+      kind: 'volume',
+      volume: read.volume,
+      subpath,
+      image,
+      owner,
+      inner,
+      notes: [...read.notes, ...notes],
+    };
+  }
+
+  async #sendFiles(
+    path: string,
+    subpath: string,
+    { root, volume, split }: Root,
+  ): Promise<Pick<InVolume, 'image' | 'notes'>> {
+    const name = nameIn(root, path);
+    const last = this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);
+    const mounted = { shown: this.#shown(path), subpath, writer: this.#writerOf(path) };
+    const own = this.#uploadOf(path, entriesBelow(split.entries, name));
+    // A checkout that lacks the folder, such as that of CI, must not delete the files.
+    if (fileCountOf(own.entries) === 0) return { image: last, notes: last ? [emptyFolderNote(mounted)] : [] };
+    const former = this.#formerUploadOf(path, () => entriesBelow(split.formerEntries(), name), last, own);
+    const upload = { ...former, manifest: manifestBelow(split.manifest, name) };
+    const { volumes, sentFilesOf } = this.#project.running;
+    const isChanged = !hasSameFiles(last, upload.image);
+    const mayRemove = volumes.has(volume.name) && (isChanged || upload.manifest.owned.length > 0);
+    const answer = mayRemove ? await sentFilesOf?.(volume.name) : undefined;
+    const fewer = countOf(last) - countOf(upload.image);
+    const { notes = [], deletes = false } = answer ? removalsOf(mounted, { ...upload, fewer }, answer) : {};
+    return { image: this.#send({ ...upload, isForced: deletes }), notes };
+  }
+
+  #writerOf(path: string): MountedPath['writer'] {
+    const bind = this.#binds.find((each) => isWithin(path, each.path) && !each.mount.read_only);
+    if (bind === undefined) return undefined;
+    const target = `${bind.mount.target}/${relative(bind.path, path)}`;
+    return { service: serviceNameOf(this.#project, bind.service), target };
   }
 
   async #readRoot(root: string): Promise<Root> {
-    const { running, directory } = this.#project;
+    const { running, directory, isPreview } = this.#project;
     const [name, shown] = [this.#nameOf(root), this.#shown(root)];
     const binds = this.#binds.filter(({ path }) => rootOf(path, this.#roots) === root);
-    const { entries: files, data } = await this.#split(root, binds);
+    const split = await this.#split(root, binds);
     const hasFiles = (running.volumes.get(name)?.sizeBytes ?? 0) > 0;
     const isUsed = hasFiles || this.#runningMounts(name).length > 0;
-    const upload = isUsed ? undefined : this.#sendData(root, files, data);
+    const upload = isUsed ? undefined : this.#sendData(root, split);
     // The node may not have measured the volume yet, or the first deployment has not filled it yet.
     const dataImage = hasFiles
       ? undefined
@@ -150,13 +175,22 @@ class PlaceFinder {
     const labels = Object.fromEntries(
       binds.flatMap(({ mount }) => Object.entries(volumeLabelsOf(mount) ?? {})),
     );
-    const notes = isUsed ? unsentDataNotes(shown, name, data) : [newVolumeNote(shown, name, data, upload)];
-    return { volume: { name, folder: relativeName(directory, root), labels, dataImage }, files, notes };
+    const data = split.data.map((entry) => entry.name);
+    const [copied, unsent] = isUsed || isPreview ? [[], data] : [data, []];
+    const notes = [
+      ...(isUsed ? [] : [newVolumeNote(shown, name, copied, upload)]),
+      ...unsentDataNotes(
+        shown,
+        unsent,
+        isPreview ? 'a preview starts without data' : `volume ${name} has its own`,
+      ),
+    ];
+    return { root, volume: { name, folder: relativeName(directory, root), labels, dataImage }, split, notes };
   }
 
-  async #split(root: string, binds: readonly Bind[]): Promise<Listing> {
+  async #split(root: string, binds: readonly Bind[]): Promise<Split> {
     const top = topOf(root);
-    if (top === undefined) return { entries: [], data: [] };
+    if (top === undefined) return { entries: [], data: [], manifest: NO_MANIFEST, formerEntries: () => [] };
     const kinds = binds.flatMap(({ path, mount }) => {
       const kind = pathKindOf(mount);
       return kind === undefined ? [] : [[nameIn(root, path), kind] as const];
@@ -170,30 +204,64 @@ class PlaceFinder {
     });
   }
 
-  #sendFiles(path: string, entries: readonly Entry[]): string {
+  #uploadOf(path: string, entries: readonly Entry[]): Upload {
     const image = `${this.#imageNameOf(path)}:${filesTag(fileCountOf(entries), fingerprintOf(entries))}`;
-    this.uploads.set(image, { shown: this.#shown(path), image, entries });
-    return image;
+    return { shown: this.#shown(path), image, entries };
+  }
+
+  /** Returns the files as 0.5.0 has sent them if they are unchanged since, so that no task is replaced; else `current`. */
+  #formerUploadOf(path: string, entriesOf: () => Entry[], last: string | undefined, current: Upload): Upload {
+    if (countOf(last) <= countOf(current.image)) return current;
+    const former = this.#uploadOf(path, entriesOf());
+    return hasSameFiles(last, former.image) ? former : current;
+  }
+
+  #send(upload: Upload): string {
+    this.uploads.set(upload.image, upload);
+    return upload.image;
   }
 
   /** The image also has all folders, because the project's files are sent only where there are some. */
-  #sendData(root: string, files: readonly Entry[], data: readonly Entry[]): Upload | undefined {
+  #sendData(root: string, { entries: files, data }: Split): Upload | undefined {
     const folders = files.filter(({ stats }) => stats.isDirectory());
     const hasEmptyFolders = folders.length > 1 && fileCountOf(files) === 0;
     if (data.length === 0 && !hasEmptyFolders) return undefined;
-    const entries = [...folders, ...list(data, { hollow: this.#hollowOf(root) }).entries];
+    const sent = this.#project.isPreview
+      ? this.#placesFor(root, data)
+      : list(data, { hollow: this.#hollowOf(root), hasDesktopFiles: true }).entries;
+    const entries = [...folders, ...sent];
     const upload = { shown: this.#shown(root), image: `${this.#imageNameOf(root)}-data:first`, entries };
-    this.uploads.set(upload.image, upload);
+    this.#send(upload);
     return upload;
+  }
+
+  /** Returns the folders of data and its mounted files, all empty. A node would create a folder for a missing file. */
+  #placesFor(root: string, data: readonly Entry[]): Entry[] {
+    const mounted = this.#binds.flatMap(({ path }) => {
+      const [top, name] = [rootOf(path, this.#roots) === root ? topOf(path) : undefined, nameIn(root, path)];
+      return top?.stats.isFile() && data.some((entry) => isWithin(name, entry.name)) ? { ...top, name } : [];
+    });
+    const places = [...data.filter(({ stats }) => stats.isDirectory()), ...mounted];
+    return [...new Map(places.map((entry) => [entry.name, { ...entry, isHollow: true }])).values()];
   }
 
   #hollowOf(path: string): Set<string> {
     return new Set(rootsBelow(path, this.#roots).map((root) => nameIn(path, root)));
   }
 
+  #allRunningMounts(): MountJson[] {
+    return [...this.#project.running.services.values()].flatMap(({ mounts }) => mounts);
+  }
+
+  #runningImageOf(path: string): string | undefined {
+    const images = this.#allRunningMounts().flatMap(({ Type, Source = '' }) =>
+      Type === 'image' ? Source : [],
+    );
+    return images.find((image) => image.includes(`/${this.#imageNameOf(path)}:`));
+  }
+
   #runningMounts(volume: string): MountJson[] {
-    const all = [...this.#project.running.services.values()].flatMap(({ mounts }) => mounts);
-    return all.filter(({ Type, Source }) => Type === 'volume' && Source === volume);
+    return this.#allRunningMounts().filter(({ Type, Source }) => Type === 'volume' && Source === volume);
   }
 
   #runningLabel(volume: string, label: string, subpath?: string): string | undefined {
@@ -225,9 +293,23 @@ class PlaceFinder {
 /** A path that has a volume of its own. */
 interface Root {
   readonly volume: FolderVolume;
-  /** The project's files and folders in it, without data. */
-  readonly files: readonly Entry[];
-  readonly notes: readonly string[];
+  readonly root: string;
+  readonly split: Split;
+  readonly notes: readonly Note[];
+}
+
+function entriesBelow(entries: readonly Entry[], name: string): Entry[] {
+  return entries
+    .filter((entry) => isWithin(entry.name, name))
+    .map((entry) => ({ ...entry, name: entry.name.slice(name.length) }));
+}
+
+function countOf(image = ''): number {
+  return parseFilesTag(image)?.count ?? 0;
+}
+
+function hasSameFiles(last: string | undefined, image: string): boolean {
+  return parseFilesTag(last ?? '')?.fingerprint === parseFilesTag(image)?.fingerprint;
 }
 
 function checkedKind(top: Entry): Entry {
@@ -250,40 +332,4 @@ function relativeName(directory: string, path: string): string {
   const inside = relative(directory, path);
   if (inside === '') return '.';
   return isWithin(path, directory) ? `./${inside}` : inside;
-}
-
-/* What the plan says about a folder that is kept in a volume. `shown` is its path, such as `./data`. */
-
-const NAMES_MAX = 3;
-
-function newVolumeNote(
-  shown: string,
-  volume: string,
-  data: readonly Entry[],
-  upload: Upload | undefined,
-): string {
-  const kept = `${shown} is kept in the new volume ${volume}`;
-  if (upload === undefined || data.length === 0) return kept;
-  return `${kept}. Copied now, and never again: ${namesOf(shown, data)} (${humanSize(totalSizeOf(upload.entries))})`;
-}
-
-function unsentDataNotes(shown: string, volume: string, data: readonly Entry[]): string[] {
-  if (data.length === 0) return [];
-  return [
-    `${namesOf(shown, data)}: this data is not sent, because volume ${volume} has its own. For files that each deployment should update, see x-shoal-path in docs/reference/compose.md`,
-  ];
-}
-
-function fewerFilesNotes(shown: string, lastImage: string | undefined, count: number): string[] {
-  const before = parseFilesTag(lastImage ?? '')?.count ?? 0;
-  if (count >= before) return [];
-  if (count === 0) return [`${shown} has no files here, so those of the last deployment stay in its volume`];
-  return [
-    `${shown} has ${counted(before - count, 'file')} fewer than before. Its volume loses them, too, unless a task has changed them`,
-  ];
-}
-
-function namesOf(shown: string, data: readonly Entry[]): string {
-  const names = data.slice(0, NAMES_MAX).map(({ name }) => shown + decodeFileName(name));
-  return names.join(', ') + (data.length > NAMES_MAX ? ` and ${data.length - NAMES_MAX} more` : '');
 }

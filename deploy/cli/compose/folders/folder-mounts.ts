@@ -39,7 +39,8 @@ function volumeMountOf(
 ): MountJson {
   const { volume, subpath, image, owner, notes } = place;
   const { folder, filesImage, dataImage, folderOwner } = FOLDER_SETTINGS;
-  for (const text of notes) context.warnOfStack('volumes', text);
+  const reports = { information: context.warnOfStack, warning: context.warnOfStack, refusal: context.refuse };
+  for (const { level, text } of notes) reports[level]('volumes', text);
   const labels = {
     ...volume.labels,
     [folder.label]: volume.folder,

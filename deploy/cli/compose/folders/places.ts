@@ -1,5 +1,7 @@
 import type { MountJson } from '#proto/api/docker.ts';
+import type { SentFiles } from '#proto/api/node.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import type { FolderManifest } from '#proto/types/volumes/folders.ts';
 import type { Entry } from './entries.ts';
 
 /* Where the paths of a project are in the cluster. */
@@ -11,6 +13,10 @@ export interface Upload {
   /** `NAME:TAG`. The tag of the project's files is their number and their fingerprint. */
   readonly image: string;
   readonly entries: readonly Entry[];
+  /** It is no part of the tag, so that checkouts with and without Git replace no task. */
+  readonly manifest?: FolderManifest;
+  /** The manifest deletes files, so an image of the same tag will not do. */
+  readonly isForced?: boolean;
 }
 
 /** A volume that stands for a folder or file of the project. */
@@ -30,8 +36,6 @@ export type Place = InImage | InVolume | { readonly kind: 'unusable'; readonly r
 interface Mounted {
   /** The other volumes that lie in the path, by their paths relative to it. */
   readonly inner: ReadonlyMap<string, InVolume>;
-  /** What the plan says about the path. */
-  readonly notes: readonly string[];
 }
 
 interface InImage extends Mounted {
@@ -47,7 +51,17 @@ export interface InVolume extends Mounted {
   readonly image?: string | undefined;
   /** `UID:GID:MODE` of the folder on this machine. */
   readonly owner?: string | undefined;
+  readonly notes: readonly Note[];
 }
+
+/** What the plan says about a path. */
+export interface Note {
+  readonly level: 'information' | 'warning' | 'refusal';
+  readonly text: string;
+}
+
+/** The files that a volume has got, or why they are unknown. `upgrade` says which nodes must be upgraded to tell them. */
+export type SentAnswer = SentFiles | { readonly upgrade: string } | { readonly failure: string };
 
 /** What the cluster has of a stack, as far as the translation of its files depends on it. */
 export interface StackState {
@@ -55,6 +69,7 @@ export interface StackState {
   readonly services: ReadonlyMap<string, RunningService>;
   /** The sizes of all volumes by their names, with the folders that they stand for. */
   readonly volumes: ReadonlyMap<string, { readonly folder?: string | undefined; readonly sizeBytes: number }>;
+  readonly sentFilesOf?: (volume: string) => Promise<SentAnswer>;
 }
 
 interface RunningService {

@@ -1,11 +1,9 @@
-import { execFile } from 'node:child_process';
-import { realpathSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { promisify } from 'node:util';
-import { ShoalError } from '#proto/base/errors.ts';
 import { nameOf } from '#proto/image/tar-entry.ts';
+import { comparableName, type FolderManifest, withParents } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
-import { type Entry, isOfDatabase, type Listing, list } from './entries.ts';
+import { childrenOf, type Entry, isOfDatabase, type Listing, list } from './entries.ts';
+import { type GitFiles, gitFilesOf, ignoredIn, isIgnored, NO_GIT } from './git.ts';
 import type { PathKind } from './places.ts';
 
 export interface SplitOpts {
@@ -17,75 +15,63 @@ export interface SplitOpts {
   readonly kinds: ReadonlyMap<string, PathKind>;
 }
 
+export interface Split extends Listing {
+  readonly manifest: FolderManifest;
+  /** Lists the files as 0.5.0 did: with those of desktops, and those that are ignored in submodules or in another spelling. */
+  readonly formerEntries: () => readonly Entry[];
+}
+
 /** Separates the project's files from data: databases, and what Git ignores, which another checkout lacks. */
-export async function splitData(top: Entry, opts: SplitOpts): Promise<Listing> {
+export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
   const innermostFirst = [...opts.kinds].sort(([a], [b]) => b.length - a.length);
   const kindAt = (name: string): PathKind | undefined =>
     innermostFirst.find(([folder]) => isWithin(name, folder))?.[1];
-  const ignored = await ignoredNames(top, opts);
-  const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
-    const kind = kindAt(entry.name);
-    return kind === undefined ? ignored.has(entry.name) || isOfDatabase(entry, children) : kind !== 'files';
+  const listed = (ignores: (name: string) => boolean, hasDesktopFiles: boolean): Listing => {
+    const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
+      const kind = kindAt(entry.name);
+      return kind === undefined ? ignores(entry.name) || isOfDatabase(entry, children) : kind !== 'files';
+    };
+    const { entries, data } = list([top], { hollow: opts.hollow, isData, hasDesktopFiles });
+    return { entries: entries.filter(({ isHollow }) => !isHollow), data };
   };
-  const { entries, data } = list([top], { hollow: opts.hollow, isData });
+  const git = await askGit(top, opts);
+  const ignored = new Set([...git.ignored, ...git.ignoredBySubmodules].map(comparableName));
+  const tracked = new Set(git.tracked.map(comparableName).flatMap(withParents));
+  const { entries, data } = listed((name) => ignored.has(comparableName(name)), false);
+  const isTracked = (name: string): boolean => kindAt(name) === 'files' || tracked.has(comparableName(name));
+  const { owned = [], others = [] } = Object.groupBy(opts.kinds.keys(), (name) =>
+    kindAt(name) === 'files' ? 'owned' : 'others',
+  );
+  const formerlyIgnored = new Set(git.ignored);
   return {
-    entries: entries.filter(({ isHollow }) => !isHollow),
+    entries,
     data: data.filter(({ name }) => kindAt(name) !== 'empty'),
+    manifest: {
+      tracked: entries.map(({ name }) => name).filter(isTracked),
+      owned,
+      spared: [...others, ...data.map(({ name }) => name), ...git.absent],
+    },
+    formerEntries: () => listed((name) => formerlyIgnored.has(name), true).entries,
   };
 }
+
+const ALL_IGNORED: GitFiles = { ...NO_GIT, ignored: [''] };
 
 /** A project that is ignored as a whole is not the repository's. */
-async function ignoredNames({ stats }: Entry, { directory, root }: SplitOpts): Promise<Set<string>> {
-  if (await isIgnored(directory)) return new Set();
-  if (!stats.isDirectory()) {
-    const folder = dirname(root);
-    return new Set(
-      (await isIgnored(folder)) || (await ignoredIn(folder)).has(nameOf(basename(root))) ? [''] : [],
-    );
-  }
-  if (await isIgnored(root)) return new Set(['']);
-  return new Set([...(await ignoredIn(root))].map((path) => path && `/${path}`));
+async function askGit(top: Entry, { directory, root, kinds }: SplitOpts): Promise<GitFiles> {
+  const isFolder = top.stats.isDirectory();
+  const isDecided = kinds.has('') || isOfDatabase(top, isFolder ? childrenOf(top, true) : []);
+  if (isDecided || (await isIgnored(directory))) return NO_GIT;
+  if (await isIgnored(isFolder ? root : dirname(root))) return ALL_IGNORED;
+  if (isFolder) return await gitFilesOf(root);
+  const ignored = (await ignoredIn(dirname(root))).map(comparableName);
+  return ignored.includes(comparableName(nameOf(`/${basename(root)}`))) ? ALL_IGNORED : NO_GIT;
 }
 
-const GIT_MS_MAX = 60_000;
-const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
-
-/** Whether Git ignores the folder itself, and tracks nothing in it. False without Git or a repository. */
-async function isIgnored(folder: string): Promise<boolean> {
-  // For `.`, Git would also apply the pattern `folder/*`.
-  return (await git(folder, ['check-ignore', `../${basename(realpathSync(folder))}`])) !== undefined;
-}
-
-/** Returns the paths below a folder that Git ignores, in latin1 form. A folder stands for all in it. */
-async function ignoredIn(folder: string): Promise<Set<string>> {
-  const [prefix = '', status = ''] = await Promise.all([
-    git(folder, ['rev-parse', '--show-prefix']),
-    git(folder, [
-      'status',
-      '--porcelain',
-      '-z',
-      '--no-renames',
-      '--ignored=matching',
-      '--untracked-files=all',
-      '.',
-    ]),
-  ]);
-  // The paths start at the top of the repository.
-  const start = `!! ${prefix.replace(/\n$/, '')}`;
-  const lines = status.split('\0').filter((line) => line.startsWith(start));
-  return new Set(lines.map((line) => line.slice(start.length).replace(/\/$/, '')));
-}
-
-/** Returns undefined if Git is missing or says no. */
-async function git(cwd: string, args: readonly string[]): Promise<string | undefined> {
-  const opts = { cwd, timeout: GIT_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX, encoding: 'latin1' } as const;
-  try {
-    return (await promisify(execFile)('git', ['--no-optional-locks', ...args], opts)).stdout;
-  } catch (error) {
-    const { killed, code } = error as { killed?: boolean; code?: unknown };
-    if (!killed && code !== 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') return undefined;
-    throw new ShoalError('RESOURCE_EXHAUSTED', 'has more files than Git can list in a minute', {
-      cause: error,
-    });
-  }
+/** Returns the manifest for a mount of the entry `name`. */
+export function manifestBelow({ tracked, owned, spared }: FolderManifest, name: string): FolderManifest {
+  const below = (names: readonly string[]): string[] =>
+    names.flatMap((each) => (isWithin(each, name) ? each.slice(name.length) : []));
+  const isOwned = owned.some((folder) => isWithin(name, folder));
+  return { tracked: below(tracked), owned: isOwned ? [''] : below(owned), spared: below(spared) };
 }

@@ -42,7 +42,8 @@ export async function chooseFolderImages(
   const missing = new Set<Upload>();
   const chosen = withFolderImages(stack, (image, service) => {
     const upload = named.get(image);
-    const kept = upload && imagesOf(service).find((each) => isVersionOf(each, image) && !lost.has(each));
+    const reusable = upload && !upload.isForced ? imagesOf(service) : [];
+    const kept = reusable.find((each) => isVersionOf(each, image) && !lost.has(each));
     if (upload && !kept) missing.add(upload);
     return kept ?? upload?.image ?? image;
   });

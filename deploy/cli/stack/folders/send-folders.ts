@@ -9,7 +9,7 @@ import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { EntryType } from '#proto/image/tar-entry.ts';
 import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
-import { FILES } from '#proto/types/volumes/folders.ts';
+import { FILES, type FolderManifest, MANIFEST } from '#proto/types/volumes/folders.ts';
 import type { Entry } from '../../compose/folders/entries.ts';
 import { linkOf, sizeOf, totalSizeOf } from '../../compose/folders/entries.ts';
 import type { Upload } from '../../compose/folders/places.ts';
@@ -59,12 +59,12 @@ export async function sendFolders(
 }
 
 async function send(
-  { shown, image, entries }: Upload,
+  { shown, image, entries, manifest }: Upload,
   client: SendModules['client'],
   onRead: (bytes: number) => void,
   signal: AbortSignal,
 ): Promise<string> {
-  const data = Readable.from(archiveOf(entries, onRead)).compose(createGzip(GZIP));
+  const data = Readable.from(archiveOf(entries, onRead, manifest)).compose(createGzip(GZIP));
   // The request would report a failure of its body only as a lost connection.
   let unread: unknown;
   data.on('error', (error: NodeJS.ErrnoException) => {
@@ -87,7 +87,16 @@ const READ_BYTES = 256 * 1024;
  * Yields the tar archive of an upload. Throws before its end if a file has changed since it was listed: the copy of a running
  * database would be damaged, and other files would differ from their fingerprint.
  */
-export function* archiveOf(entries: readonly Entry[], onRead: (bytes: number) => void): Generator<Buffer> {
+export function* archiveOf(
+  entries: readonly Entry[],
+  onRead: (bytes: number) => void,
+  manifest?: FolderManifest,
+): Generator<Buffer> {
+  if (manifest !== undefined) {
+    const content = Buffer.from(JSON.stringify(manifest));
+    yield headerOf({ ...EMPTY_FILE_ENTRY, name: MANIFEST, mode: 0o644, size: content.length });
+    yield* [content, paddingOf(content.length)];
+  }
   for (const entry of entries) {
     const { name, stats } = entry;
     const { uid, gid, mode, mtimeMs } = stats;

@@ -25,9 +25,12 @@ const CASES: Case[] = [
   ["a task's file in the place of a folder is a conflict", [], FOLDER, 'task', 'conflict'],
 ];
 
+const TRACKED = { wasLeft: false, mayDelete: () => true };
+
 for (const [title, written, wanted, current, action] of CASES)
   test(`folders: ${title}`, (t) => {
     const facts = {
+      ...TRACKED,
       written: written.map((content) => [content, 0o644] as const),
       wanted: wanted === undefined ? undefined : ([wanted, 0o644] as const),
       current: () => current,
@@ -36,5 +39,5 @@ for (const [title, written, wanted, current, action] of CASES)
   });
 
 test('folders: a file that has only become executable is written', (t) => {
-  t.is(actionFor({ written: [['a', 0o644]], wanted: ['a', 0o755], current: () => 'a' }), 'write');
+  t.is(actionFor({ ...TRACKED, written: [['a', 0o644]], wanted: ['a', 0o755], current: () => 'a' }), 'write');
 });

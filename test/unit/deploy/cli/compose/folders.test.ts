@@ -1,68 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
-import { projectPathOf, spellingsOf, volumeRootsOf } from '#deploy/cli/compose/folders/binds.ts';
-import { findPlaces } from '#deploy/cli/compose/folders/find-places.ts';
-import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.ts';
-import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
+import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { spellingsOf, volumeRootsOf } from '#deploy/cli/compose/folders/binds.ts';
+import { fingerprintOf, list, topOf } from '#deploy/cli/compose/folders/entries.ts';
+import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
 import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
 import { normalTaskOf } from '#manager/deployments/plan/normal-spec.ts';
 import { ApiError } from '#proto/api/client.ts';
-import type { MountJson } from '#proto/api/docker.ts';
-import type { StackJson } from '#proto/api/stacks.ts';
-import { translatedService } from './translated.ts';
-
-function checkout(t: ExecutionContext, files: Record<string, string> = {}): string {
-  const directory = mkdtempSync(join(tmpdir(), 'shoal-folders-'));
-  t.teardown(() => rmSync(directory, { recursive: true }));
-  for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(directory, name)), { recursive: true });
-    writeFileSync(join(directory, name), content);
-  }
-  return directory;
-}
-
-/** Translates the service `web` with these binds. Each source is written as `${PWD}/PATH`, and its target is `/PATH`. */
-async function deployed(directory: string, items: Record<string, object>, running: StackState = NEW_STACK) {
-  const volumes = Object.entries(items).map(([path, more]) => ({
-    type: 'bind',
-    source: join(directory, path),
-    target: join('/m', path),
-    ...more,
-  }));
-  const facts = { stack: 'shop', directory, spellings: [directory], relativeBinds: new Map(), running };
-  const binds = volumes.flatMap((mount) => {
-    const path = projectPathOf(facts, 'web', mount);
-    return path === undefined ? [] : [{ service: 'web', mount, path }];
-  });
-  const paths = new Map(binds.map(({ path }) => [path, readLocalPath(path)]));
-  const { places, uploads } = await findPlaces({ ...facts, paths }, binds);
-  const translation = translatedService({ volumes }, {}, { ...facts, paths, places });
-  const sent = uploads.map(({ entries }) =>
-    entries.filter(({ stats }) => stats.isFile()).map(({ name }) => name),
-  );
-  const said = [...translation.problems, ...translation.warnings].map(({ Message }) => Message).join('\n');
-  return { ...translation, uploads, sent, said, mounts: translation.spec.task.container.mounts ?? [] };
-}
-
-/** Returns the state of a cluster that runs the stack, and has measured its volumes. */
-function stateOf({ Services }: StackJson, sizeBytes = 1): StackState {
-  const { TaskTemplate } = Services[0] as unknown as {
-    TaskTemplate: { ContainerSpec: { Mounts: MountJson[] } };
-  };
-  const mounts = TaskTemplate.ContainerSpec.Mounts;
-  const volumes = mounts.map(
-    ({ Source = '', VolumeOptions }) =>
-      [Source, { folder: VolumeOptions?.Labels?.['shoal.volume.folder'], sizeBytes }] as const,
-  );
-  return {
-    services: new Map([['shop_web', { isJob: false, mounts, configTargets: [] }]]),
-    volumes: new Map(volumes),
-  };
-}
+import { checkout, deployed, stateOf } from './checkout.ts';
 
 test('folders: a missing folder becomes a volume, and a path in it a subpath', async (t) => {
   const { mounts, uploads, said } = await deployed(checkout(t), {
@@ -129,7 +76,13 @@ test('folders: only names, contents and permissions of files change the image', 
   const imageOf = async (directory: string) => (await deployed(directory, { conf: {} })).uploads[0]?.image;
   const [one, other] = [
     checkout(t, { 'conf/a': '1' }),
-    checkout(t, { 'conf/a': '1', 'conf/.git/index': '' }),
+    checkout(t, {
+      'conf/a': '1',
+      'conf/lib/.git/index': '',
+      'conf/.DS_Store': '',
+      'conf/._a': '',
+      'conf/b/Thumbs.db': '',
+    }),
   ];
   mkdirSync(join(other, 'conf/empty'));
   chmodSync(join(other, 'conf/a'), 0o666);
@@ -140,14 +93,91 @@ test('folders: only names, contents and permissions of files change the image', 
   t.is(new Set(await Promise.all(images)).size, 4);
 });
 
-test('folders: a checkout that lacks the files keeps them, and one that lacks some says so', async (t) => {
+test('folders: a checkout that lacks the files keeps them', async (t) => {
   const first = await deployed(checkout(t, { 'up/a': '', 'up/b': '' }), { up: {} });
   const bare = await deployed(checkout(t), { up: {} }, stateOf(first.stack));
   t.deepEqual(normalTaskOf(bare.spec.task), normalTaskOf(first.spec.task));
+  t.regex(bare.said, /stay in its volume\. To remove one, run/);
+});
+
+test('folders: fewer files are refused only if a node of 0.5.0 would delete what may be data', async (t) => {
+  const first = await deployed(checkout(t, { 'up/a': '', 'up/b': '' }), { up: {} });
+  const old = { ...stateOf(first.stack), sentFilesOf: async () => ({ upgrade: 'upgrade node w1' }) };
+  const silent = { ...old, sentFilesOf: async () => ({ failure: 'w1 is down' }) };
+  const fewer = checkout(t, { 'up/a': '' });
   t.regex(
-    (await deployed(checkout(t, { 'up/a': '' }), { up: {} }, stateOf(first.stack))).said,
-    /1 file fewer/,
+    (await deployed(fewer, { up: {} }, old)).problems[0]?.Message ?? '',
+    /1 file fewer.*upgrade node w1/,
   );
+  t.deepEqual((await deployed(fewer, { up: { 'x-shoal-path': 'files' } }, old)).problems, []);
+  t.deepEqual((await deployed(checkout(t, { 'up/a': '2', 'up/b': '' }), { up: {} }, old)).problems, []);
+  t.regex(
+    (await deployed(fewer, { up: {} }, silent)).warnings[0]?.Message ?? '',
+    /w1 is down.*the others stay/,
+  );
+});
+
+test('folders: a checkout that Git cannot read is refused, unless the mount says what its files are', async (t) => {
+  const directory = checkout(t, { 'up/a': '', '.git': 'gitdir: gone' });
+  t.regex((await deployed(directory, { up: {} })).problems[0]?.Message ?? '', /Git fails \(.+\): repair/);
+  t.deepEqual((await deployed(directory, { up: { 'x-shoal-path': 'data' } })).problems, []);
+});
+
+test.serial('folders: without Git, only a checkout is refused', async (t) => {
+  const { PATH } = process.env;
+  t.teardown(() => void Object.assign(process.env, { PATH }));
+  process.env['PATH'] = checkout(t);
+  t.regex(
+    (await deployed(checkout(t, { 'up/a': '', '.git/HEAD': '' }), { up: {} })).said,
+    /Git is not installed/,
+  );
+  t.deepEqual((await deployed(checkout(t, { 'up/a': '' }), { up: {} })).sent, [['/a']]);
+});
+
+test('folders: a preview gets no byte of data, and an empty file for a mounted database', async (t) => {
+  const data = { 'app/a.sqlite3': 'customer', 'app/pg/PG_VERSION': 'customer', 'b.sqlite3': 'customer' };
+  const directory = checkout(t, { ...data, 'app/main': 'code' });
+  const { sent, uploads, said } = await deployed(directory, { app: {}, 'b.sqlite3': {} }, NEW_STACK, true);
+  t.deepEqual(sent, [[], ['/main'], ['']]);
+  t.false(
+    Buffer.concat(uploads.flatMap(({ entries }) => [...archiveOf(entries, () => undefined)])).includes(
+      'customer',
+    ),
+  );
+  t.regex(said, /a preview starts without data/);
+});
+
+for (const read_only of [false, true])
+  test(`folders: the image that 0.5.0 has sent with .DS_Store stays until a change, read_only: ${read_only}`, async (t) => {
+    const directory = checkout(t, { 'site/big': 'x'.repeat(2e6), 'site/.DS_Store': '' });
+    const items = { site: { read_only } };
+    const { stack, uploads } = await deployed(directory, items);
+    const { entries } = list([topOf(join(directory, 'site')) ?? []].flat(), {
+      hollow: new Set(),
+      hasDesktopFiles: true,
+    });
+    const image = uploads[0]?.image ?? '';
+    const former = image.replace(/:.*/, `:2-${fingerprintOf(entries)}`);
+    const running = stateOf(JSON.parse(JSON.stringify(stack).replace(image, `team/${former}@sha256:1`)));
+    t.like((await deployed(directory, items, running)).uploads, [{ image: former }]);
+    writeFileSync(join(directory, 'site/big'), 'y'.repeat(2e6));
+    t.deepEqual((await deployed(directory, items, running)).sent, [['/big']]);
+  });
+
+test('folders: .DS_Store becomes no config, and one that 0.5.0 has made replaces no task', async (t) => {
+  const directory = checkout(t, { 'init/1.sql': '1', 'init/.DS_Store': '1' });
+  const items = { init: { read_only: true } };
+  const service = { isJob: false, mounts: [], configTargets: ['/m/init/.DS_Store'] };
+  const fresh = await deployed(directory, items);
+  const former = await deployed(directory, items, {
+    ...NEW_STACK,
+    services: new Map([['shop_web', service]]),
+  });
+  t.deepEqual(
+    [fresh, former].map(({ spec }) => spec.task.container.configs?.length),
+    [1, 2],
+  );
+  t.deepEqual(normalTaskOf(fresh.spec.task), normalTaskOf(former.spec.task));
 });
 
 test('folders: a large read-only folder is an image, with the volumes in it mounted on top', async (t) => {

@@ -1,0 +1,103 @@
+import {
+  closeSync,
+  constants,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { SentFiles } from '#proto/api/node.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
+import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
+import { type FolderManifest, MANIFEST, NO_MANIFEST } from '#proto/types/volumes/folders.ts';
+import { syncToDiskNow } from '../../linux/files/durable.ts';
+import { Handle, unlessMissing } from '../../linux/files/handle.ts';
+import { FOLDER, type Version } from './merge.ts';
+
+/** Beside `files` in the volume, where tasks do not see it. So it moves, and is backed up, with the data. */
+const RECORD = 'deployed.json';
+/** Above the record of the most files that a client sends, with paths of 200 bytes. */
+const RECORD_BYTES_MAX = 384 * 1024 * 1024;
+
+/** What deployments have written to a volume. Paths start at its top, and are in latin1 form (../../image/tar/entry.ts). */
+export interface FillRecord {
+  readonly written: Map<string, readonly Version[]>;
+  /** The written paths that were known to be the project's when they were last sent. */
+  readonly tracked: Set<string>;
+  /** What the project no longer has, and has stayed. Apart from `written`, whose files a node of 0.5.0 would delete. */
+  readonly left: Map<string, readonly Version[]>;
+  /** By mounted path: the id of the image that was applied there without a conflict. */
+  readonly images: Map<string, string>;
+}
+
+/** Returns undefined if the file is missing, and an empty object if it is damaged. */
+function readObject(path: string): Readonly<Record<string, unknown>> | undefined {
+  using file = unlessMissing(() => Handle.openUnfollowed(path));
+  if (file === undefined) return undefined;
+  const stats = file.stat();
+  const isReadable = stats.isFile() && stats.size <= RECORD_BYTES_MAX;
+  const found = isReadable ? maybeParseJson(readFileSync(file.path, 'utf8')) : undefined;
+  return isJsonObject(found) ? found : {};
+}
+
+export function readManifest(imageRoot: string): FolderManifest {
+  const { tracked, owned, spared } = readObject(join(imageRoot, MANIFEST)) ?? NO_MANIFEST;
+  if (isNames(tracked) && isNames(owned) && isNames(spared)) return { tracked, owned, spared };
+  throw invalid(`expected lists of names in /${MANIFEST} of the image of a folder: deploy the stack again`);
+}
+
+function isNames(list: unknown): list is string[] {
+  return Array.isArray(list) && list.every((name) => typeof name === 'string');
+}
+
+/** Returns the files that deployments have written to a volume, without folders. */
+export function sentFiles(volume: string): SentFiles {
+  const { written, tracked, left } = readRecord(volume);
+  const filesOf = (paths: FillRecord['written']): string[] =>
+    [...paths].flatMap(([name, versions]) => (versions.at(-1)?.[0] === FOLDER ? [] : name));
+  const files = filesOf(written);
+  return {
+    Tracked: files.filter((name) => tracked.has(name)),
+    Untracked: files.filter((name) => !tracked.has(name)),
+    Left: filesOf(left),
+  };
+}
+
+export function readRecord(volume: string): FillRecord {
+  const {
+    written,
+    images,
+    tracked = [],
+    left = [],
+  } = readObject(join(volume, RECORD)) ?? { written: [], images: [] };
+  if (Array.isArray(written) && Array.isArray(images) && isNames(tracked) && Array.isArray(left))
+    return {
+      written: new Map(written),
+      images: new Map(images),
+      tracked: new Set(tracked),
+      left: new Map(left),
+    };
+  throw refused(
+    `${join(volume, RECORD)} is damaged: delete it. Files that differ from the project's then count as written by tasks`,
+  );
+}
+
+export function writeRecord(volume: string, { written, images, tracked, left }: FillRecord): void {
+  const next = join(volume, `${RECORD}.new`);
+  rmSync(next, { force: true });
+  const fd = openSync(next, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);
+  try {
+    writeFileSync(
+      fd,
+      JSON.stringify({ written: [...written], images: [...images], tracked: [...tracked], left: [...left] }),
+    );
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+  renameSync(next, join(volume, RECORD));
+  syncToDiskNow(volume);
+}

@@ -1,0 +1,160 @@
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { sentFiles } from '#agent/core/files/folders/fill-record.ts';
+import { type SyncResult, syncFolder } from '#agent/core/files/folders/sync-job.ts';
+import type { JobContext } from '#agent/core/files/helpers/container-view.ts';
+import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
+import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
+import { checkout, deployed, stateOf } from '#test/unit/deploy/cli/compose/checkout.ts';
+
+/* What a volume loses when the project's folder `up` lacks a file: the client's archives, merged as a node does. */
+
+function git(cwd: string, ...commands: string[]): void {
+  const settings = ['user.name=a', 'user.email=a@example.com', 'protocol.file.allow=always'].flatMap(
+    (each) => ['-c', each],
+  );
+  for (const command of commands)
+    execFileSync('git', [...settings, ...command.split(' ')], { cwd, stdio: 'pipe' });
+}
+
+function committed(t: ExecutionContext, files: Record<string, string>): string {
+  const directory = checkout(t, files);
+  git(directory, 'init', 'add -A', 'commit -m files');
+  return directory;
+}
+
+class Volume {
+  readonly path: string;
+  readonly #t: ExecutionContext;
+  #state = NEW_STACK;
+
+  constructor(t: ExecutionContext) {
+    this.#t = t;
+    this.path = checkout(t);
+  }
+
+  async deploy(directory: string, { mount = {}, isOldClient = false } = {}) {
+    const { stack, uploads, said } = await deployed(directory, { up: mount }, this.#state);
+    this.#state = { ...stateOf(stack), sentFilesOf: async () => sentFiles(this.path) };
+    const { entries = [], manifest, isForced } = uploads.at(-1) ?? {};
+    const input = Buffer.concat([...archiveOf(entries, () => undefined, isOldClient ? undefined : manifest)]);
+    const root = checkout(this.#t);
+    execFileSync('tar', ['-xC', root], { input });
+    return { said, root, isForced, ...this.apply(root) };
+  }
+
+  apply(root: string): SyncResult {
+    const context: Pick<JobContext, 'progress'> = { progress: () => undefined };
+    return syncFolder(
+      { volume: this.path, subpath: 'files', image: { id: root, root } },
+      context as JobContext,
+    );
+  }
+
+  get names(): string {
+    return readdirSync(join(this.path, 'files'), { recursive: true }).sort().join(' ');
+  }
+}
+
+const KEEP = { 'up/keep': '' };
+const AS_FILES = { mount: { 'x-shoal-path': 'files' } };
+
+test('removed files: those of a folder without Git stay after a deployment from CI, and the plan says so once', async (t) => {
+  const volume = new Volume(t);
+  await volume.deploy(checkout(t, { ...KEEP, 'up/a b': '' }));
+  const { said } = await volume.deploy(committed(t, KEEP));
+  t.regex(said, /^\.\/up\/a b: .* stay in the volume.* shop_web -- rm -rf '\/m\/up\/a b'"/);
+  t.like(await volume.deploy(committed(t, { 'up/keep': '2' })), { said: '', left: { count: 0 } });
+  t.is(volume.names, 'a b keep');
+});
+
+test('removed files: a deployment and a rollback delete only what Git tracked', async (t) => {
+  const volume = new Volume(t);
+  const first = await volume.deploy(committed(t, { ...KEEP, 'up/old/a': '' }));
+  const second = committed(t, { ...KEEP, 'up/new': '' });
+  writeFileSync(join(second, 'up/photo'), '');
+  t.regex((await volume.deploy(second)).said, /^\.\/up\/old\/a: removed from the project/);
+  t.is(volume.names, 'keep new photo');
+  t.deepEqual(volume.apply(first.root).left.first, ['/photo']);
+  t.is(volume.names, 'keep old old/a photo');
+});
+
+test('removed files: what Git begins to ignore stays, also if it was tracked, and also in later checkouts', async (t) => {
+  const [volume, directory] = [new Volume(t), committed(t, { ...KEEP, 'up/1.jpg': '' })];
+  writeFileSync(join(directory, 'up/2.jpg'), '');
+  await volume.deploy(directory);
+  git(directory, 'rm --cached up/1.jpg');
+  writeFileSync(join(directory, '.gitignore'), '*.jpg');
+  await volume.deploy(directory);
+  await volume.deploy(committed(t, { 'up/keep': '2' }));
+  t.is(volume.names, '1.jpg 2.jpg keep');
+});
+
+test('removed files: what 0.5.0 has sent or recorded stays, until x-shoal-path: files deletes it', async (t) => {
+  const volume = new Volume(t);
+  await volume.deploy(committed(t, { ...KEEP, 'up/a': '', 'up/b': '' }), { isOldClient: true });
+  const record = join(volume.path, 'deployed.json');
+  const { written, images } = JSON.parse(readFileSync(record, 'utf8'));
+  writeFileSync(record, JSON.stringify({ written, images }));
+  const directory = committed(t, KEEP);
+  await volume.deploy(directory);
+  t.is(volume.names, 'a b keep');
+  writeFileSync(join(volume.path, 'files/b'), 'of a task');
+  t.true((await volume.deploy(directory, AS_FILES)).isForced);
+  t.is(volume.names, 'b keep');
+  t.false((await volume.deploy(directory, AS_FILES)).isForced);
+});
+
+test('removed files: one that has stayed, or was then deleted by hand, is written when it returns', async (t) => {
+  const volume = new Volume(t);
+  await volume.deploy(checkout(t, { 'up/a': '1', 'up/b': '1' }));
+  await volume.deploy(checkout(t, KEEP));
+  rmSync(join(volume.path, 'files/b'));
+  await volume.deploy(checkout(t, { 'up/a': '2', 'up/b': '1' }));
+  t.deepEqual(
+    ['a', 'b'].map((name) => readFileSync(join(volume.path, 'files', name), 'utf8')),
+    ['2', '1'],
+  );
+});
+
+test('removed files: a file replaces a directory only if Git tracked all in it', async (t) => {
+  const [volume, directory] = [new Volume(t), committed(t, { 'up/a/b/c': '', 'up/d/e': '' })];
+  writeFileSync(join(directory, 'up/d/photo'), '');
+  await volume.deploy(directory);
+  const { said, conflicts, root } = await volume.deploy(committed(t, { 'up/a': '', 'up/d': '' }));
+  t.regex(said, /^\.\/up\/d: not written .* rm -rf \/m\/up\/d"/m);
+  t.deepEqual([volume.names, conflicts.first], ['a d d/photo', ['/d']]);
+  rmSync(join(volume.path, 'files/d'), { recursive: true });
+  volume.apply(root);
+  t.is(volume.names, 'a d');
+});
+
+test('removed files: a submodule tracks and ignores files, and loses none while it is not checked out', async (t) => {
+  const [volume, directory] = [new Volume(t), committed(t, KEEP)];
+  git(directory, `submodule add ${committed(t, { a: '', b: '', '.gitignore': 'cache' })} up/lib`);
+  writeFileSync(join(directory, 'up/lib/cache'), '');
+  t.regex((await volume.deploy(directory)).said, /never again: \.\/up\/lib\/cache/);
+  git(join(directory, 'up/lib'), 'rm b');
+  await volume.deploy(directory);
+  git(directory, 'submodule deinit -f up/lib');
+  await volume.deploy(directory);
+  t.is(volume.names, 'keep lib lib/.gitignore lib/a');
+  t.deepEqual((await deployed(directory, { 'up/lib': {} })).problems, []);
+});
+
+test('removed files: a sparse checkout deletes nothing that it leaves out', async (t) => {
+  const [volume, directory] = [new Volume(t), committed(t, { 'up/a/1': '', 'up/b/1': '' })];
+  await volume.deploy(directory);
+  git(directory, 'sparse-checkout set up/a');
+  t.deepEqual((await volume.deploy(directory)).left.first, ['/b/1']);
+});
+
+test('removed files: a name with decomposed accents is the one that Git prints composed', async (t) => {
+  const [volume, directory] = [new Volume(t), committed(t, { ...KEEP, 'up/caf\u00e9': '' })];
+  renameSync(join(directory, 'up/caf\u00e9'), join(directory, 'up/cafe\u0301'));
+  await volume.deploy(directory);
+  await volume.deploy(committed(t, KEEP));
+  t.is(volume.names, 'keep');
+});
