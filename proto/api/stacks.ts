@@ -95,10 +95,24 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly WithoutBackup?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly StackProblem[];
+  /** Those of `Warnings` that have another level than `warning`. Absent if there is none. */
+  readonly Notices?: readonly Notice[];
   /** Whether the stack already runs as requested. */
   readonly Unchanged: boolean;
   /** The nanoseconds until the stack expires, also if it is unchanged; 0 if it no longer does. Absent if it has no expiry. */
   readonly Expires?: number;
+}
+
+/**
+ * `broken`: a part of the application will not work. `warning`: the user should act or decide. `note`: a line of the plan, such as
+ * where data is kept. `detail`: needs no action, and is shown only on request.
+ */
+export type NoticeLevel = 'broken' | 'warning' | 'note' | 'detail';
+
+/** A message about a stack that does not keep it from being deployed. */
+export interface Notice {
+  readonly Level: NoticeLevel;
+  readonly Text: string;
 }
 
 export interface FieldChange {
@@ -113,6 +127,8 @@ export interface SubmittedView {
   /** Absent if the stack already runs as requested. */
   readonly Deployment?: number;
   readonly Warnings: readonly string[];
+  /** As in the plan. */
+  readonly Notices?: readonly Notice[];
 }
 
 /** The reply of POST /shoal/stacks/{name}/abort. */

@@ -1,4 +1,4 @@
-import type { StackProblem } from '../api/stacks.ts';
+import type { Notice, StackProblem } from '../api/stacks.ts';
 import { ShoalError } from '../base/errors.ts';
 import { shortName } from '../types/stacks.ts';
 
@@ -20,6 +20,8 @@ export function problemAt(stack: string, { service, key }: Place, message: strin
 export class Findings {
   readonly problems: StackProblem[] = [];
   readonly warnings: string[] = [];
+  /** Messages with a level of their own. */
+  readonly notices: Notice[] = [];
   readonly #stack: string;
 
   constructor(stack: string) {

@@ -18,7 +18,7 @@ import { networksOf } from './networks.ts';
 import { parseModel } from './parse-output.ts';
 import { previewVariablesOf } from './preview/hosts.ts';
 import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
-import { Findings, type Project, serviceNameOf, servicesOf } from './project.ts';
+import { Findings, type Project, type StackWarning, serviceNameOf, servicesOf } from './project.ts';
 import type { LoadOpts } from './project-files.ts';
 import { dataObjectsOf } from './secrets-and-configs.ts';
 import { serviceOf } from './service.ts';
@@ -156,6 +156,7 @@ async function projectOf(
     spellings: spellingsOf(directory, opts.env['PWD']),
     relativeBinds,
     running,
+    isPreview: opts.preview !== undefined,
   };
   const binds = mounts.flatMap((each) => {
     const path = projectPathOf(facts, each.service, each.mount);
@@ -181,7 +182,7 @@ export interface Translation {
   readonly stack: StackJson;
   readonly builds: readonly StackBuild[];
   readonly problems: readonly StackProblem[];
-  readonly warnings: readonly StackProblem[];
+  readonly warnings: readonly StackWarning[];
 }
 
 /** Translates a Compose project to the objects of a stack. */

@@ -51,6 +51,7 @@ function withFileOptions(command: Command): Command {
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
     .option('--strict', 'refuse every variable that is not set, instead of warning of it', false)
+    .option('--verbose', 'also show the details of the plan that need no action', false)
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false)
     .option(
       '--preview <name>',

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { asWarning, noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { expiryLine } from '#proto/text/plans/stack-plan-lines.ts';
 import { CLUSTER_DOMAIN } from '#proto/types/access/image-names.ts';
 import { type Preview, previewImagePrefixOf, previewStackOf } from '#proto/types/previews.ts';
@@ -25,6 +26,7 @@ import { stackStateOf } from './folders/stack-state.ts';
 import { gitCommitOf } from './git-commit.ts';
 import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
+import { NoticePrinter } from './notice-printer.ts';
 import { addressLines, mainAddressOf, printStackPlan } from './plan-text.ts';
 import { placeOf, previewOf, tooOldForExpiry } from './preview.ts';
 import { credentialsFor } from './registry-credentials.ts';
@@ -47,6 +49,7 @@ export interface DeployOpts {
   readonly projectDirectory?: string;
   readonly keepOrphans: boolean;
   readonly strict?: boolean;
+  readonly verbose?: boolean;
   readonly json: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -71,8 +74,7 @@ interface Run extends WatchModules {
   readonly unsent: readonly Upload[];
   /** The daemon's address, for buildx. */
   readonly address: string;
-  /** The warnings that were printed. */
-  readonly warnings: Set<string>;
+  readonly notices: NoticePrinter;
 }
 
 interface RunOutcome extends Outcome {
@@ -90,6 +92,7 @@ export function deploy(name: string | undefined, opts: DeployOpts, command: Comm
       const outcome = await carryOut(run);
       if (opts.json) printJson(reportOf(run, outcome));
       else printAddresses(run, outcome);
+      run.notices.printBroken();
       return outcome.exitCode;
     } catch (error) {
       if (opts.json) printJson({ Problems: [{ Message: errorText(error) }] });
@@ -132,7 +135,7 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
     preview,
     unsent,
     address,
-    warnings: new Set(),
+    notices: new NoticePrinter(opts, modules),
   };
 }
 
@@ -151,7 +154,7 @@ function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
 }
 
 function reportOf(
-  { loaded, warnings }: Run,
+  { loaded, notices }: Run,
   { plan, problems = [], unbuilt = [], number, status }: RunOutcome,
 ): object {
   const Builds = loaded.builds.map(({ fullName }) => fullName);
@@ -163,7 +166,7 @@ function reportOf(
     // Without a build it is unknown whether an image changes.
     ...(unbuilt.length > 0 && { Unchanged: false }),
     Problems: problems,
-    Warnings: [...warnings],
+    ...noticeFields(notices.all),
     Deployment: number,
     Result: status?.Result,
     Status: status,
@@ -173,7 +176,9 @@ function reportOf(
 async function carryOut(run: Run): Promise<RunOutcome> {
   const { loaded, opts, stack } = run;
   const { rebuild = [] } = opts;
-  warn(run, loaded.warnings.map(formatProblem));
+  run.notices.add(
+    loaded.warnings.map((each) => ({ Level: each.Level ?? 'warning', Text: formatProblem(each) })),
+  );
   const { order, problems: buildProblems } = planBuilds(loaded.builds, rebuild);
   const request = await requestOf(run);
   const known = [...loaded.problems, ...buildProblems];
@@ -220,7 +225,7 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
     credentialsFor(pulled.map(imageOf)),
     gitCommitOf(directory),
   ]);
-  warn(run, credentials.warnings);
+  run.notices.add(credentials.warnings.map(asWarning));
   const logins = pulled.flatMap((service) => {
     const auth = credentials.byImage.get(imageOf(service));
     return auth === undefined ? [] : [[service.Name, auth] as const];
@@ -237,13 +242,6 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
     ...(expires !== undefined && { Expires: expires }),
     ...(run.preview && { Preview: { Name: run.preview.name, Of: run.preview.of } }),
   };
-}
-
-function warn({ warnings, errors }: Run, texts: readonly string[]): void {
-  for (const text of texts) {
-    if (!warnings.has(text)) errors.print([`Warning: ${text.trim()}`], 'yellow');
-    warnings.add(text);
-  }
 }
 
 function refuse({ errors, stack }: Run, problems: readonly StackProblem[]): RunOutcome {
@@ -290,23 +288,31 @@ async function offer(
   plan: StackPlanView,
   unbuilt: readonly string[] = [],
 ): Promise<RunOutcome> {
-  const { opts, stack, out, errors } = run;
-  warn(run, plan.Warnings ?? []);
+  const { opts, stack, out, errors, notices } = run;
+  notices.add(noticesOf(plan));
   if (plan.Problems.length > 0) return refuse(run, plan.Problems);
   if (opts.dryRun) showDryRun(run, plan, unbuilt);
   else if (plan.Unchanged && plan.Expires !== undefined) return { ...(await submit(run, request)), plan };
   else if (plan.Unchanged) out.print([`${stack.name} is up to date. Nothing changes.`]);
-  if (opts.dryRun || plan.Unchanged) return { exitCode: EXIT.deployed, plan, unbuilt };
-  printStackPlan(out, `Plan for ${stack.name}`, plan);
+  if (opts.dryRun || plan.Unchanged) {
+    notices.printNotes();
+    return { exitCode: EXIT.deployed, plan, unbuilt };
+  }
+  printStackPlan(out, `Plan for ${stack.name}`, plan, notices);
+  notices.printBroken();
   if (opts.yes || (await agrees(`Deploy ${stack.name}?`))) return { ...(await submit(run, request)), plan };
   errors.print(['Nothing was deployed.']);
   return { exitCode: EXIT.notDeployed, plan };
 }
 
-function showDryRun({ out, stack, opts }: Run, plan: StackPlanView, unbuilt: readonly string[]): void {
+function showDryRun(
+  { out, stack, opts, notices }: Run,
+  plan: StackPlanView,
+  unbuilt: readonly string[],
+): void {
   if (opts.json) return;
   const built = unbuilt.join(', ');
-  if (!plan.Unchanged) printStackPlan(out, `Plan for ${stack.name}`, plan);
+  if (!plan.Unchanged) printStackPlan(out, `Plan for ${stack.name}`, plan, notices);
   else out.print([built === '' ? `${stack.name} is up to date. Nothing changes.` : 'No setting changes.']);
   if (built !== '')
     out.print([
@@ -345,8 +351,10 @@ async function submit(run: Run, request: DeploymentRequest): Promise<RunOutcome>
     interrupt.signal,
   );
   if (!('reply' in sent)) return sent;
-  const { Deployment, Warnings } = sent.reply;
-  warn(run, Warnings.map(run.loaded.decrypted.hide));
+  const { Deployment } = sent.reply;
+  run.notices.add(noticesOf(sent.reply).map(run.loaded.decrypted.hideInNotice));
+  run.notices.printNotes();
+  if (!run.opts.detach) run.notices.repeatBroken();
   if (Deployment !== undefined) return await followDeployment(Deployment, run.opts, run, interrupt.signal);
   run.out.print([`${run.stack.name} is up to date. Nothing changes.`]);
   return { exitCode: EXIT.deployed };

@@ -1,12 +1,19 @@
 import type { StackPlanView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { changeLines } from '#proto/text/plans/stack-plan-lines.ts';
+import type { NoticePrinter } from './notice-printer.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Prints what a deployment changes, and below it the dangers, where the question follows. */
-export function printStackPlan(terminal: Terminal, title: string, plan: StackPlanView): void {
+export function printStackPlan(
+  terminal: Terminal,
+  title: string,
+  plan: StackPlanView,
+  notices?: NoticePrinter,
+): void {
   terminal.print([title], 'bold');
   terminal.print(changeLines(plan).map((line) => `  ${line}`));
+  notices?.printNotes();
   terminal.print(
     plan.Dangers.map((danger) => `DANGER: ${formatProblem(danger)}`),
     ['bold', 'red'],

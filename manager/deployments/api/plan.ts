@@ -3,6 +3,7 @@ import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
+import { asWarning, noticeFields } from '#proto/text/plans/notices.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -42,7 +43,7 @@ export async function planStack(
   prepared: PreparedStack,
   signal: AbortSignal,
 ): Promise<StackPlanView> {
-  const { stack, problems = [], warnings = [] } = prepared;
+  const { stack, problems = [], warnings = [], notices = [] } = prepared;
   const { nowMs } = copy;
   const before = copy.view();
   const outline = outlineOf(copy, prepared);
@@ -74,7 +75,7 @@ export async function planStack(
       ...rotationDangers(before, prepared, objects),
       ...routeDangers(before, prepared),
     ],
-    Warnings: [...new Set([...warnings, ...warningsOf(before, outline, nowMs)])],
+    ...noticeFields([...notices, ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning)]),
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };

@@ -159,14 +159,14 @@ async function submit(
   const earlier = deployments.repeated(wanted);
   if (earlier !== undefined) return json({ Deployment: earlier.number, Warnings: [] });
   const { pinned, plan } = await planned(manager, wanted, request, plans);
-  const Warnings = plan.Warnings ?? [];
+  const messages = { Warnings: plan.Warnings ?? [], ...(plan.Notices && { Notices: plan.Notices }) };
   // The first request with this id may have been stored meanwhile.
   if (deployments.repeated(wanted) === undefined) {
     refuseProblems(wanted.stack, plan.Problems);
     if (plan.Unchanged && plan.Expires !== undefined) await deployments.renew(pinned);
-    if (plan.Unchanged) return json({ Warnings });
+    if (plan.Unchanged) return json(messages);
   }
-  return json({ Deployment: await deployments.submit(pinned), Warnings }, 201);
+  return json({ Deployment: await deployments.submit(pinned), ...messages }, 201);
 }
 
 async function abort(

@@ -1,4 +1,4 @@
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { Notice, StackProblem } from '#proto/api/stacks.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -38,6 +38,7 @@ export interface PreparedStack {
   readonly changes: readonly Change[];
   readonly problems?: readonly StackProblem[];
   readonly warnings?: readonly string[];
+  readonly notices?: readonly Notice[];
   /** Losses of data that the specs alone do not show. */
   readonly dangers?: readonly StackProblem[];
 }
@@ -87,6 +88,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
     changes: draft.changes,
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
+    notices: findings.notices,
     dangers,
   };
 }

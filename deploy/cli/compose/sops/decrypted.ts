@@ -1,7 +1,8 @@
 import { join, relative, resolve } from 'node:path';
-import type { FieldChange, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { FieldChange, Notice, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
+import { noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { ComposeFiles } from '../compose-files.ts';
 import type { RunOpts } from '../compose-program.ts';
@@ -117,11 +118,13 @@ export class Decrypted {
       ),
       Problems: plan.Problems.map(this.hideInProblem),
       Dangers: plan.Dangers.map(this.hideInProblem),
-      Warnings: (plan.Warnings ?? []).map(this.hide),
+      ...noticeFields(noticesOf(plan).map(this.hideInNotice)),
     };
   }
 
-  readonly hideInProblem = (problem: StackProblem): StackProblem => ({
+  readonly hideInNotice = (notice: Notice): Notice => ({ ...notice, Text: this.hide(notice.Text) });
+
+  readonly hideInProblem = <Problem extends StackProblem>(problem: Problem): Problem => ({
     ...problem,
     Message: this.hide(problem.Message),
   });
