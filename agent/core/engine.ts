@@ -65,6 +65,8 @@ export interface ContainerExit {
   readonly exitCode: number;
   readonly error?: string;
   readonly oomKilled: boolean;
+  /** A request has stopped the container. */
+  readonly wasStopped?: boolean;
 }
 
 /** The conditions of `docker wait`. */

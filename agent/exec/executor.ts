@@ -23,7 +23,10 @@ export interface TaskContext {
 export type TaskKey = AssignedTask['id'];
 
 /** The part of a task's status that the executor provides: container, addresses, ports. */
-export type RunInfo = Pick<TaskStatus, 'container' | 'meshAddr' | 'imagePorts' | 'ports' | 'error'>;
+export type RunInfo = Pick<
+  TaskStatus,
+  'container' | 'meshAddr' | 'imagePorts' | 'ports' | 'openPorts' | 'error' | 'fault'
+>;
 
 export interface TaskExit {
   readonly code: number;
@@ -45,8 +48,8 @@ export interface TaskController {
    * listen at the end of the waiting time, resolves with that reason.
    */
   start(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<string | undefined>;
-  /** Resolves when the process has exited. Stops a container that becomes unhealthy. */
-  wait(signal: AbortSignal): Promise<TaskExit>;
+  /** Resolves when the process has exited. Stops a container that is unhealthy for too long. Calls `changed` when `info` changes. */
+  wait(signal: AbortSignal, changed?: () => void): Promise<TaskExit>;
   /**
    * Waits for open connections to close after load balancing has stopped. `drainMs` returns the time limit, which may
    * change during the wait; without one, the limit is LIMITS.drainBusyMsMax.
@@ -58,6 +61,8 @@ export interface TaskController {
   remove(signal: AbortSignal): Promise<void>;
   /** Replaces the hooks of `shutdown`; see `AssignedTask.preStop`. Absent if the executor runs no commands. */
   setPreStop?(label: string): void;
+  /** Replaces the rules of `start` and `wait`, also during these calls. */
+  setLifecycle?(lifecycle: AssignedTask['lifecycle']): void;
   /** Absent without the label `shoal.traffic.check`. */
   readonly traffic?: TaskTraffic | undefined;
   phase(): TaskPhase;

@@ -1,5 +1,6 @@
 import type { TaskStatus } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { type TaskFault, TaskState } from '#proto/types/states.ts';
 
 /** Messages shown to users next to the state, the same as in Docker Swarm. */
 const MESSAGES: Partial<Record<TaskState, string>> = {
@@ -20,7 +21,7 @@ export function statusInState(
   atMs: number,
   info: Partial<TaskStatus> = {},
 ): TaskStatus {
-  const { error: _gone, ...kept } = status;
+  const kept = waitingStatus(status, undefined);
   const startedAtMs = state === TaskState.Running ? atMs : status.startedAtMs;
   return {
     ...kept,
@@ -43,29 +44,30 @@ export function failedStatus(
   info: Partial<TaskStatus> = {},
 ): TaskStatus {
   const state = status.state < TaskState.Starting ? TaskState.Rejected : TaskState.Failed;
-  return { ...status, ...info, state, atMs, error };
+  return { ...waitingStatus(status, undefined), ...info, state, atMs, error };
 }
 
 /** Returns the status of a task that is still preparing or starting, with the reason, if there is one. */
-export function waitingStatus({ error: _, ...status }: TaskStatus, reason: string | undefined): TaskStatus {
-  return reason === undefined ? status : { ...status, error: reason };
+export function waitingStatus(
+  { error: _error, fault: _fault, ...status }: TaskStatus,
+  reason: string | undefined,
+  fault?: TaskFault,
+): TaskStatus {
+  return reason === undefined ? status : { ...status, error: reason, ...(fault && { fault }) };
 }
 
-/** Returns the status of a running task with what changes when its service gets HTTP routes; `status` itself if nothing does. */
-export function routedStatus(
+/** Returns the status of a running task with what can change while it runs; `status` itself if nothing has. */
+export function refreshedStatus(
   status: TaskStatus,
-  { meshAddr, imagePorts, error }: Pick<TaskStatus, 'meshAddr' | 'imagePorts' | 'error'>,
+  { meshAddr, imagePorts, openPorts, error, fault }: Partial<TaskStatus>,
 ): TaskStatus {
   const next = {
-    ...waitingStatus(status, error),
+    ...waitingStatus(status, error, fault),
     ...(meshAddr && { meshAddr }),
     ...(imagePorts && { imagePorts }),
+    ...(openPorts && { openPorts }),
   };
-  const isSame =
-    next.error === status.error &&
-    next.meshAddr === status.meshAddr &&
-    next.imagePorts?.join() === status.imagePorts?.join();
-  return isSame ? status : next;
+  return sameValue(next, status) ? status : next;
 }
 
 /** Returns the status of a running task with the result of its traffic check: a failure has a reason. */

@@ -9,7 +9,7 @@ import { type TaskController, type TaskExit, TemporaryError, type TrafficResult 
 import {
   exitError,
   failedStatus,
-  routedStatus,
+  refreshedStatus,
   statusInState,
   trafficStatus,
   waitingStatus,
@@ -96,6 +96,7 @@ export class TaskManager implements AsyncDisposable {
   #noteTask(): void {
     this.#modules.controller.routes?.set(this.#task.routePorts);
     if (this.#task.preStop !== undefined) this.#modules.controller.setPreStop?.(this.#task.preStop);
+    this.#modules.controller.setLifecycle?.(this.#task.lifecycle);
     if (this.#task.desired >= TaskState.Shutdown) this.#leavingSinceMs ??= this.#modules.clock.monotonicMs();
   }
 
@@ -188,24 +189,28 @@ export class TaskManager implements AsyncDisposable {
 
   /** Reports the task's address, or why routes cannot reach it. Returns false after a failure; the task keeps running. */
   async #admitRoutes(): Promise<boolean> {
-    const { controller, saved } = this.#modules;
-    const failure = await controller.routes?.admit().then(
+    const failure = await this.#modules.controller.routes?.admit().then(
       () => undefined,
       (error: unknown) => ({ error: `WARNING: HTTP routes cannot reach the task: ${messageOf(error)}` }),
     );
-    if (this.#status.state !== TaskState.Running || controller.phase() !== 'running') return true;
-    const status = routedStatus(this.#status, { ...controller.info(), ...failure });
+    return !this.#refresh(failure) || failure === undefined;
+  }
+
+  /** Reports what has changed in a running task. Returns false if it no longer runs. */
+  #refresh(more?: Pick<TaskStatus, 'error'>): boolean {
+    const { controller, saved } = this.#modules;
+    if (this.#status.state !== TaskState.Running || controller.phase() !== 'running') return false;
+    const status = refreshedStatus(this.#status, { ...controller.info(), ...more });
     if (status !== this.#status) {
       this.#status = status;
       saved(status);
     }
-    return failure === undefined;
+    return true;
   }
 
   async #call(action: TaskAction, to: TaskState, signal: AbortSignal): Promise<TaskStatus> {
     const { controller, clock } = this.#modules;
-    if (action === 'wait')
-      return await controller.wait(signal).then((exit) => this.#ended(this.#status, exit));
+    if (action === 'wait') return await this.#wait(signal);
     if (action === 'prepare') await controller.prepare(signal, this.#explain);
     if (action === 'start') return await this.#start(to, signal);
     if (action === 'leave') await controller.drain(signal, () => this.#task.drainMs);
@@ -216,7 +221,7 @@ export class TaskManager implements AsyncDisposable {
   /** Stores the reason why the task is still preparing or starting. `docker service ps` shows it. */
   readonly #explain = (reason: string | undefined): void => {
     if (reason === this.#status.error) return;
-    this.#status = waitingStatus(this.#status, reason);
+    this.#status = waitingStatus(this.#status, reason, this.#modules.controller.info().fault);
     this.#modules.saved(this.#status);
   };
 
@@ -232,6 +237,13 @@ export class TaskManager implements AsyncDisposable {
     if (status.container?.exitCode !== undefined) return this.#ended(status, await controller.wait(signal));
     if (traffic) return trafficStatus(status, traffic.kind === 'passes' ? undefined : traffic.reason);
     return reason === undefined ? status : { ...status, message: `${status.message}, but ${reason}` };
+  }
+
+  async #wait(signal: AbortSignal): Promise<TaskStatus> {
+    // The task may have recovered while the daemon was away.
+    if (this.#status.fault !== undefined) this.#refresh();
+    const exit = await this.#modules.controller.wait(signal, () => this.#refresh());
+    return this.#ended(this.#status, exit);
   }
 
   #ended(running: TaskStatus, exit: TaskExit): TaskStatus {

@@ -52,11 +52,12 @@ export class VolumeGate {
     return {
       prepare: (signal, explain) => this.#prepare(guarded, signal, explain),
       start: (signal, explain) => this.#start(guarded, signal, explain).finally(notify),
-      wait: (signal) => controller.wait(signal).finally(notify),
+      wait: (signal, changed) => controller.wait(signal, changed).finally(notify),
       drain: (signal, drainMs) => controller.drain(signal, drainMs),
       shutdown: (signal) => controller.shutdown(signal).finally(notify),
       remove: (signal) => controller.remove(signal).then(() => void this.#tasks.delete(task.id)),
       setPreStop: (label) => controller.setPreStop?.(label),
+      setLifecycle: (lifecycle) => controller.setLifecycle?.(lifecycle),
       phase: () => controller.phase(),
       info: () => controller.info(),
       routes: controller.routes,

@@ -6,6 +6,7 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
+import { isUnhealthy } from './lifecycle.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
 import {
   activeOf,
@@ -76,11 +77,12 @@ export function isOfUpdate(status: UpdateStatus, task: Task, nowMs: number): boo
 }
 
 /**
- * Returns when a task that is not healthy yet misses its deadline (label `shoal.update.deadline`); Infinity if it runs or is
+ * Returns when a task that is not healthy yet misses its deadline (label `shoal.update.deadline`); Infinity if it is healthy or
  * held in Ready. Preparing and starting each get the full time. Each task that becomes healthy in time extends the deadline.
  */
 export function overdueAtMs(state: ServiceState, task: Task): number {
   const { status, desired, createdAtMs, startAfterMs = 0 } = task;
+  if (status.state === TaskState.Running && isUnhealthy(task)) return state.deadlineOf(task.updatedAtMs);
   const isHeld = status.state === TaskState.Ready && desired === TaskState.Ready;
   if (isHeld || status.state >= TaskState.Running) return Number.POSITIVE_INFINITY;
   if (status.state >= TaskState.Ready) return state.deadlineOf(endedAtMs(task));
@@ -131,9 +133,9 @@ export function inMoveUntilMs(progress: Pick<Progress, 'state'>, slot: Slot): nu
   return fit !== undefined && isUnplaced(fit) ? 0 : inFlightUntilMs(progress, slot);
 }
 
-/** Whether a task of the slot is running. */
+/** Whether a task of the slot is running and healthy. */
 export function isUp(slot: Slot): boolean {
-  return activeOf(slot).some((task) => task.status.state === TaskState.Running);
+  return activeOf(slot).some((task) => isRunning(task) && !isUnhealthy(task));
 }
 
 /** Whether no task of the slot has ever run and the active one has no node yet. */
@@ -150,7 +152,7 @@ export function hasNeverRun(slot: Slot): boolean {
 export function downUntilMs(state: ServiceState, slot: Slot): number {
   if (!isMember(state, slot)) return awaitedUntilMs(state, slot);
   const task = activeOf(slot).findLast(isRunning);
-  if (task === undefined) return Number.POSITIVE_INFINITY;
+  if (task === undefined || isUnhealthy(task)) return Number.POSITIVE_INFINITY;
   const monitorMs = updateConfigOf(state.service).monitorNs / NS_PER_MS;
   return task.attempt ? (runningSinceMs(task) ?? 0) + monitorMs : awaitedUntilMs(state, slot);
 }

@@ -5,6 +5,7 @@ import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
+import { isInFirstStart } from './lifecycle.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isEndOfTask, reasonInStatus } from './rollout/causes.ts';
 import { judgeRollout } from './rollout/judge.ts';
@@ -205,7 +206,12 @@ function stop(
   ];
   if (isRollback(status)) return pause('rollback_paused', `rollback paused ${reason}`);
   if (config.failureAction !== 'rollback') return pause('paused', `update paused ${reason}`);
-  const target = rollbackTarget(state, status);
+  const first = state.slots
+    .flatMap(activeOf)
+    .find((task) => !state.isOutdated(task) && isInFirstStart(state.view, task));
+  const target = first
+    ? { refusal: `task ${taskNameOf(service, first)} may still be initialising a new volume` }
+    : rollbackTarget(state, status);
   if ('refusal' in target)
     return pause('paused', `update paused ${reason}; it is not rolled back: ${target.refusal}`);
   const number = state.view.revision(service.id, target.specVersion ?? 0)?.number;

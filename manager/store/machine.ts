@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
+import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import { withoutRegistryAuth } from '#proto/types/specs.ts';
@@ -233,7 +234,18 @@ export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PAR
 
 /** Leaves out the fields that managers of older releases drop without harm. */
 function hashed(table: TableName, row: object): object {
-  if (table === 'task') return { ...row, status: { ...(row as Task).status, fault: undefined } };
+  if (table === 'task')
+    return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
+  if (table === 'deployment') {
+    const { status } = row as Deployment;
+    const changed = status.changed.map((entry) => ({
+      ...entry,
+      hasRun: undefined,
+      isKept: undefined,
+      isDeferred: undefined,
+    }));
+    return { ...row, status: { ...status, changed } };
+  }
   return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
 }
 

@@ -159,6 +159,10 @@ export interface DeploymentStatusView {
   readonly WentBack: readonly string[];
   /** Those of `WentBack` that were new, if there are any. */
   readonly RemovedAgain?: readonly string[];
+  /** After a failure: the services that keep their new version for the sake of data, if there are any. */
+  readonly Kept?: readonly string[];
+  /** Why the result is `failed` instead of `rolled-back`. */
+  readonly RollbackError?: string;
   /** After a success: what the nodes have remarked on the new tasks, if anything. */
   readonly Warnings?: readonly string[];
 }

@@ -18,6 +18,7 @@ import type {
 } from '../types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import type { IngressSettings } from '../types/ingress/state.ts';
+import type { TaskLifecycle } from '../types/lifecycle.ts';
 import { formatLoopbackPorts, LOOPBACK_PORTS, type LoopbackPort } from '../types/settings/loopback-ports.ts';
 import { networkEncryption, networkSpec } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';
@@ -87,6 +88,14 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   preStop: optional(text),
   replacesHealthy: optional(flag),
   released: flag,
+  lifecycle: optional(
+    messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {
+      unhealthyMsMax: optional(uint32),
+      isFirstStart: optional(flag),
+      requiredPorts: optional(optionalTextList),
+      runsOnce: optional(flag),
+    }),
+  ),
 });
 
 const revisionKey = messageConverter<RevisionKey, wire.RevisionKey>('revision key', {

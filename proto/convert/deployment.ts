@@ -71,6 +71,9 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   atMs: uint64,
   isPending: optional(flag),
   isLeft: optional(flag),
+  hasRun: optional(flag),
+  isKept: optional(flag),
+  isDeferred: optional(flag),
   requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });
 

@@ -50,6 +50,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   startedAtMs: optional(uint64),
   imagePorts: optional(optionalList(uint32)),
   passesTraffic: optional(flag),
+  openPorts: optional(optionalTextList),
 });
 
 export const networkAttachments = list(

@@ -1,6 +1,7 @@
 import type { NetworkEncryption } from './encryption.ts';
 import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from './ids.ts';
 import type { IngressSettings } from './ingress/state.ts';
+import type { TaskLifecycle } from './lifecycle.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
 import type { LoopbackPort } from './settings/loopback-ports.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
@@ -55,6 +56,8 @@ export interface AssignedTask {
   readonly replacesHealthy?: boolean;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
+  /** Absent for Swarm's rules. */
+  readonly lifecycle?: TaskLifecycle;
 }
 
 /** The addresses of another node, for overlay traffic and for fetching images. */

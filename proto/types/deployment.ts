@@ -11,8 +11,8 @@ export type DeploymentId = Id<'deployment'>;
 export type DeploymentStage = 'waiting' | 'fetching' | 'updating' | 'observing' | 'removing' | 'going-back';
 
 /**
- * How a deployment has ended. `rolled-back` and `aborted`: the stack is as it was before. `failed`: it could not go back.
- * `replaced`: a later deployment has taken over what it had changed.
+ * How a deployment has ended. `rolled-back` and `aborted`: the stack is as it was before, apart from new services that stay
+ * for their data. `failed`: it could not go back. `replaced`: a later deployment has taken over what it had changed.
  */
 export type DeploymentResult = 'succeeded' | 'rolled-back' | 'aborted' | 'failed' | 'replaced';
 
@@ -103,6 +103,12 @@ export interface ChangedService {
   readonly isPending?: boolean;
   /** The service does not go back, because a user has changed or removed it, or its old spec is no longer possible. */
   readonly isLeft?: boolean;
+  /** The new version was running when the rollback began. If the old one no longer runs, the service returns to it. */
+  readonly hasRun?: boolean;
+  /** The service keeps its new spec on purpose, for the sake of data. Implies `isLeft`, which release 0.5.0 obeys. */
+  readonly isKept?: boolean;
+  /** The service gets its old spec when its tasks have finished their work on data. */
+  readonly isDeferred?: boolean;
   /** The requests of the old tasks, if those of the new ones are compared with them. Dropped when the deployment has ended. */
   readonly requestsBefore?: ErrorCounts;
 }

@@ -341,7 +341,7 @@ export interface TaskStatus {
   readonly atMs: number;
   readonly message: string;
   readonly error?: string;
-  /** The kind of `error`, if it is one that managers act on. Read it with `faultOf`. */
+  /** The kind of `error`, if it is one that managers act on. Read it with `faultOf`. A living task can be `unhealthy`. */
   readonly fault?: TaskFault;
   /** Time at which the task first ran, on its node's clock. Kept in all later statuses. */
   readonly startedAtMs?: number;
@@ -352,6 +352,8 @@ export interface TaskStatus {
   readonly imagePorts?: readonly number[];
   /** The last result of the label `shoal.traffic.check`; absent without it. `message` says why it fails. */
   readonly passesTraffic?: boolean;
+  /** Those of `watchedPortsOf` on which the task listens, or did at its end. Absent under Swarm's rules. */
+  readonly openPorts?: readonly string[];
   /** Ports published in host mode, as bound on the node. */
   readonly ports?: readonly PortConfig[];
 }

@@ -8,6 +8,7 @@ export const PROBLEM_KINDS = [
   'disk-nearly-full',
   'too-few-tasks',
   'crash-loop',
+  'unhealthy',
   'no-traffic',
   'login-refused',
   'server-errors',

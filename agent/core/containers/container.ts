@@ -184,8 +184,13 @@ export class Container {
   }
 
   exit(): ContainerExit {
-    const { exitCode, error, oomKilled } = this.#run;
-    return { exitCode, oomKilled, ...(error === '' ? {} : { error }) };
+    const { exitCode, error, oomKilled, stoppedByUser } = this.#run;
+    return {
+      exitCode,
+      oomKilled,
+      ...(error === '' ? {} : { error }),
+      ...(stoppedByUser && { wasStopped: true }),
+    };
   }
 
   state(): ContainerState {

@@ -3,6 +3,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { tryParseReference } from '#proto/image/reference.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
+import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
@@ -22,12 +23,14 @@ import {
   type TaskTraffic,
   TemporaryError,
 } from '../executor.ts';
+import { ContainerHealth } from './container-health.ts';
 import { ContainerHooks } from './container-hooks.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { trafficOf } from './container-traffic.ts';
 import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
+import { OpenPorts } from './open-ports.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { awaitsClient, containerOf, originOf } from './spec.ts';
@@ -35,12 +38,15 @@ import type { TaskFiles } from './task-files.ts';
 
 /** Time for the task to answer UDP requests that arrived before its traffic was redirected. */
 const UDP_ANSWERS_MS = 150;
+const RETRY_MS = 5_000;
+
+type Explain = (reason: string | undefined) => void;
 
 export interface ContainerControllerModules {
   readonly clock: Clock;
   readonly containers: Containers;
   readonly images: Images;
-  readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows'> &
+  readonly network: Pick<NodeNetwork, 'inboundConnections' | 'forgetFlows' | 'listens'> &
     ContainerRoutesModules['network'];
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly folders: Pick<FolderFills, 'fill'>;
@@ -61,8 +67,12 @@ export class ContainerController implements TaskController {
   readonly routes: ContainerRoutes;
   readonly traffic: TaskTraffic | undefined;
   readonly #hooks: ContainerHooks;
+  readonly #health: ContainerHealth;
+  readonly #openPorts: OpenPorts;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
+  #lifecycle: TaskLifecycle | undefined;
+  readonly #hasLifecycle = Promise.withResolvers<void>();
   /** The conflicts that were found when the task's volumes were filled. */
   #folderWarnings: readonly string[] = [];
 
@@ -70,11 +80,13 @@ export class ContainerController implements TaskController {
     this.#context = context;
     this.#modules = modules;
     this.#hooks = new ContainerHooks(context, modules);
+    this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
+    this.#openPorts = new OpenPorts(context.revision, modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
 
-  async prepare(signal: AbortSignal, explain?: (reason: string | undefined) => void): Promise<void> {
+  async prepare(signal: AbortSignal, explain?: Explain): Promise<void> {
     if (this.#container() !== undefined) return;
     const { images, containers, claims, instances, folders } = this.#modules;
     // Fails before the image is fetched if a secret or config is missing or invalid.
@@ -111,37 +123,54 @@ export class ContainerController implements TaskController {
     }
   }
 
-  async start(
-    signal: AbortSignal,
-    explain?: (reason: string | undefined) => void,
-  ): Promise<string | undefined> {
+  async start(signal: AbortSignal, explain: Explain = () => undefined): Promise<string | undefined> {
     const { id, state } = this.#mustHave();
-    const { containers, portWaits } = this.#modules;
+    const { containers } = this.#modules;
     if (state.Status === 'created') {
       await awaitJoined(this.#context, this.#modules, signal, explain);
       if (awaitsClient(this.#context)) await containers.waitForClient(id, signal);
       await this.#startContainer(id);
     }
     const hookFailure = await this.#hooks.postStart(id, signal, explain);
-    if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, signal);
-    await containers.waitUntilHealthy(id, signal).catch((error: unknown) => {
-      if (codeOf(error) !== 'FAILED_PRECONDITION') throw error;
-    });
-    if (this.#isUnhealthy(id)) throw failure(await this.#stopUnhealthy(id, signal));
-    const { task, revision } = this.#context;
-    const wait = { taskId: task.id, containerId: id, revision, explain: explain ?? (() => undefined) };
-    const reason = await portWaits.listening(wait, signal);
-    const unreachable = await this.routes.listening(wait.explain, signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      return `HTTP routes cannot reach the task: ${messageOf(error)}`;
-    });
-    if (unreachable !== undefined) {
-      await this.shutdown(signal);
-      throw new Error(unreachable);
-    }
+    if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
+    await this.#healthy(id, explain, signal);
+    const reason = await this.#listening(id, explain, signal);
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0) throw failure(await this.#exit(id, signal));
     return reason;
+  }
+
+  /** Resolves when a starting container is healthy or has exited. Stops it and throws if it is unhealthy for too long. */
+  async #healthy(id: string, explain: Explain, signal: AbortSignal): Promise<void> {
+    await ignoring('FAILED_PRECONDITION', this.#modules.containers.waitUntilHealthy(id, signal));
+    if (!(await this.#health.survivesStart(id, () => explain(this.#health.failure), signal)))
+      throw failure(await this.#stopUnhealthy(id, signal));
+  }
+
+  /** Waits for the container's ports. Returns why one is not open, or stops the container and throws if it must be. */
+  async #listening(id: string, explain: Explain, signal: AbortSignal): Promise<string | undefined> {
+    const { task, revision } = this.#context;
+    const wait = { taskId: task.id, containerId: id, revision, explain };
+    const reason = await this.#modules.portWaits.listening(wait, signal);
+    for (;;) {
+      const unreachable = await this.#whyUnreachable(id, explain, signal);
+      if (unreachable === undefined) return this.#lifecycle?.requiredPorts ? undefined : reason;
+      if (!this.#lifecycle?.isFirstStart) {
+        await this.shutdown(signal);
+        throw new Error(unreachable);
+      }
+      explain(unreachable);
+      await this.#modules.clock.sleep(RETRY_MS, signal);
+    }
+  }
+
+  async #whyUnreachable(id: string, explain: Explain, signal: AbortSignal): Promise<string | undefined> {
+    const ofRoutes = await this.routes.listening(explain, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      return `HTTP routes cannot reach the task: ${messageOf(error)}`;
+    });
+    if (ofRoutes !== undefined || this.#lifecycle === undefined) return ofRoutes;
+    return await this.#openPorts.require(id, this.#lifecycle.requiredPorts ?? [], explain, signal);
   }
 
   async #startContainer(id: string): Promise<void> {
@@ -155,8 +184,10 @@ export class ContainerController implements TaskController {
   }
 
   /** Stops the container and returns the task's failure. If the program has failed by itself, that has ended the hook. */
-  async #failAfterHook(id: string, reason: string, signal: AbortSignal): Promise<Error> {
+  async #failAfterHook(id: string, reason: string, explain: Explain, signal: AbortSignal): Promise<Error> {
     const { containers } = this.#modules;
+    // The hook may have failed only because the program still initialises its data.
+    if (this.#lifecycle?.isFirstStart) await this.#healthy(id, explain, signal);
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0)
       return new Error(`${failure(await this.#exit(id, signal)).message}; ${reason}`);
@@ -176,11 +207,15 @@ export class ContainerController implements TaskController {
     };
   }
 
-  async wait(signal: AbortSignal): Promise<TaskExit> {
+  async wait(signal: AbortSignal, changed: () => void = () => undefined): Promise<TaskExit> {
     const { id } = this.#mustHave();
     const ended = new AbortController();
     const watching = AbortSignal.any([signal, ended.signal]);
-    const unhealthy = this.#modules.containers.waitUntilUnhealthy(id, watching);
+    // A running task gets its rules late after an upgrade. The watch rejects only when the container or the wait has ended.
+    this.#hasLifecycle.promise
+      .then(() => this.#openPorts.watch(id, changed, watching))
+      .catch(() => undefined);
+    const unhealthy = this.#health.lost(id, changed, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
     return exit ?? (await this.#stopUnhealthy(id, signal));
@@ -188,19 +223,14 @@ export class ContainerController implements TaskController {
 
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
     const exit = await this.#modules.containers.wait(id, 'not-running', signal);
-    const error = exitReason(exit);
+    const isCutShort = this.#lifecycle?.runsOnce && exit.wasStopped;
+    const error = exitReason(exit) ?? (isCutShort ? 'its container was stopped' : undefined);
     const isKilled = exit.oomKilled && exit.exitCode !== 0;
     return {
       code: exit.exitCode,
       ...(error && { error }),
       ...(isKilled && { fault: 'out-of-memory' as const }),
     };
-  }
-
-  /** Also requires `Running`: like Docker, the engine reports every ended container with a health check as unhealthy. */
-  #isUnhealthy(id: string): boolean {
-    const { Running, Health } = this.#modules.containers.summary(id).state;
-    return Running && Health?.Status === 'unhealthy';
   }
 
   async #stopUnhealthy(id: string, signal: AbortSignal): Promise<TaskExit> {
@@ -276,6 +306,11 @@ export class ContainerController implements TaskController {
     this.#hooks.setPreStop(label);
   }
 
+  setLifecycle(lifecycle: TaskLifecycle | undefined): void {
+    this.#lifecycle = lifecycle;
+    if (lifecycle !== undefined) this.#hasLifecycle.resolve();
+  }
+
   phase(): TaskPhase {
     const state = this.#container()?.state;
     if (state === undefined || state.Status === 'created') return 'unstarted';
@@ -304,9 +339,11 @@ export class ContainerController implements TaskController {
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...(imagePorts && { imagePorts }),
       ...this.#hostPorts(container),
+      ...(this.#openPorts.names && { openPorts: this.#openPorts.names }),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.
       ...(warnings.length > 0 && { error: `WARNING: ${warnings.join(' ')}` }),
       ...(this.#hooks.preStopFailure && { error: `WARNING: ${this.#hooks.preStopFailure}` }),
+      ...(state.Running && this.#health.failure && { error: this.#health.failure, fault: 'unhealthy' }),
     };
   }
 

@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
+import { portNameOf } from '#proto/types/lifecycle.ts';
 import { servedPortsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
@@ -19,7 +20,7 @@ const SILENT_MAX = 1_000;
  * A program that used more CPU time than this since the last check counts as still starting. The threshold is low because
  * on an overloaded machine a program may get less than 1 % of a CPU.
  */
-const BUSY_NS = 1e6;
+export const BUSY_NS = 1e6;
 
 export interface PortWaitsModules {
   readonly clock: Pick<Clock, 'monotonicMs' | 'sleep'>;
@@ -116,6 +117,6 @@ function keyOf({ revision: { serviceId, specVersion } }: PortWait): string {
 }
 
 function reasonOf(ports: readonly PortConfig[]): string {
-  const names = new Set(ports.map(({ protocol, targetPort }) => `${targetPort}/${protocol}`));
+  const names = new Set(ports.map(portNameOf));
   return `nothing listens on port ${[...names].join(', ')}`;
 }

@@ -290,7 +290,7 @@ function ownAnswer(
     return vip === undefined
       ? [...own, ...namedEndpoints(endpoints).filter(isPeer).flatMap(addressesOf)]
       : own;
-  const isAlone = task.active && !balancedEndpoints(endpoints).some(isPeer);
+  const isAlone = (task.active || task.standby) && !balancedEndpoints(endpoints).some(isPeer);
   return isAlone ? [...common].flatMap((address) => (address === vip ? own : address)) : common;
 }
 

@@ -1,4 +1,6 @@
 import type { StackJson } from '#proto/api/stacks.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { isAwaitedToComplete } from './dependencies.ts';
 import { given, type Compose as Json } from './json.ts';
 import type { ComposeService } from './model.ts';
@@ -140,6 +142,12 @@ export function startsOf(project: Project): Pick<StackJson, 'MayEnd' | 'StartsFi
     MayEnd: namesOf(({ restart, deploy }) => restart === undefined && deploy === undefined),
     StartsFirst: namesOf(({ deploy }) => deploy?.update_config?.order === 'start-first'),
   };
+}
+
+/** A file with Swarm's restart policy expects Swarm's rule for unhealthy tasks. A new label would stop the run of a job. */
+export function healthLabelOf(context: ServiceContext): LabelMap {
+  const hasPolicy = context.service.deploy?.restart_policy !== undefined && !becomesJob(context);
+  return hasPolicy ? { [SERVICE_SETTINGS.unhealthyMsMax.label]: '0s' } : {};
 }
 
 function conditionOf({ refuse }: ServiceContext, key: string, word: string): string | undefined {

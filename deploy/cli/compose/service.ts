@@ -5,7 +5,7 @@ import { IMAGE_LABEL } from '#proto/types/stacks.ts';
 import { routeLabelsOf } from '../route/compose-labels.ts';
 import { containerOf, hookLabelsOf } from './container.ts';
 import { dependencyLabelOf, joinLabelsOf } from './dependencies.ts';
-import { modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
+import { healthLabelOf, modeOf, placementOf, restartPolicyOf, updateConfigsOf } from './deploy.ts';
 import { devicesOf } from './devices.ts';
 import { filled, type Compose as Json } from './json.ts';
 import { mountsOf } from './mounts.ts';
@@ -37,6 +37,7 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
   const Image = imageOf(context);
   checkPullPolicy(context);
   const labels = {
+    ...healthLabelOf(context),
     ...service.deploy?.labels,
     ...routeLabelsOf(context),
     ...dependencyLabelOf(context),

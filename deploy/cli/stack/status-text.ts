@@ -49,14 +49,16 @@ export function outcomeLines(status: StatusReport): string[] {
     hasFailed ? `${name} failed: ${Failure?.Message ?? Summary}` : `${name} was ${Result}.`,
     ...(Failure === undefined ? [] : taskLines(Failure, status.Log ?? [])),
     ...undoneLines(status),
-    stateSentence(Result, Stack),
+    ...(status.RollbackError ? [`Not rolled back: ${status.RollbackError}`] : []),
+    stateSentence(Result, status),
   ];
 }
 
-function undoneLines({ WentBack, RemovedAgain = [], JobsRun }: StatusReport): string[] {
+function undoneLines({ WentBack, RemovedAgain = [], Kept = [], JobsRun }: StatusReport): string[] {
   const lists = {
     'Went back': WentBack.filter((name) => !RemovedAgain.includes(name)),
     'New, and removed again': RemovedAgain,
+    'Still running in the new version, so that no data is lost': Kept,
     'Jobs that ran, and are not undone': JobsRun,
   };
   return Object.entries(lists)
@@ -72,9 +74,14 @@ function taskLines({ Task, Node, ExitCode }: FailureView, log: readonly string[]
   return [`  Task ${Task}${where}${code}, ${lines}`, ...log.map((line) => `  | ${harmless(line)}`)];
 }
 
-function stateSentence(result: Exclude<DeploymentResult, 'succeeded'>, stack: string): string {
+function stateSentence(
+  result: Exclude<DeploymentResult, 'succeeded'>,
+  { Stack: stack, Kept }: StatusReport,
+): string {
   if (result === 'replaced') return `Follow the deployment that took its place: shoal stack wait ${stack}`;
   if (result === 'failed') return `Not every service is as it was before: see "docker stack ps ${stack}".`;
+  if (Kept)
+    return `The other services of ${stack} are as they were before. A first start may still be filling a volume: leave that service unchanged, and "shoal deploy" waits for it.`;
   return `The services of ${stack} are as they were before.`;
 }
 

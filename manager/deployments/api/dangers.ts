@@ -1,10 +1,13 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
+import type { Service } from '#proto/types/objects.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import { isInFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
 import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
 import { normalTaskOf } from '../plan/normal-spec.ts';
+import { changesTasks } from '../plan/wanted-spec.ts';
 import type { Outline } from './outline.ts';
 import { hiddenFolders, leftFolders } from './places.ts';
 
@@ -26,11 +29,20 @@ export function dangersOf(
       ...hidden,
       ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
       ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
+      ...at('volumes', cutFirstStarts(view, before, spec)),
       ...at('ports', lostPorts(before.spec, spec)),
     ];
   });
   const ofRemoved = removed.map(({ spec }) => problemAt(stack, { service: spec.name }, removalText(spec)));
   return [...ofChanged, ...ofRemoved];
+}
+
+function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
+  if (!keepsData(view, before) || !changesTasks(before, spec)) return [];
+  if (!view.tasks.byService(before.id).some((task) => isInFirstStart(view, task))) return [];
+  return [
+    `its task has not finished its first start, and this change stops it. An import that is cut short is not repeated: if "shoal logs ${spec.name}" shows one, wait for its end`,
+  ];
 }
 
 function removalText(spec: ServiceSpec): string {

@@ -5,6 +5,8 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { Deployment, DeploymentFailure } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
+import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import type { Store, StoreView } from '../../store/view.ts';
@@ -33,7 +35,7 @@ export function findDeployment({ deployments }: StoreView, stack: string, ref: s
 
 function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
   const { stack, number, spec, status, createdAtMs } = deployment;
-  const { summary, services, jobsRun, wentBack, removedAgain } = progressOf(view, deployment);
+  const { summary, services, jobsRun, wentBack, removedAgain, kept } = progressOf(view, deployment);
   const warnings = status.result === 'succeeded' ? taskWarningsOf(view, deployment) : [];
   const shown = {
     Stack: stack,
@@ -56,20 +58,35 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     JobsRun: jobsRun,
     WentBack: wentBack,
     ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
+    ...(kept.length > 0 && { Kept: kept }),
+    ...(status.goingBackError !== undefined && { RollbackError: status.goingBackError }),
     ...(warnings.length > 0 && { Warnings: warnings }),
   };
   return { ...shown, Tag: deriveId(JSON.stringify(shown)) };
 }
 
 /** A task that runs or has succeeded has only warnings in its `error`. One task stands for each service. */
-function taskWarningsOf({ services, tasks }: StoreView, { status }: Deployment): string[] {
+function taskWarningsOf(view: StoreView, { status }: Deployment): string[] {
   return status.changed.flatMap(({ name }) => {
-    const service = services.byName(name);
+    const service = view.services.byName(name);
     const isWell = ({ state, specVersion }: LazyTask): boolean =>
       specVersion === service?.specVersion && (state === TaskState.Running || state === TaskState.Complete);
-    const warning = service && tasks.lazyByService(service.id).find(isWell)?.task.status.error;
-    return warning ? [`${name}: ${warning.replace(/^WARNING: /, '')}`] : [];
+    const task = service && view.tasks.lazyByService(service.id).find(isWell)?.task;
+    const warnings = task
+      ? [task.status.error?.replace(/^WARNING: /, ''), closedPortsWarning(view, task)]
+      : [];
+    return warnings.flatMap((warning) => (warning ? `${name}: ${warning}` : []));
   });
+}
+
+function closedPortsWarning(view: StoreView, { serviceId, specVersion, status }: Task): string | undefined {
+  const revision = view.revision(serviceId, specVersion);
+  if (revision === undefined || status.openPorts === undefined || status.state !== TaskState.Running)
+    return undefined;
+  const closed = new Set(watchedPortsOf(revision).map(portNameOf)).difference(new Set(status.openPorts));
+  return closed.size === 0
+    ? undefined
+    : `nothing listens on port ${[...closed].join(', ')} yet. If that lasts, compare "ports" with "shoal logs ${revision.serviceName}"`;
 }
 
 function failureView({ message, service, task }: DeploymentFailure): FailureView {

@@ -11,6 +11,7 @@ import { refuseCycle } from '../../orchestrator/dependencies/cycles.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import { ownerOf, ownerText, type StackRequest } from './request.ts';
+import { withRunOnce } from './run-once.ts';
 import type { Versions } from './secrets-and-configs.ts';
 import type { StackDraft } from './stack-draft.ts';
 
@@ -26,7 +27,7 @@ export function prepareServices(
   versions: StackVersions,
 ): ServiceSpec[] {
   return request.services
-    .map((spec) => withIds(draft, request, versions, spec))
+    .map((spec) => withIds(draft, request, versions, withRunOnce(draft.view, request, spec)))
     .filter((spec) => isStorable(draft, spec));
 }
 

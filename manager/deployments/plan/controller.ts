@@ -11,8 +11,9 @@ import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../orchestrato
 import { keptDeployments, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
-import { awaitOldVersions, restore } from './going-back.ts';
+import { restore } from './going-back.ts';
 import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
+import { awaitOldVersions } from './old-versions.ts';
 import { endedStatus, finish, type Step, type StepInput, withStatus } from './step.ts';
 
 type Context = Omit<StepInput, 'view' | 'deployment'>;

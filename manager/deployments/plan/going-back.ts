@@ -1,36 +1,33 @@
 import { AUTOMATIC } from '#proto/types/access/audit.ts';
 import type { ChangedService, DeploymentStatus } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
-import type { Service, Task, UpdateStatus } from '#proto/types/objects.ts';
+import type { Service, UpdateStatus } from '#proto/types/objects.ts';
+import { followsCompose } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
-import { hasFailed } from '#proto/types/verdict.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { resultOfRun } from '../../orchestrator/jobs.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
-import { isFailure, judgeRollout } from '../../orchestrator/rollout/judge.ts';
-import { startPolicy } from '../../orchestrator/rollout/policies.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
-import { isPaused, type ServiceState } from '../../orchestrator/service-state.ts';
-import { isUp } from '../../orchestrator/update-progress.ts';
+import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
 import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
-import { restartsOf } from './restarts.ts';
-import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
-import { type Cause, causeOfStoppedUpdate } from './verdicts.ts';
-import { isUnchangedButScaled, specToWrite } from './wanted-spec.ts';
+import { busyUntilMs, mayFillData, newService } from './spared.ts';
+import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
+import type { Cause } from './verdicts.ts';
+import { changesTasks, specToWrite } from './wanted-spec.ts';
 
 /*
- * Undoes a deployment. One transaction gives all changed services their old specs. New services are removed when those run
- * again, because the new versions may need them until then.
+ * Undoes a deployment. One transaction gives the changed services their old specs, except those that `spared.ts` names.
+ * `old-versions.ts` continues from there.
  */
 
 /** How long a failed task's service is kept so that its log lines can be read. */
 const LOG_WAIT_MS_MAX = 5_000;
 
 /** What happens to one changed service in a step. */
-interface Outcome {
+export interface Outcome {
   readonly entry: ChangedService;
   readonly changes?: readonly Change[];
   /** Why the service cannot go back. */
@@ -51,8 +48,7 @@ export function restore(given: StepInput): Step {
   const input = withLogLines(given);
   const { view, deployment, nowMs } = input;
   const { status } = deployment;
-  const own = status.changed.filter(({ action }) => action !== 'restart').map(({ name }) => name);
-  const surroundings = surroundingsOf(view, own);
+  const surroundings = rollbackSurroundingsOf(input);
   const outcomes = status.changed.map((entry) => restoreService(input, entry, surroundings));
   const specs = outcomes.flatMap(({ entry }) => (entry.isLeft ? [] : (entry.before ?? [])));
   const inTheWay = outcomes
@@ -73,9 +69,17 @@ export function restore(given: StepInput): Step {
   };
 }
 
-function restoreService(input: StepInput, given: ChangedService, surroundings: Surroundings): Outcome {
+export function rollbackSurroundingsOf({ view, deployment }: StepInput): Surroundings {
+  const own = deployment.status.changed.filter(({ action }) => action !== 'restart');
+  return surroundingsOf(
+    view,
+    own.map(({ name }) => name),
+  );
+}
+
+export function restoreService(input: StepInput, given: ChangedService, surroundings: Surroundings): Outcome {
   const { view, deployment, nowMs } = input;
-  const entry = { ...given, atMs: nowMs };
+  const { hasRun: _hasRun, isDeferred: _isDeferred, ...entry } = { ...given, atMs: nowMs };
   const { name, before, action } = entry;
   const interference = interferenceWith(view, deployment, entry);
   if (interference === 'changed' || (interference === 'removed' && before !== undefined))
@@ -84,11 +88,10 @@ function restoreService(input: StepInput, given: ChangedService, surroundings: S
   const isTaken = action === 'remove' && view.services.byName(name) !== undefined;
   const refusal = isTaken
     ? 'another request has created it again'
-    : whyUnwritable(input, before, surroundings);
+    : (whyUnwritable(input, before, surroundings) ?? whyHeldByFirstStart(input, before));
   if (refusal !== undefined) return left(entry, `service ${name} cannot go back: ${refusal}`);
   const service = presentService(view, entry.serviceId);
-  if (service !== undefined)
-    return { entry, changes: changesToRestore(input, stateOf(view, service), before) };
+  if (service !== undefined) return restorePresent(input, entry, service, before);
   const serviceId = deriveId<'service'>(`${deployment.id}/${deployment.number}/${name}/again`);
   const changes = specWriteChanges(serviceId, before, {
     deployment: deployment.number,
@@ -100,10 +103,52 @@ function restoreService(input: StepInput, given: ChangedService, surroundings: S
   return { entry: { ...entry, serviceId, action: 'update' }, changes };
 }
 
-function changesToRestore(input: StepInput, state: ServiceState, before: ServiceSpec): Change[] {
+function restorePresent(
+  input: StepInput,
+  entry: ChangedService,
+  service: Service,
+  before: ServiceSpec,
+): Outcome {
+  const state = stateOf(input.view, service);
+  const { failure } = input.deployment.status;
+  const dueAtMs = busyUntilMs(input, entry);
+  // Services that exchange ports must change in one transaction.
+  const holdsPort = input.deployment.status.changed.some(
+    (other) => other.before && other.name !== entry.name && mustMakeWay(input.view, service, other.before),
+  );
+  if (dueAtMs > input.nowMs && !holdsPort) return { entry: { ...entry, isDeferred: true }, dueAtMs };
+  if (mayFillData(input, entry))
+    return kept(
+      entry,
+      `${entry.name} keeps its new version, because it may still be initialising a new volume`,
+    );
+  const hasCrashed = failure?.service === entry.name && failure.task !== undefined;
+  const hasRun =
+    followsCompose(service.spec) &&
+    !entry.isPending &&
+    !hasCrashed &&
+    readinessOf(state).isUp &&
+    changesTasks(service, before);
+  return { entry: { ...entry, ...(hasRun && { hasRun }) }, changes: changesToRestore(input, state, before) };
+}
+
+function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | undefined {
+  const holder = input.deployment.status.changed.find((entry) => {
+    const service = entry.name === before.name ? undefined : presentService(input.view, entry.serviceId);
+    return service && mustMakeWay(input.view, service, before) && mayFillData(input, entry);
+  });
+  return holder && `${holder.name} has its port or volume, and may still be initialising a new volume`;
+}
+
+export function changesToRestore(
+  input: StepInput,
+  state: ServiceState,
+  before: ServiceSpec,
+  message?: string,
+): Change[] {
   const { service } = state;
   const spec = specToWrite(service, before);
-  const update = rollbackStatus(input, service, before);
+  const update = { ...rollbackStatus(input, service, before), ...(message && { message }) };
   const write = (): Change[] =>
     specWriteChanges(service.id, spec, {
       deployment: input.deployment.number,
@@ -138,11 +183,15 @@ function rollbackStatus(
   };
 }
 
-function left(entry: ChangedService, error: string): Outcome {
+export function left(entry: ChangedService, error: string): Outcome {
   return { entry: { ...entry, isLeft: true }, error };
 }
 
-function stepOf(
+export function kept(entry: ChangedService, error?: string): Outcome {
+  return { entry: { ...entry, isLeft: true, isKept: true }, ...(error && { error }) };
+}
+
+export function stepOf(
   status: DeploymentStatus,
   outcomes: readonly Outcome[],
 ): Step & { readonly changes: readonly Change[] } {
@@ -158,98 +207,8 @@ function stepOf(
   };
 }
 
-/** Returns the service of an entry if the deployment has created it, and has yet to remove it. */
-function newService(
-  { view }: StepInput,
-  { serviceId, before, action, isLeft }: ChangedService,
-): Service | undefined {
-  return before !== undefined || action === 'restart' || isLeft ? undefined : presentService(view, serviceId);
-}
-
-/** The stage `going-back`. */
-export function awaitOldVersions(given: StepInput): Step {
-  const input = withLogLines(given);
-  const {
-    deployment: { status },
-    nowMs,
-  } = input;
-  const watched = status.changed.map((entry) => watchOldVersion(input, entry));
-  const isBack = watched.every(({ dueAtMs }) => dueAtMs === undefined);
-  const step = stepOf(
-    status,
-    watched.map((outcome) => maybeRemove(input, outcome.entry, isBack) ?? outcome),
-  );
-  if (step.changes.length > 0) return step;
-  const untilMs = Math.max(logsDueAtMs(input), isBack ? stoppingUntilMs(input) : 0);
-  if (untilMs > nowMs) {
-    const next = logsDueAtMs(input) > nowMs ? logsDueAtMs(input) : untilMs;
-    return { ...step, requeueAtMs: Math.min(next, step.requeueAtMs ?? next) };
-  }
-  if (!isBack) return step;
-  const result = step.status.goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
-  return finish(withStatus(input, step.status), result);
-}
-
-/** Removes a new service once the old versions run. A new job is removed at once, so that it does no more. */
-function maybeRemove(input: StepInput, entry: ChangedService, isBack: boolean): Outcome | undefined {
-  const service = newService(input, entry);
-  if (service === undefined || !(isBack || isJob(service.spec.mode))) return undefined;
-  if (entry.name === input.deployment.status.failure?.service && logsDueAtMs(input) > input.nowMs)
-    return undefined;
-  return { entry: { ...entry, atMs: input.nowMs }, changes: [removal(service.id)] };
-}
-
-function watchOldVersion({ view, nowMs }: StepInput, entry: ChangedService): Outcome {
-  const { name, before, isLeft, atMs: sinceMs } = entry;
-  if (before === undefined || isLeft || isJob(before.mode)) return { entry };
-  const service = presentService(view, entry.serviceId);
-  if (service === undefined || !isUnchangedButScaled(service, before))
-    return left(entry, interferenceMessage(name, service ? 'changed' : 'removed'));
-  const state = stateOf(view, service);
-  if (readinessOf(state).isUp && !isUpdating(service) && !isPaused(service)) return { entry };
-  const policy = { ...startPolicy(state, sinceMs), notBeforeMs: Number.POSITIVE_INFINITY };
-  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, nowMs);
-  // A pause without a failed task lasts.
-  const pause = isPaused(service) && failedSlots === 0 ? causeOfStoppedUpdate(state) : undefined;
-  const cause = hasFailed(verdict) ? verdict?.cause : pause;
-  if (cause !== undefined)
-    return left(entry, `the earlier version of ${name} does not run: ${cause.message}`);
-  const resumption = maybeResume(state, (task) => isFailure(state, policy, task, nowMs), nowMs);
-  return {
-    entry,
-    changes: [...restartsOf(state, sinceMs), ...(resumption.changes ?? [])],
-    dueAtMs: Math.min(dueAtMs, resumption.dueAtMs ?? Number.POSITIVE_INFINITY),
-  };
-}
-
-/**
- * Continues a rollback that a failed task has paused, once every slot with a failure has a running task again. All services
- * go back at once, so a task may fail only because another service is restarting.
- */
-function maybeResume(
-  state: ServiceState,
-  isFailed: (task: Task) => boolean,
-  nowMs: number,
-): Omit<Outcome, 'entry'> {
-  const { id: serviceId, update } = state.service;
-  if (update === undefined || !isPaused(state.service)) return {};
-  const failing = state.slots.filter(({ tasks }) => tasks.some(isFailed));
-  if (!failing.every(isUp)) return {};
-  // Tasks that were created at the start of an update count against it.
-  const fromMs =
-    Math.max(...failing.flatMap(({ tasks }) => tasks.filter(isFailed)).map((task) => task.createdAtMs)) + 1;
-  if (fromMs > nowMs) return { dueAtMs: fromMs };
-  const resumed: UpdateStatus = {
-    ...update,
-    state: 'rollback_started',
-    startedAtMs: nowMs,
-    message: 'rollback in progress',
-  };
-  return { changes: [{ kind: 'setUpdateStatus', serviceId, update: resumed }] };
-}
-
 /** Copies the failed task's log lines into the status once they have been read. */
-function withLogLines(input: StepInput): StepInput {
+export function withLogLines(input: StepInput): StepInput {
   const { status } = input.deployment;
   const { failure } = status;
   const logLines = failure?.task && !failure.logLines ? input.failureLogs?.get(failure.task.id) : undefined;
@@ -257,7 +216,7 @@ function withLogLines(input: StepInput): StepInput {
 }
 
 /** Returns until when the deployment waits for the failed task's log lines; 0 if it does not. */
-function logsDueAtMs({ deployment: { status }, failureLogs }: StepInput): number {
+export function logsDueAtMs({ deployment: { status }, failureLogs }: StepInput): number {
   const isAwaited = failureLogs !== undefined && status.failure?.task && !status.failure.logLines;
   return isAwaited ? status.stageSinceMs + LOG_WAIT_MS_MAX : 0;
 }

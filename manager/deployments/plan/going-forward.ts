@@ -13,7 +13,14 @@ import { interferenceMessage, interferenceWith, removedService } from './interfe
 import { isWritten, Members, type WrittenMember } from './members.ts';
 import { restartsOf } from './restarts.ts';
 import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
-import { type Cause, causeOfStoppedUpdate, failureOf, policyOf, withRequestsBefore } from './verdicts.ts';
+import {
+  type Cause,
+  causeOfStoppedUpdate,
+  failureOf,
+  neighboursUpAtMs,
+  policyOf,
+  withRequestsBefore,
+} from './verdicts.ts';
 import { planWrites, whyImpossible, withEntries } from './writes.ts';
 
 /* The stages of a deployment while nothing has failed. */
@@ -66,9 +73,16 @@ export function update(given: StepInput): Step {
     );
   return {
     status,
-    changes: isUp ? [] : written.flatMap(({ state, entry }) => (state ? restartsOf(state, entry.atMs) : [])),
+    changes: isUp ? [] : written.flatMap((member) => restartsOfMember(input, members, member)),
     requeueAtMs: Math.min(...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
   };
+}
+
+/** A service that has crashed for want of a neighbour does not sit out its restart delay once that one runs. */
+function restartsOfMember({ nowMs }: StepInput, members: Members, member: WrittenMember): Change[] {
+  const { state, entry } = member;
+  const upAtMs = neighboursUpAtMs(members, member);
+  return state ? restartsOf(state, upAtMs <= nowMs ? Math.max(entry.atMs, upAtMs) : entry.atMs) : [];
 }
 
 function withOldRequests(input: StepInput): StepInput {

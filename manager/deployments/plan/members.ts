@@ -91,6 +91,13 @@ export class Members {
     });
   }
 
+  /** Whether a member is another one, or depends on it directly or indirectly. */
+  dependsOn(dependent: Member, other: Member): boolean {
+    const reached = new Set([dependent]);
+    for (const each of reached) for (const { member } of this.prerequisitesOf(each)) reached.add(member);
+    return reached.has(other);
+  }
+
   /** Returns the first prerequisite that a member still waits for; undefined if the member may be written. */
   awaitedBy(member: Member): Prerequisite | undefined {
     if (this.#awaited.has(member)) return this.#awaited.get(member);

@@ -28,6 +28,8 @@ export interface DeploymentProgress {
   readonly wentBack: readonly string[];
   /** Those of `wentBack` that were new. */
   readonly removedAgain: readonly string[];
+  /** The services that keep their new spec for the sake of data. */
+  readonly kept: readonly string[];
 }
 
 /** Returns how far a deployment has come. Every manager can answer this from its store. */
@@ -47,7 +49,12 @@ export function progressOf(view: StoreView, deployment: Deployment): DeploymentP
     jobsRun: namesOf(changed.filter(({ action }) => action === 'run')),
     wentBack: namesOf(undone),
     removedAgain: namesOf(undone.filter(({ action }) => action === 'create')),
+    kept: keptNamesOf(deployment),
   };
+}
+
+function keptNamesOf({ status }: Deployment): string[] {
+  return status.changed.flatMap(({ name, isKept }) => (isKept ? name : []));
 }
 
 function isUndone({ status }: Deployment): boolean {
@@ -106,12 +113,24 @@ function progressOfOther(view: StoreView, deployment: Deployment, entry: Changed
   return { name: entry.name, step: entry.action === 'remove' ? 'removed' : 'waiting', ready: 0, desired: 0 };
 }
 
-function progressBack(view: StoreView, { status }: Deployment, entry: ChangedService): ServiceProgress {
+function progressBack(
+  view: StoreView,
+  { stack, status }: Deployment,
+  entry: ChangedService,
+): ServiceProgress {
   const { name, serviceId, action, before } = entry;
   const service = view.services.get(serviceId);
   const state = service && !service.pendingDelete ? stateOf(view, service) : undefined;
   const readiness = state && readinessOf(state);
   const counts = { name, ...countsOf(readiness ?? { ready: 0, desired: 0 }) };
+  if (entry.isDeferred && status.result === undefined)
+    return {
+      ...counts,
+      step: 'going-back',
+      detail: `first finishes its work on data; "shoal stack abort ${stack}" stops it now`,
+    };
+  if (entry.isKept && status.failure?.service !== name)
+    return { ...counts, step: 'done', detail: 'not rolled back' };
   if (!goesBack(entry)) {
     const isFailed = entry.isLeft === true || status.failure?.service === name;
     return { ...counts, step: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };
@@ -148,11 +167,13 @@ function summaryOf(view: StoreView, deployment: Deployment, services: readonly S
   }
 }
 
-function summaryOfResult({ status }: Deployment): string {
-  const { result, failure, goingBackError, changed } = status;
+function summaryOfResult(deployment: Deployment): string {
+  const { result, failure, goingBackError, changed } = deployment.status;
   if (result === 'succeeded') return 'succeeded';
   if (result === 'replaced') return 'was replaced by a later deployment';
   const cause = failure === undefined ? 'was aborted' : `failed: ${failure.message}`;
   if (goingBackError !== undefined) return `${cause}; the stack is not as it was before: ${goingBackError}`;
+  const kept = keptNamesOf(deployment);
+  if (kept.length > 0) return `${cause}; new services stay for the sake of their data: ${kept.join(', ')}`;
   return `${cause}; ${changed.some(goesBack) ? 'the stack is as it was before' : 'no service was changed'}`;
 }

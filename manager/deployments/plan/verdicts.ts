@@ -1,7 +1,9 @@
 import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ChangedService, DeploymentFailure } from '#proto/types/deployment.ts';
 import { REQUESTS_EVERY_MS } from '#proto/types/ingress/measured-requests.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause } from '#proto/types/verdict.ts';
 import { isEndOfTask } from '../../orchestrator/rollout/causes.ts';
 import { lastStartMs } from '../../orchestrator/rollout/judge.ts';
@@ -39,6 +41,7 @@ export function policyOf(
     failureRatioMax: entry.action === 'update' ? ratio : 1,
     triesJobsOnce: true,
     answeredFromMs: answeredFromMs(members, member),
+    crashesUntilMs: neighboursUpAtMs(members, member),
     startedByMs: status.stageSinceMs,
     notBeforeMs: status.stage === 'observing' ? 0 : Number.POSITIVE_INFINITY,
     obstacles: worse ? [limitOf(0, worse)] : [],
@@ -83,6 +86,28 @@ function answeredFromMs(members: Members, dependent: WrittenMember): number {
       return Math.max(lastStartMs(state), entry.action === 'create' ? entry.atMs + FIRST_START_MS : 0);
     });
   return Math.max(0, ...times);
+}
+
+/**
+ * Returns when the other new services that do not wait for a new member have started, at the latest at its deadline. A proxy
+ * exits while the name of its upstream is unknown, and Compose restarts it until then.
+ */
+export function neighboursUpAtMs(members: Members, member: WrittenMember): number {
+  const { wanted, entry, state: own } = member;
+  if (entry.action !== 'create' || !followsCompose(wanted) || !hasCrashed(own)) return 0;
+  const times = members.all
+    .filter((other) => (other.entry ? other.entry.before === undefined : other.state === undefined))
+    .filter((other) => !isJob(other.wanted.mode) && !members.dependsOn(other, member))
+    .map(({ state, readiness }) => {
+      // Two broken services must not wait for each other.
+      if (hasCrashed(state)) return 0;
+      return state && readiness?.isUp ? lastStartMs(state) : Number.POSITIVE_INFINITY;
+    });
+  return Math.min(Math.max(0, ...times), entry.atMs + settingsOf(wanted).updateDeadlineMs);
+}
+
+function hasCrashed(state: ServiceState | undefined): boolean {
+  return state?.tasks.some((task) => task.state === TaskState.Failed) === true;
 }
 
 export function failureOf({ service }: ServiceState, { message, task }: RolloutCause): Cause {

@@ -19,8 +19,8 @@ import type { DataPlaneRows, SharedTable } from './data-plane.ts';
 import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
+import { lifecycleOf, predecessorOf } from './lifecycle.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
-import { predecessorOf } from './predecessor.ts';
 import {
   assignedSecretOrConfig,
   assignedTask,
@@ -152,6 +152,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
     ? {
         ...assignedTask(task),
         ...drainOf(view, task),
+        ...lifecycleOf(view, task),
         ...routePortsOf(view, task),
         ...ownerOf(view, task),
         ...preStopOf(view, task),

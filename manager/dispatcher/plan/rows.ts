@@ -36,6 +36,7 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import { isUnhealthy } from '../../orchestrator/lifecycle.ts';
 import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -265,8 +266,9 @@ export function isEndpoint(task: Task, service: Service | undefined): boolean {
 }
 
 /**
- * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, whose node is down or shuts down,
- * gets them only if its service has no active task, and never with a traffic check, whose result may be outdated.
+ * Returns the task's role in load balancing. An `active` task gets new connections. A `standby` task, which is unhealthy or whose
+ * node is down or shuts down, gets them only if its service has no active task, and never with a traffic check,
+ * whose result may be outdated.
  * Only services that need `startPhase` get it, because it costs a message to each node.
  */
 export function balancedAs(
@@ -279,7 +281,7 @@ export function balancedAs(
   if (state === TaskState.Running && passesTraffic !== undefined)
     return { active: passesTraffic && isUp(node) };
   if (state === TaskState.Running)
-    return isServing(node) ? { active: true } : { active: false, standby: true };
+    return isServing(node) && !isUnhealthy(task) ? { active: true } : { active: false, standby: true };
   if (!hasComposeNames(service)) return { active: false };
   const mayAnswer = state === TaskState.Starting && isUp(node) && !hasTrafficCheck(service);
   return { active: false, startPhase: mayAnswer ? 'starting' : 'preparing' };

@@ -16,6 +16,7 @@ import { changesPreStop } from './hooks.ts';
 import { ingressChanges } from './ingress/changed.ts';
 import { isLeaving } from './ingress/nodes.ts';
 import { mayChangeRoutePorts } from './ingress/task-routes.ts';
+import { changesLifecycle } from './lifecycle.ts';
 import { pacingFor } from './pacing.ts';
 import {
   attachedEndpoint,
@@ -225,9 +226,10 @@ function serviceTouches(event: RowEvent<'service', Service>, view: StoreView): C
   return [...ownTaskTouches(event, view), ...balancingTouches(event, view)];
 }
 
-/** Resends the tasks whose rows follow the service's current labels: all for its routes and hooks, stopping ones for its drain time. */
+/** Resends the tasks whose rows follow the service's current labels: all for its routes, hooks and lifecycle, stopping ones for its drain time. */
 function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, view: StoreView): ChangedRow[] {
-  const concernsAll = mayChangeRoutePorts(previous, row) || changesPreStop(previous, row);
+  const concernsAll =
+    mayChangeRoutePorts(previous, row) || changesPreStop(previous, row) || changesLifecycle(previous, row);
   if (!concernsAll && sameValue(drainFactsOf(previous), drainFactsOf(row))) return [];
   const tasks = view.tasks.byService(id as ServiceId).filter((task) => concernsAll || isAskedToStop(task));
   return tasks.flatMap((task) =>

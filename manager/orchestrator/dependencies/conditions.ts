@@ -5,6 +5,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { hasFailed } from '#proto/types/verdict.ts';
 import { failedTaskOf, resultOfRun } from '../jobs.ts';
+import { isUnhealthy } from '../lifecycle.ts';
 import { currentVerdictOf } from '../rollout/verdicts.ts';
 import { currentUpdateOf, isPaused, type ServiceState } from '../service-state.ts';
 import { isLost, isUnconfirmed, taskNameOf } from '../slots.ts';
@@ -47,7 +48,8 @@ export function isMet(state: ServiceState, condition: Condition, anySpec: boolea
 function meets(task: LazyTask, condition: Condition): boolean {
   if (task.state === TaskState.Complete) return condition !== 'healthy';
   if (isAskedToStop(task)) return false;
-  if (task.state === TaskState.Running) return condition !== 'completed';
+  if (task.state === TaskState.Running)
+    return condition === 'started' || (condition === 'healthy' && !isUnhealthy(task.task));
   return task.state === TaskState.Starting && condition === 'started';
 }
 

@@ -4,6 +4,8 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import { hasLostHost } from '../dependencies/joins.ts';
+import { isUnhealthy } from '../lifecycle.ts';
+import { activityOf } from '../rollout/causes.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
 import {
   activeOf,
@@ -77,6 +79,7 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   if (status.state < TaskState.Running) return startReason(slot, task);
   const misfit = isJob(state.service.spec.mode) ? undefined : misfitReason(state, task);
   if (misfit !== undefined) return misfit;
+  if (isUnhealthy(task)) return activityOf(state, task);
   if (status.passesTraffic === false) return status.message;
   if (task.joinedTaskId !== undefined) return `it shares the namespaces of task ${task.joinedTaskId}`;
   if (state.isGlobal) return 'a global service has a task on each node that fits';

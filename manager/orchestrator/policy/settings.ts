@@ -79,6 +79,8 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   // It has an effect only with a bind, and beside a constraint for the same node.
   hostFolderNode: allowed,
   lifecycle: allowed,
+  unhealthyMsMax: allowed,
+  runsOnce: allowed,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */

@@ -2,6 +2,7 @@ import type { Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { FAULT_WORDS, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import type { RolloutCause } from '#proto/types/verdict.ts';
+import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import { endedByItself, nodeNameOf, taskNameOf } from '../slots.ts';
 import { faultOf } from './old-state.ts';
@@ -16,8 +17,7 @@ export function causeOfFailure(state: ServiceState, task: Task): RolloutCause {
     return causeOf(state, task, 'not-ready', `was not healthy within ${limit} s: ${end}`);
   }
   // An unhealthy task was stopped, so its exit code is no cause.
-  if (faultOf(task.status) === 'unhealthy')
-    return causeOf(state, task, 'unhealthy', `is unhealthy${end.split(FAULT_WORDS.unhealthy)[1] ?? ''}`);
+  if (faultOf(task.status) === 'unhealthy') return causeOf(state, task, 'unhealthy', unhealthyText(task));
   const what =
     task.status.state === TaskState.Complete
       ? 'exited with code 0, but its restart policy expects it to keep running: if it is meant to end, set `restart: "no"`'
@@ -25,7 +25,13 @@ export function causeOfFailure(state: ServiceState, task: Task): RolloutCause {
   return causeOf(state, task, 'task-ended', what);
 }
 
+/** Returns `is unhealthy` with the output of the health check. */
+function unhealthyText(task: Task, when = ''): string {
+  return `is unhealthy${when}${endOf(task).split(FAULT_WORDS.unhealthy)[1] ?? ''}`;
+}
+
 export function causeOfDelay(state: ServiceState, task: Task): RolloutCause {
+  if (isUnhealthy(task)) return causeOf(state, task, 'not-ready', activityOf(state, task));
   return causeOf(state, task, 'not-ready', `did not become ready in time: it ${activityOf(state, task)}`);
 }
 
@@ -66,6 +72,7 @@ export function reasonInStatus(cause: RolloutCause): string {
 export function activityOf({ view }: ServiceState, task: Task): string {
   const { status, nodeId, desired } = task;
   if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
+  if (isUnhealthy(task)) return unhealthyText(task, isInFirstStart(view, task) ? ' in its first start' : '');
   // A starting task runs already: its error names what it lacks so far, such as a listener on its port.
   if (status.error !== undefined)
     return `${status.state === TaskState.Starting ? 'is not ready' : 'cannot start'}: ${status.error}`;

@@ -1,18 +1,20 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { ServiceState } from '../service-state.ts';
 import { hasSucceeded, isDone } from '../slots.ts';
 import { isBeingDeployed, stackOf } from '../stacks.ts';
 
 /**
- * Whether a task is done, or is about to be marked so: it has exited with 0 while a deployment that allows this changes its
- * service. The mark is the desired state Complete, which outlasts the deployment.
+ * Whether a task is done, or is about to be marked so: it has exited with 0 and its service runs once, or is being changed
+ * by a deployment that allows this. The mark is the desired state Complete, which outlasts the deployment.
  */
 export function endsDone(state: ServiceState, task: Task): boolean {
   if (task.status.state !== TaskState.Complete || isAskedToStop(task)) return false;
   if (isDone(task)) return true;
   const { view, service } = state;
+  if (settingsOf(service.spec).runsOnce && !state.isOutdated(task)) return true;
   const stack = view.deployments.unfinished.size === 0 ? undefined : stackOf(service);
   if (stack === undefined || state.isOutdated(task)) return false;
   const deployment = view.deployments

@@ -8,6 +8,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, watchedSinceMs } from '#scheduler/slots.ts';
+import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
   activeOf,
@@ -120,7 +121,7 @@ function slotSettledAtMs(state: ServiceState, policy: RolloutPolicy, slot: Slot,
   const isOutdated = state.isOutdatedSlot(slot);
   const task = isOutdated ? activeOf(slot).findLast(policy.includes) : taskToKeep(state, slot);
   if (task === undefined) return isOutdated ? Number.POSITIVE_INFINITY : 0;
-  if (task.status.state !== TaskState.Running)
+  if (task.status.state !== TaskState.Running || isUnhealthy(task))
     return policy.followsSwarm ? overdueAtMs(state, task) : Number.POSITIVE_INFINITY;
   return policy.includes(task) ? watchedSinceMs(task) + policy.watchMs : 0;
 }
@@ -138,17 +139,35 @@ function limitsOf(state: ServiceState, policy: RolloutPolicy, nowMs: number): Li
   const slots = policy.slots ?? state.slots;
   const hopeless = slots.flatMap((slot) => hopelessTaskOf(state, policy, slot, nowMs) ?? []);
   // A job need not become healthy, and may run as long as it takes.
-  const reached = isJob(state.service.spec.mode) ? TaskState.Starting : TaskState.Running;
+  const isAwaited = (task: Task): boolean =>
+    isJob(state.service.spec.mode)
+      ? task.status.state < TaskState.Starting
+      : task.status.state < TaskState.Running || isUnhealthy(task);
   const starts = slots.flatMap((slot) =>
     slot.tasks
-      .filter((task) => isActive(task) && task.status.state < reached && policy.includes(task))
-      .map((task) => ({ atMs: startsByMs(state, slot, task), cause: () => causeOfDelay(state, task) })),
+      .filter((task) => isActive(task) && isAwaited(task) && policy.includes(task))
+      .map((task) => startLimitOf(state, policy, slot, task)),
   );
   return [
     ...hopeless.map((task) => ({ atMs: 0, cause: () => causeOfFailure(state, task) })),
     ...starts,
     ...serviceLimits(state, policy),
   ];
+}
+
+/**
+ * A first start that turns unhealthy ends its rollout, as it ends `docker compose up --wait`, although the task runs on. The next
+ * rollout waits for that task with a deadline of its own.
+ */
+function startLimitOf(state: ServiceState, policy: RolloutPolicy, slot: Slot, task: Task): Limit {
+  const limit = { atMs: startsByMs(state, slot, task), cause: () => causeOfDelay(state, task) };
+  if (!isInFirstStart(state.view, task)) return limit;
+  if (task.createdAtMs < policy.sinceMs)
+    return { ...limit, atMs: Math.max(limit.atMs, state.deadlineOf(policy.sinceMs)) };
+  // A changed service would keep its new spec, so it gets all its time.
+  const endsRollout =
+    isUnhealthy(task) && policy.failureRatioMax === 1 && task.updatedAtMs >= (policy.answeredFromMs ?? 0);
+  return endsRollout ? { ...limit, atMs: 0 } : limit;
 }
 
 /** Returns the last failed task of a slot that cannot be expected to run. */
@@ -169,6 +188,8 @@ function hopelessTaskOf(
   if ((last.startAfterMs ?? last.createdAtMs) < (policy.answeredFromMs ?? 0)) return undefined;
   // A health check has had retries of its own.
   if (faultOf(last.status) === 'unhealthy') return last;
+  if (last.status.state === TaskState.Failed && endedAtMs(last) < (policy.crashesUntilMs ?? 0))
+    return undefined;
   const failures = Math.max(failed.length, (last.attempt ?? 0) + 1);
   return failures >= FAILURES_MAX && endedAtMs(last) >= policy.sinceMs + FIRST_MS ? last : undefined;
 }

@@ -33,6 +33,8 @@ export interface RolloutPolicy {
   readonly triesJobsOnce?: boolean;
   /** From when its dependencies can be expected to answer. Until then, tasks may fail as long as they are restarted. */
   readonly answeredFromMs?: number;
+  /** Until then, tasks may crash as long as they are restarted: they may need a service that they do not name. */
+  readonly crashesUntilMs?: number;
   /** Tasks that start later, for example by autoscaling, do not prolong the watch unless they follow a failure. */
   readonly startedByMs?: number;
   /** The earliest time of a success. */

@@ -4,8 +4,10 @@ import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
+import { slotKeyOf } from '#scheduler/slots.ts';
 import { keepsHost } from '../dependencies/joins.ts';
 import { resultOfRun } from '../jobs.ts';
+import { isUnhealthy, keepsData, unhealthyMsMaxOf } from '../lifecycle.ts';
 import { tasksAwaitingRelease } from '../release.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
@@ -37,7 +39,11 @@ export function readinessOf(state: ServiceState): Readiness {
   const desired =
     desiredOf(service.spec, state) + slots.filter((tasks) => isOnSilentNode(state, tasks)).length;
   if (service.withoutRun) return { desired, ready: desired, started: desired, isUp: true };
-  const states = slots.map((tasks) => stateOfSlot(state, tasks));
+  const unhealthy = new Set(unhealthyTasksOf(state).map(slotKeyOf));
+  const states = slots.map((tasks) => {
+    const found = stateOfSlot(state, tasks);
+    return found === 'ready' && tasks[0] && unhealthy.has(slotKeyOf(tasks[0])) ? 'started' : found;
+  });
   const ready = states.filter((each) => each === 'ready').length;
   const started = states.filter((each) => each !== 'other').length;
   if (isJob(service.spec.mode))
@@ -121,4 +127,13 @@ export function refusingTasksOf(state: ServiceState): Task[] {
   if (settingsOf(state.service.spec).trafficCheck === undefined) return [];
   const running = state.slots.flatMap(({ tasks }) => tasks.filter(isRunning));
   return running.every(({ status }) => status.passesTraffic === false) ? running : [];
+}
+
+/** Returns the tasks that fail their health check and are left running. Decodes no task of a service that can have none. */
+export function unhealthyTasksOf({ view, service, tasks }: ServiceState): Task[] {
+  if (isJob(service.spec.mode) || (unhealthyMsMaxOf(view, service) === 0 && !keepsData(view, service)))
+    return [];
+  return tasks.flatMap((each) =>
+    !isTerminal(each.state) && !isLost(each, view.nodes) && isUnhealthy(each.task) ? each.task : [],
+  );
 }

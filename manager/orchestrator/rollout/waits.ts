@@ -2,6 +2,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { unconfirmedStateMessage } from '../explain/task-reason.ts';
+import { isUnhealthy } from '../lifecycle.ts';
 import { currentUpdateOf, openCanaryOf, type ServiceState } from '../service-state.ts';
 import { endedByItself, hasSucceeded, type Slot, taskNameOf } from '../slots.ts';
 import { isReplaceable } from '../update-progress.ts';
@@ -43,7 +44,8 @@ function describeOpenTask(state: ServiceState, slot: Slot): string | undefined {
   const name = `task ${taskNameOf(service, task)}`;
   const unconfirmed = unconfirmedStateMessage(task, view.nodes);
   if (unconfirmed !== undefined) return `${name}: ${unconfirmed}`;
-  if (task.status.state === TaskState.Running && !isJob(service.spec.mode)) return undefined;
+  if (task.status.state === TaskState.Running && !isJob(service.spec.mode) && !isUnhealthy(task))
+    return undefined;
   const failed = task.attempt && !isTerminal(task.status.state) ? tasks.findLast(endedByItself) : undefined;
   const again = failed === undefined ? '' : `; the task before it ended with: ${endOf(failed)}`;
   return `${name} ${activityOf(state, task)}${again}`;

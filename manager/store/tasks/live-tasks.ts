@@ -274,7 +274,8 @@ export class LiveTasks implements RowSource {
       desired: columns.desired(row) as DesiredState,
       state: columns.state(row) as TaskStatus['state'],
     };
-    return decodeTask(head, this.bodies.bytesOf(block), this.bodies.startOf(block), this.strings);
+    const { bodies, strings } = this;
+    return decodeTask(head, bodies.bytesOf(block), bodies.startOf(block), bodies.lengthOf(block), strings);
   }
 
   #cache(row: number, task: Task): void {

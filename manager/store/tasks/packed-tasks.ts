@@ -123,7 +123,7 @@ export class PackedTasks {
       desired: row.desired as DesiredState,
       state: row.state as TaskStatus['state'],
     };
-    return decodeTask(head, row.bytes, row.start, this.#strings);
+    return decodeTask(head, row.bytes, row.start, row.length, this.#strings);
   }
 
   #head(state: number, desired: number, specVersion: number, slot: number): void {

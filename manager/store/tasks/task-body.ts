@@ -7,7 +7,7 @@ import type { StringTable } from './string-table.ts';
 
 /*
  * Encodes the fields of a task that have no column. Snapshots contain the same bytes: existing flags and fields must
- * keep their meaning; a new field needs a new flag and goes to the end.
+ * keep their meaning. A new field goes to the end, without a flag: release 0.5.0 takes any higher flag for a failed traffic check.
  */
 
 /** The fields stored in columns. */
@@ -46,6 +46,7 @@ const ALL_PLACED: AllPlaced<
     | 'imagePorts'
     | 'fault'
     | 'passesTraffic'
+    | 'openPorts'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -103,6 +104,7 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
   if (task.joinedTaskId !== undefined) writer.text(task.joinedTaskId);
   if (status.fault !== undefined) writer.text(status.fault);
+  if (status.openPorts !== undefined) writeStrings(status.openPorts, strings);
   return writer;
 }
 
@@ -168,10 +170,19 @@ function writeNetworks(networks: readonly NetworkAttachment[], strings: StringTa
     writeString(networkId, strings);
     writer.count(addresses.length * 2 + (aliases === undefined ? 0 : 1));
     for (const address of addresses) writer.text(address);
-    if (aliases === undefined) continue;
-    writer.count(aliases.length);
-    for (const alias of aliases) writeString(alias, strings);
+    if (aliases !== undefined) writeStrings(aliases, strings);
   }
+}
+
+function writeStrings(texts: readonly string[], strings: StringTable): void {
+  writer.count(texts.length);
+  for (const text of texts) writeString(text, strings);
+}
+
+function readStrings(strings: StringTable): readonly string[] {
+  const texts: string[] = [];
+  for (let left = reader.count(); left > 0; left--) texts.push(readString(strings));
+  return Object.freeze(texts);
 }
 
 function writeCounts(counts: readonly number[]): void {
@@ -199,7 +210,13 @@ function readString(strings: StringTable): string {
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 /** Decodes a task from its columns (`head`) and its body at offset `at`. The result is deeply frozen. */
-export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: StringTable): Task {
+export function decodeTask(
+  head: TaskHead,
+  bytes: Buffer,
+  at: number,
+  length: number,
+  strings: StringTable,
+): Task {
   reader.restart(bytes, at);
   const flags = reader.count();
   const version = reader.count();
@@ -226,6 +243,7 @@ export function decodeTask(head: TaskHead, bytes: Buffer, at: number, strings: S
   if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
   if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
   if (flags >= FLAGS.passesTraffic) status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
+  if (reader.skip(0) < at + length) status.openPorts = readStrings(strings);
   Object.freeze(status);
   return Object.freeze(task);
 }
@@ -281,9 +299,6 @@ function readNetwork(strings: StringTable): NetworkAttachment {
   const addresses: string[] = [];
   for (let left = addressesAndMore >> 1; left > 0; left--) addresses.push(reader.text());
   const network: Mutable<NetworkAttachment> = { networkId, addresses: Object.freeze(addresses) };
-  if (addressesAndMore % 2 === 0) return Object.freeze(network);
-  const aliases: string[] = [];
-  for (let left = reader.count(); left > 0; left--) aliases.push(readString(strings));
-  network.aliases = Object.freeze(aliases);
+  if (addressesAndMore % 2 === 1) network.aliases = readStrings(strings);
   return Object.freeze(network);
 }

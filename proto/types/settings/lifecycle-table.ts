@@ -1,5 +1,5 @@
 import type { Setting } from './setting.ts';
-import { oneOf } from './value-types.ts';
+import { BOOLEAN, duration, oneOf, orNever } from './value-types.ts';
 
 /* The settings by which tasks start, fail and end as the containers of Compose do. An older node ignores them. */
 
@@ -9,5 +9,19 @@ export const LIFECYCLE_SETTINGS = {
     type: oneOf('swarm', 'compose'),
     help: 'With `compose`, a replica keeps its host name, and a health check does not stop a database at once. The default is the value of `shoal.names`.',
     since: '0.6.0',
+  },
+  unhealthyMsMax: {
+    label: 'shoal.health.replace-after',
+    type: orNever(duration('0s', '168h', '5m')),
+    help: 'A task is replaced when it has been unhealthy this long. The default is 5m if a service of `shoal deploy` writes to a volume, and otherwise 0s.',
+    since: '0.6.0',
+  },
+  runsOnce: {
+    label: 'shoal.run-once',
+    type: BOOLEAN,
+    fallback: 'false',
+    help: 'A task that exits with 0 is done, whatever its restart policy. `shoal deploy` sets this for a new service without `restart` that is no server.',
+    since: '0.6.0',
+    modes: ['replicated', 'global'],
   },
 } as const satisfies Record<string, Setting>;

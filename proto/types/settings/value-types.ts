@@ -40,6 +40,11 @@ export function duration(min: string, max: string, example: string): ValueType<n
   };
 }
 
+/** Also accepts `never`, which reads as false. */
+export function orNever(type: ValueType<number>): ValueType<number | false> {
+  return { expected: `${type.expected}, or never`, parse: (text) => text !== 'never' && type.parse(text) };
+}
+
 /** A decimal number from 1 to `max` that is followed by `unit`. Without a unit it must be whole. */
 export function amount(what: string, max: number, unit = ''): ValueType<number> {
   return {

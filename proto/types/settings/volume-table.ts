@@ -6,11 +6,7 @@ import * as types from './value-types.ts';
 
 const VOLUME = { since: '0.4.0' } as const;
 
-const INTERVAL = types.duration('1s', '168h', '1m');
-const STANDBY_INTERVAL: types.ValueType<number | false> = {
-  expected: `${INTERVAL.expected}, or never`,
-  parse: (text) => text !== 'never' && INTERVAL.parse(text),
-};
+const STANDBY_INTERVAL = types.orNever(types.duration('1s', '168h', '1m'));
 
 /** Settings of a volume that may also be labels of the swarm, where they are the defaults for all volumes. */
 export const INHERITED_SETTINGS = {

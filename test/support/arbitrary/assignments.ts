@@ -56,6 +56,10 @@ const assignedTask = object<AssignedTask>(
     preStop: fc.string(),
     replacesHealthy: fc.boolean(),
     drainMs: uint32,
+    lifecycle: fc.constantFrom(
+      {},
+      { unhealthyMsMax: 0, isFirstStart: true, requiredPorts: ['80/tcp'], runsOnce: true },
+    ),
     project: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
   },

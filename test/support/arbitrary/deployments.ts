@@ -39,6 +39,9 @@ const changedService = object<types.ChangedService>(
     before: anyServiceSpec,
     isPending: flag,
     isLeft: flag,
+    hasRun: flag,
+    isKept: flag,
+    isDeferred: flag,
     requestsBefore: object({ requests: count, serverErrors: count }, {}),
   },
 );

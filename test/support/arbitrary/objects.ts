@@ -147,6 +147,7 @@ export const anyTaskStatus = object<TaskStatus>(
     meshAddr: text,
     imagePorts: shortList(uint32),
     passesTraffic: fc.boolean(),
+    openPorts: shortList(text),
     ports: shortList(port),
   },
 );

@@ -72,7 +72,7 @@ export function tookText({ Result, CreatedAt, EndedAt }: DeploymentView): string
 }
 
 /** Returns what a deployment that has not succeeded leaves behind, as sentences. */
-export function aftermathOf({ Result, JobsRun }: DeploymentStatusView): string[] {
+export function aftermathOf({ Result, JobsRun, Kept }: DeploymentStatusView): string[] {
   if (Result === undefined || Result === 'succeeded') return [];
   const states = {
     'rolled-back': 'The services went back to how they were before.',
@@ -81,7 +81,10 @@ export function aftermathOf({ Result, JobsRun }: DeploymentStatusView): string[]
     replaced: 'A later deployment took its place.',
   };
   const jobs = JobsRun.length > 0 ? [`The work of these jobs is not undone: ${JobsRun.join(', ')}.`] : [];
-  return [states[Result], ...jobs];
+  const kept = Kept
+    ? [`These still run in the new version, so that no data is lost: ${Kept.join(', ')}.`]
+    : [];
+  return [states[Result], ...kept, ...jobs];
 }
 
 /** Returns the state of a stack's worst service; while a deployment runs, only a failure comes before that. */
@@ -106,7 +109,9 @@ export function abortLines({ Deployment, Services, JobsRun }: DeploymentStatusVi
   const untouched: readonly ServiceStep[] = ['unchanged', 'waiting', 'fetching'];
   const begun = Services.filter(({ Name, Step }) => !untouched.includes(Step) && !JobsRun.includes(Name));
   const lines = [
-    ...begun.map(({ Name }) => `  ${Name}: goes back to how it was; if it is new, it is removed`),
+    ...begun.map(
+      ({ Name }) => `  ${Name}: goes back to how it was; if it is new and has no data, it is removed`,
+    ),
     ...JobsRun.map((name) => `  ${name}: has run, and its work is not undone`),
   ];
   return [

@@ -79,7 +79,13 @@ function failureOf(view: StoreView, service: Service): string | undefined {
 }
 
 /** Faults that a new version can cause, and that may take a while to show. */
-const BLAMED_KINDS: readonly ProblemKind[] = ['crash-loop', 'server-errors', 'too-few-tasks', 'job-failed'];
+const BLAMED_KINDS: readonly ProblemKind[] = [
+  'crash-loop',
+  'unhealthy',
+  'server-errors',
+  'too-few-tasks',
+  'job-failed',
+];
 const SOON_MS = 15 * 60_000;
 
 /** Returns a problem with the stack's last deployment, if it began during that or soon after, and the stack can go back. */

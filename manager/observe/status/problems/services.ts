@@ -1,7 +1,9 @@
+import type { Task } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { endedAtMs } from '#scheduler/slots.ts';
 import { taskCounts } from '../../../orchestrator/explain/task-counts.ts';
-import { refusingTasksOf } from '../../../orchestrator/rollout/readiness.ts';
+import { isInFirstStart, unhealthyMsMaxOf } from '../../../orchestrator/lifecycle.ts';
+import { refusingTasksOf, unhealthyTasksOf } from '../../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { endedByItself, isLost, taskNameOf } from '../../../orchestrator/slots.ts';
 import { nodeKey, type ProblemContext, serviceSubject } from './context.ts';
@@ -9,6 +11,7 @@ import {
   type CrashLoop,
   crashLoopOf,
   doubtfulSlots,
+  lastLinesCommand,
   nextAfterFailure,
   taskText,
   type Vacancy,
@@ -40,6 +43,8 @@ function taskProblemOf(state: ServiceState, nowMs: number): Problem | undefined 
   const slots = doubtfulSlots(state);
   const [loop] = slots.flatMap((slot) => crashLoopOf(state, slot, nowMs) ?? []);
   if (loop !== undefined) return crashLoopProblem(state, loop);
+  const [unhealthy] = unhealthyTasksOf(state);
+  if (unhealthy !== undefined) return unhealthyProblem(state, unhealthy);
   const vacancies = slots.flatMap((slot) => vacancyOf(state, slot, nowMs) ?? []);
   const vacancy = vacancies.find(({ causedBy }) => causedBy === undefined) ?? vacancies[0];
   return vacancy && vacancyProblem(state, vacancy);
@@ -57,6 +62,25 @@ function trafficProblemOf(state: ServiceState, nowMs: number): Problem | undefin
     cause: `task ${taskNameOf(service, refusing[0])}: ${refusing[0].status.message}`,
     next: `shoal logs --since 5m ${service.spec.name}`,
   };
+}
+
+function unhealthyProblem(state: ServiceState, task: Task): Problem {
+  const { view, service } = state;
+  return {
+    ...{ key: `health/${service.id}`, kind: 'unhealthy', level: 'error', sinceMs: task.updatedAtMs },
+    subject: serviceSubject(view, service),
+    summary: `service ${service.spec.name} is unhealthy; ${fateOfUnhealthy(state, task)}`,
+    cause: taskText(state, task),
+    next: lastLinesCommand(service.spec.name),
+  };
+}
+
+function fateOfUnhealthy({ view, service }: ServiceState, task: Task): string {
+  if (isInFirstStart(view, task)) return 'its task is not stopped, because it may be initialising its data';
+  const limitMs = unhealthyMsMaxOf(view, service);
+  return limitMs === false
+    ? 'its task is not replaced'
+    : `its task is replaced if that lasts ${limitMs / 1_000} s`;
 }
 
 function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: CrashLoop): Problem {

@@ -1,14 +1,16 @@
 import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../in-scope.ts';
+import { isInFirstStart } from '../../lifecycle.ts';
 import { type ServiceState, updateConfigOf } from '../../service-state.ts';
 import type { Slot } from '../../slots.ts';
-import { isLost } from '../../slots.ts';
-import { brokenMembers, downText, downUntilMs } from '../../update-progress.ts';
+import { isLost, taskNameOf } from '../../slots.ts';
+import { brokenMembers, downText, downUntilMs, overdueAtMs } from '../../update-progress.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { peersOf } from './begin.ts';
 import type { Operating } from './operation.ts';
@@ -66,7 +68,11 @@ export function whyStopWaits(view: StoreView, volume: Volume, nowMs: number): St
     return undefined;
   const [hold] = holdsOf(view, peersOf(view, volume), nowMs);
   if (hold === undefined) return undefined;
-  const { state, down } = hold;
+  const { state, down, firstStart } = hold;
+  if (firstStart !== undefined) {
+    const reason = `task ${taskNameOf(state.service, firstStart)} is in its first start, and may still be initialising the volume`;
+    return { reason, isStuck: overdueAtMs(state, firstStart) <= nowMs };
+  }
   if (down.length === 0) return { reason: `job ${state.service.spec.name} is running`, isStuck: false };
   return {
     reason: downText(state, down),
@@ -80,18 +86,24 @@ interface Hold {
   readonly untilMs: number;
   /** Its other slots that are down; none for a job. */
   readonly down: readonly Slot[];
+  readonly firstStart?: Task;
 }
 
 function holdsOf(view: StoreView, volumes: readonly Operating[], nowMs: number): Hold[] {
   const { kind, isForced, stepAtMs, progressAtMs = stepAtMs } = (volumes[0] as Operating).operation;
   if (isForced || replacesData(kind)) return [];
   const running = assignedTasksOf(view, volumes).filter(
-    (task) => task.state === TaskState.Running && !isAskedToStop(task) && !isLost(task, view.nodes),
+    (task) =>
+      (task.state === TaskState.Running || isInFirstStart(view, task.task)) &&
+      !isAskedToStop(task) &&
+      !isLost(task, view.nodes),
   );
   const holds = [...Map.groupBy(running, ({ serviceId }) => serviceId)].flatMap(([id, tasks]) => {
     const service = view.services.get(id);
     if (service === undefined) return [];
     const state = stateOf(view, service);
+    const firstStart = tasks.find((task) => task.state === TaskState.Starting)?.task;
+    if (firstStart !== undefined) return { state, untilMs: Number.POSITIVE_INFINITY, down: [], firstStart };
     return isJob(service.spec.mode)
       ? { state, untilMs: progressAtMs + JOB_WAIT_MS, down: [] }
       : holdOfReplicas(state, tasks, volumes, nowMs);

@@ -10,6 +10,7 @@ import { TaskFiles } from '#agent/exec/container/task-files.ts';
 import { type TaskContext, TemporaryError } from '#agent/exec/executor.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Privileges, TaskSpec } from '#proto/types/specs.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 function contextOf(task: Partial<TaskSpec> = {}): TaskContext {
   return {
@@ -213,6 +214,7 @@ function startedWith(
   };
   const controller = new ContainerController(context, {
     containers,
+    clock: new VirtualClock(),
     portWaits: { listening: async () => undefined },
     files: new TaskFiles(),
     claims: WITHOUT_RESOURCES,
@@ -237,7 +239,7 @@ test('start: a container with a health check exits by itself, is not called unhe
 test('wait: a container becomes unhealthy and ends with 0 when it is stopped, fails with the output of its check', async (t) => {
   const exit = Promise.withResolvers<object>();
   const Health = { Status: 'unhealthy', Log: [{ ExitCode: 1, Output: 'cannot reach db\n' }] };
-  const summary = () => ({ id: 'c1', state: { ExitCode: 0, Health } });
+  const summary = () => ({ id: 'c1', state: { Running: true, ExitCode: 0, Health } });
   const containers = {
     withLabel: () => [summary()],
     summary,
@@ -247,6 +249,7 @@ test('wait: a container becomes unhealthy and ends with 0 when it is stopped, fa
   };
   const controller = new ContainerController(contextOf(), {
     containers,
+    clock: new VirtualClock(),
   } as unknown as ContainerControllerModules);
   t.deepEqual(await controller.wait(new AbortController().signal), {
     code: 0,

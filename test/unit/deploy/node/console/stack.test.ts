@@ -176,7 +176,7 @@ test('an abort and a failure name the jobs whose work stays', (t) => {
   const progress = { Deployment: 3, Services, JobsRun: ['migrate'] } as unknown as DeploymentStatusView;
   t.deepEqual(abortLines(progress), [
     'deployment 3: ends',
-    '  web: goes back to how it was; if it is new, it is removed',
+    '  web: goes back to how it was; if it is new and has no data, it is removed',
     '  migrate: has run, and its work is not undone',
   ]);
   t.deepEqual(aftermathOf(progress), []);

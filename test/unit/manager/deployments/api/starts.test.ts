@@ -178,3 +178,20 @@ test('a service of an inactive profile stays with its secret and network, also i
   t.deepEqual(lab.contents('secret'), ['shop_key=k']);
   t.truthy(lab.view.networks.byName('shop_tools'));
 });
+
+test('exit 0 is final for a new service without restart, but not for a server or a service that exists', async (t) => {
+  await using lab = await openLab([]);
+  await lab.deploy({ Services: [service('old')] });
+  const web = service('web', { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8080 }] } });
+  const request = {
+    Services: [service('old'), service('seed'), web],
+    MayEnd: ['shop_old', 'shop_seed', 'shop_web'],
+  };
+  await lab.deploy(request);
+  const marked = [...lab.view.services.all()].filter(({ spec }) => spec.labels?.['shoal.run-once']);
+  t.deepEqual(
+    marked.map(({ spec }) => spec.name),
+    ['shop_seed'],
+  );
+  t.true((await lab.plan(request)).Unchanged);
+});

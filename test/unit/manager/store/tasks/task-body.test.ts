@@ -10,7 +10,7 @@ import { anyTask } from '../../../../support/arbitrary/objects.ts';
 function throughBytes(task: Task, words: StringTable): Task {
   const head = { ...task, nodeId: task.nodeId, state: task.status.state };
   const { bytes, length } = encodeBody(task, words);
-  return decodeTask(head, Buffer.from(bytes.subarray(0, length)), 0, words);
+  return decodeTask(head, Buffer.from(bytes.subarray(0, length)), 0, length, words);
 }
 
 test('task body: decoding returns the encoded task, deeply frozen', (t) => {

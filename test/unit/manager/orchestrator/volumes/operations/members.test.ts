@@ -1,5 +1,5 @@
 import test from 'ava';
-import { predecessorOf } from '#manager/dispatcher/plan/predecessor.ts';
+import { predecessorOf } from '#manager/dispatcher/plan/lifecycle.ts';
 import { endpointInfo } from '#manager/dispatcher/plan/rows.ts';
 import { beginBackup, beginMove, beginReset } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { whyStopWaits } from '#manager/orchestrator/volumes/operations/stop.ts';

@@ -1,0 +1,84 @@
+import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import { BUSY_NS, EXPLAIN_MS, type PortWait, type PortWaitsModules } from './port-waits.ts';
+
+/** A program that has neither listened nor used the CPU for this long waits for something that does not come. */
+const IDLE_MS_MAX = 60_000;
+/** Reading a namespace's sockets takes milliseconds, so the checks slow down. */
+const WATCH_MS_MAX = 60_000;
+
+/** Finds on which of its published ports the container of a task listens, so that its successor can be held to that. */
+export class OpenPorts {
+  readonly #revision: PortWait['revision'];
+  readonly #modules: PortWaitsModules;
+  #names: readonly string[] | undefined;
+
+  constructor(revision: PortWait['revision'], modules: PortWaitsModules) {
+    this.#revision = revision;
+    this.#modules = modules;
+  }
+
+  /** See `TaskStatus.openPorts`. */
+  get names(): readonly string[] | undefined {
+    return this.#names;
+  }
+
+  /** Resolves when the container listens on these ports or has exited; with the reason if it is not going to listen. */
+  async require(
+    id: string,
+    required: readonly string[],
+    explain: (reason: string) => void,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { clock, containers } = this.#modules;
+    let busy = { atMs: clock.monotonicMs(), usedNs: 0 };
+    while (containers.summary(id).state.Running) {
+      this.#names = this.#read(id);
+      const missing = new Set(required).difference(new Set(this.#names));
+      if (missing.size === 0) break;
+      const reason = `nothing listens on port ${[...missing].join(', ')}, where the version before did`;
+      const usedNs = containers.counters(id)?.cpuNs ?? 0;
+      busy = { atMs: usedNs - busy.usedNs > BUSY_NS ? clock.monotonicMs() : busy.atMs, usedNs };
+      if (clock.monotonicMs() - busy.atMs >= this.#idleMsMax())
+        return `${reason}. If the program needs longer, set the label ${SERVICE_SETTINGS.updateDeadlineMs.label}; if it no longer has the port, remove it from "ports"`;
+      explain(reason);
+      await clock.sleep(EXPLAIN_MS, signal);
+    }
+    return undefined;
+  }
+
+  /** Keeps `names` up to date until all ports are open. A result counts when two checks in a row have found it. */
+  async watch(id: string, changed: () => void, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#modules;
+    const count = new Set(watchedPortsOf(this.#revision).map(portNameOf)).size;
+    const startMs = clock.monotonicMs();
+    let last = this.#names;
+    while ((this.#names?.length ?? 0) < count) {
+      const names = this.#read(id);
+      if (
+        names?.join() !== this.#names?.join() &&
+        (names?.length === count || names?.join() === last?.join())
+      ) {
+        this.#names = names;
+        changed();
+      }
+      last = names;
+      await clock.sleep(Math.min(EXPLAIN_MS + (clock.monotonicMs() - startMs) / 20, WATCH_MS_MAX), signal);
+    }
+  }
+
+  #idleMsMax(): number {
+    const labels = this.#revision.serviceLabels;
+    const hasOwnLimit = labels?.[SERVICE_SETTINGS.updateDeadlineMs.label] !== undefined;
+    return hasOwnLimit ? settingsOf({ labels }).updateDeadlineMs : IDLE_MS_MAX;
+  }
+
+  #read(id: string): readonly string[] | undefined {
+    const { containers, network } = this.#modules;
+    const ports = watchedPortsOf(this.#revision);
+    const { Running, Pid } = containers.summary(id).state;
+    if (!Running || ports.length === 0) return this.#names;
+    return [...new Set(ports.filter((port) => network.listens(Pid, [port])).map(portNameOf))];
+  }
+}

@@ -1,0 +1,133 @@
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
+import type { ChangedService } from '#proto/types/deployment.ts';
+import { routesOf } from '#proto/types/ingress/labels.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { findByNames } from '#proto/types/stacks.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import { isFirstWithData, keepsData, writtenDataOf } from '../../orchestrator/lifecycle.ts';
+import { presentService } from '../../orchestrator/plan-difference.ts';
+import { isCurrent } from '../../orchestrator/rollout/readiness.ts';
+import { activeOf } from '../../orchestrator/slots.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import type { StoreView } from '../../store/view.ts';
+import { mustMakeWay } from './conflicts.ts';
+import type { StepInput } from './step.ts';
+
+/* Decides which tasks a rollback spares, because stopping them could leave data half written. Compose stops none. */
+
+/** Returns the service of an entry if the deployment has created it, and has yet to remove it. */
+export function newService(
+  { view }: StepInput,
+  { serviceId, before, action, isLeft }: ChangedService,
+): Service | undefined {
+  return before !== undefined || action === 'restart' || isLeft ? undefined : presentService(view, serviceId);
+}
+
+/**
+ * Whether a service may be filling a volume that the stack did not have. A passed health check does not prove the opposite:
+ * `pg_isready` accepts the temporary server of an import. An open port does, so such a service yields to an old version.
+ */
+export function mayFillData(input: StepInput, entry: ChangedService): boolean {
+  const { view, deployment } = input;
+  const service = presentService(view, entry.serviceId);
+  if (service === undefined || !keepsData(view, service)) return false;
+  const oldSpecs = oldSpecsOf(input);
+  const oldData = oldSpecs.flatMap(writtenDataOf);
+  const oldSlots = entry.before?.mode.kind === 'replicated' ? entry.before.mode.replicas : undefined;
+  const hasNewData = ({ slot }: Task): boolean =>
+    writtenDataOf(service.spec).some(
+      (name) => !oldData.includes(name) || (name.includes('{{') && slot > (oldSlots ?? slot)),
+    );
+  const yields =
+    entry.before !== undefined ||
+    (routesOf(service.spec).length > 0 && oldSpecs.some((spec) => routesOf(spec).length > 0)) ||
+    deployment.status.changed.some(({ before }) => before && mustMakeWay(view, service, before));
+  return workingTasksOf(input, service).some(
+    (task) => hasNewData(task) && isFirstWithData(view, task) && !(yields && listens(task)),
+  );
+}
+
+/** Returns the specs that the stack had before the deployment. */
+function oldSpecsOf({ view, deployment: { stack, status } }: StepInput): ServiceSpec[] {
+  const written = status.changed.filter(({ action }) => action !== 'restart');
+  const others = servicesOfStack(view, stack).filter(
+    ({ spec }) => !written.some(({ name }) => name === spec.name),
+  );
+  return [...written.flatMap(({ before }) => before ?? []), ...others.map(({ spec }) => spec)];
+}
+
+/** A task with routes counts as running only once it listens. */
+function listens({ status }: Task): boolean {
+  return status.state === TaskState.Running && Boolean(status.openPorts?.length || status.imagePorts);
+}
+
+/** Returns the tasks of the new spec whose process runs or may begin at any moment, without the restarts of the failed service. */
+function workingTasksOf({ view, deployment }: StepInput, service: Service): Task[] {
+  const { failure } = deployment.status;
+  const state = stateOf(view, service);
+  const works = ({ id, status, attempt }: Task): boolean =>
+    failure?.service === service.spec.name
+      ? status.state >= TaskState.Starting && (!attempt || id === failure.task?.id)
+      : status.state >= TaskState.Assigned;
+  return state.slots
+    .flatMap(activeOf)
+    .filter((task) => task.desired > TaskState.Ready && isCurrent(state, task) && works(task));
+}
+
+/**
+ * Returns until when a service is left to finish its work on data after another one has failed: a new version may convert its
+ * volume while it starts, and a job may migrate a database. Returns 0 if it has no such work, or the user has aborted.
+ */
+export function busyUntilMs(input: StepInput, entry: ChangedService): number {
+  const { view, deployment } = input;
+  const { failure, abortRequested, stageSinceMs } = deployment.status;
+  const service = presentService(view, entry.serviceId);
+  if (service === undefined || abortRequested) return 0;
+  const involved = [...withPrerequisites(view, [service])];
+  if (involved.some(({ spec }) => spec.name === failure?.service)) return 0;
+  const tasks = workingTasksOf(input, service).filter(({ attempt }) => !attempt);
+  const isBusy = isJob(service.spec.mode)
+    ? tasks.length > 0 && involved.some((each) => keepsData(view, each))
+    : keepsData(view, service) && tasks.some(({ status }) => status.state < TaskState.Running);
+  return isBusy ? stageSinceMs + settingsOf(service.spec).updateDeadlineMs : 0;
+}
+
+/** Returns the services that a rollback does not remove: those with new data, the steps that load it, and what they all need. */
+export function stayingServices(input: StepInput): ReadonlySet<string> {
+  const { view, deployment } = input;
+  const { changed, failure } = deployment.status;
+  const kept = changed
+    .filter((entry) => entry.isKept || (newService(input, entry) && mayFillData(input, entry)))
+    .flatMap(({ serviceId }) => presentService(view, serviceId) ?? []);
+  const steps = changed
+    .flatMap((entry) => newService(input, entry) ?? [])
+    .filter((service) => isStep(service.spec) && workingTasksOf(input, service).length > 0)
+    .filter((service) => !withPrerequisites(view, [service]).isDisjointFrom(new Set(kept)));
+  const staying = [...withPrerequisites(view, [...kept, ...steps])].filter(
+    (service) => service.spec.name !== failure?.service || kept.includes(service),
+  );
+  return new Set(staying.map(({ spec }) => spec.name));
+}
+
+function isStep(spec: ServiceSpec): boolean {
+  const { condition } = { ...RESTART_DEFAULTS, ...spec.task.restart };
+  return (
+    routesOf(spec).length === 0 && (isJob(spec.mode) || condition !== 'any' || settingsOf(spec).runsOnce)
+  );
+}
+
+/** Returns these services, and all that they depend on directly or indirectly. */
+export function withPrerequisites(view: StoreView, services: readonly Service[]): Set<Service> {
+  const all = new Set(services);
+  for (const { spec } of all) {
+    const { dependsOn = [], joins = [] } = settingsOf(spec);
+    for (const { fullNames } of [dependsOn, joins].flat()) {
+      const service = findByNames(view.services, fullNames);
+      if (service !== undefined) all.add(service);
+    }
+  }
+  return all;
+}

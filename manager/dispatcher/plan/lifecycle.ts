@@ -1,0 +1,65 @@
+import type { AssignedTask } from '#proto/types/assignments.ts';
+import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { isTerminal, TaskState } from '#proto/types/states.ts';
+import { compareAge } from '#scheduler/slots.ts';
+import {
+  hasComposeLifecycle,
+  isFirstWithData,
+  predecessorsOf,
+  replacesHealthy,
+  unhealthyMsMaxOf,
+} from '../../orchestrator/lifecycle.ts';
+import { isSamePort } from '../../orchestrator/rollout/readiness.ts';
+import type { StoreView } from '../../store/view.ts';
+
+/* Tells a node how to judge the start and the health of a task. Pure. */
+
+/** With other data the task is not checked early: a database answers its health check while it still initialises. */
+export function predecessorOf(view: StoreView, task: Task): Pick<AssignedTask, 'replacesHealthy'> {
+  return task.status.state < TaskState.Running && replacesHealthy(view, task)
+    ? { replacesHealthy: true }
+    : {};
+}
+
+export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'lifecycle'> {
+  const service = view.services.get(task.serviceId);
+  if (service === undefined || isTerminal(task.status.state)) return {};
+  const unhealthyMsMax = unhealthyMsMaxOf(view, service);
+  const { runsOnce } = settingsOf(service.spec);
+  if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
+  const starts = task.status.state < TaskState.Running;
+  const requiredPorts = starts && followsCompose(service.spec) ? requiredPortsOf(view, task) : [];
+  return {
+    lifecycle: {
+      ...(unhealthyMsMax !== false && { unhealthyMsMax }),
+      ...(starts && isFirstWithData(view, task) && { isFirstStart: true }),
+      ...(requiredPorts.length > 0 && { requiredPorts }),
+      ...(runsOnce && { runsOnce }),
+    },
+  };
+}
+
+/** Returns the task's ports that answered under the version before: by the container's number, or by the published one. */
+function requiredPortsOf(view: StoreView, task: Task): string[] {
+  const portsOf = ({ serviceId, specVersion }: Task) =>
+    watchedPortsOf(view.revision(serviceId, specVersion) ?? { serviceLabels: {} });
+  const ports = portsOf(task);
+  const before = ports.length === 0 ? undefined : predecessorsOf(view, task).sort(compareAge).at(-1);
+  if (before === undefined || before.specVersion === task.specVersion) return [];
+  const open = portsOf(before).filter((port) => before.status.openPorts?.includes(portNameOf(port)));
+  return ports
+    .filter((port) => open.some((old) => portNameOf(old) === portNameOf(port) || isSamePort(old, port)))
+    .map(portNameOf);
+}
+
+/** Whether the running tasks of a service get other rules. */
+export function changesLifecycle(previous: Service | undefined, row: Service | undefined): boolean {
+  const [before, after] = [previous?.spec, row?.spec].map((spec) => {
+    const { unhealthyMsMax, runsOnce } = settingsOf(spec);
+    return { unhealthyMsMax, runsOnce, followsCompose: followsCompose(spec) };
+  });
+  return !sameValue(before, after);
+}

@@ -1,0 +1,106 @@
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
+import { isActive } from '#scheduler/slots.ts';
+import type { StoreView } from '../store/view.ts';
+import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
+
+/*
+ * Tells which tasks must not be stopped as Swarm would stop them. The entrypoints of databases initialise only an empty
+ * directory, so a first start that is cut short leaves half of the data for good.
+ */
+
+/** Longer than a database is usually busy with a checkpoint, a dump or its recovery. */
+const UNHEALTHY_WRITER_MS = 5 * 60_000;
+/** The search for predecessors takes time in proportion to the service's tasks, for each of them. */
+const TASKS_MAX = 1_000;
+
+/** Returns the named volumes and the host's directories to which the tasks of a spec can write. */
+export function writtenDataOf(spec: Pick<ServiceSpec, 'task'>): string[] {
+  const volumes = (spec.task.container.mounts ?? []).flatMap(({ type, source, readOnly, volume }) =>
+    type === 'volume' && source && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs' ? source : [],
+  );
+  return [...volumes, ...hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []))];
+}
+
+/** Like `followsCompose`, also for the jobs of deployments, which have no label for that. */
+export function hasComposeLifecycle(view: StoreView, { id, spec, specVersion }: Service): boolean {
+  if (!isJob(spec.mode) || isScheduled(spec) || settingsOf(spec).lifecycle) return followsCompose(spec);
+  return view.revision(id, specVersion)?.deployment !== undefined;
+}
+
+/** Whether a service of `shoal deploy` writes data that outlives its tasks. */
+export function keepsData(view: StoreView, service: Service): boolean {
+  return hasComposeLifecycle(view, service) && writtenDataOf(service.spec).length > 0;
+}
+
+/** Returns how long a task of the service may be unhealthy before its node stops it; false for no limit. */
+export function unhealthyMsMaxOf(view: StoreView, service: Service): number | false {
+  const { spec } = service;
+  const { unhealthyMsMax } = settingsOf(spec);
+  if (unhealthyMsMax !== undefined) return unhealthyMsMax;
+  // A migration inherits the health check of the application's image, and can never pass it.
+  if (isJob(spec.mode)) return hasComposeLifecycle(view, service) ? false : 0;
+  if (!keepsData(view, service)) return 0;
+  // No other task would take its place.
+  return spec.task.restart?.condition === 'none' ? false : UNHEALTHY_WRITER_MS;
+}
+
+/** Whether a task fails its health check, and its node lets it run. */
+export function isUnhealthy(task: Task): boolean {
+  return task.status.fault === 'unhealthy' && isActive(task);
+}
+
+/** Whether a task has data with which no other task of its slot is known to have been healthy. */
+export function isFirstWithData(view: StoreView, task: Task): boolean {
+  const service = view.services.get(task.serviceId);
+  return service !== undefined && keepsData(view, service) && !replacesHealthy(view, task);
+}
+
+/** Whether the process of a task may be initialising its data, and has not become healthy yet. */
+export function isInFirstStart(view: StoreView, task: Task): boolean {
+  return task.status.state === TaskState.Starting && isActive(task) && isFirstWithData(view, task);
+}
+
+/** Whether a task continues with the data of one that was healthy. */
+export function replacesHealthy(view: StoreView, task: Task): boolean {
+  return predecessorsOf(view, task).some((other) => hasDataOf(view, task, other));
+}
+
+/** Returns the other tasks of a task's slot that have been healthy. */
+export function predecessorsOf({ tasks }: StoreView, task: Task): Task[] {
+  if (tasks.serviceTaskCount(task.serviceId) > TASKS_MAX) return [];
+  return tasks
+    .lazyByService(task.serviceId)
+    .filter(
+      ({ slot, nodeId, state }) =>
+        state >= TaskState.Running && slot === task.slot && (slot > 0 || nodeId === task.nodeId),
+    )
+    .map((other) => other.task)
+    .filter(({ id, status }) => id !== task.id && status.startedAtMs !== undefined);
+}
+
+function hasDataOf(view: StoreView, task: Task, before: Task): boolean {
+  const [own = [], had = []] = [task, before].map(({ serviceId, specVersion }) => {
+    const revision = view.revision(serviceId, specVersion);
+    return revision && writtenDataOf(revision);
+  });
+  return own.every((name) => had.includes(name)) && hasVolumesOf(view, task, before);
+}
+
+function hasVolumesOf(view: StoreView, task: Task, before: Task): boolean {
+  const [had, bound] = [mountsOf(view, before), boundVolumesOf(view, task)];
+  return mountsOf(view, task).every(({ source }) => {
+    if (!had.some((mount) => mount.source === source)) return false;
+    const volume = bound.find(({ id }) => id === source);
+    if (volume === undefined) return task.nodeId === before.nodeId;
+    const isReplaced = volume.outcomes.some(
+      ({ kind, error, endedAtMs }) =>
+        (kind === 'reset' || kind === 'restore') && !error && endedAtMs >= (before.status.startedAtMs ?? 0),
+    );
+    return volume.data?.state === 'ready' && !volume.data.isUnused && !isReplaced;
+  });
+}

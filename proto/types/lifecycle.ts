@@ -1,0 +1,28 @@
+import type { Revision } from './objects.ts';
+import { servedPortsOf } from './settings/read.ts';
+import type { PortConfig } from './specs.ts';
+
+/** Where a task's node departs from Swarm's rules. The managers derive it from the service's present labels. */
+export interface TaskLifecycle {
+  /** How long the task may be unhealthy before it is stopped; absent for no limit. */
+  readonly unhealthyMsMax?: number;
+  /** No task has been healthy with this task's data. Until it is, its node does not stop it. */
+  readonly isFirstStart?: boolean;
+  /** The ports on which the version before has listened, by `portNameOf`. The task is not ready without them. */
+  readonly requiredPorts?: readonly string[];
+  /** An exit with 0 is final, so a stop from outside must not look like one. */
+  readonly runsOnce?: boolean;
+}
+
+/** Longer lists are ranges, whose ports a program opens on demand. */
+const WATCHED_PORTS_MAX = 16;
+
+/** Returns the container's side of a port, such as `80/tcp`. */
+export function portNameOf({ targetPort, protocol }: PortConfig): string {
+  return `${targetPort}/${protocol}`;
+}
+
+/** Returns the ports of which `TaskStatus.openPorts` tells. */
+export function watchedPortsOf(revision: Pick<Revision, 'ports' | 'serviceLabels'>): PortConfig[] {
+  return servedPortsOf(revision).slice(0, WATCHED_PORTS_MAX);
+}

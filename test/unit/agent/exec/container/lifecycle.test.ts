@@ -1,0 +1,126 @@
+import test from 'ava';
+import { ContainerController } from '#agent/exec/container/container-controller.ts';
+import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
+
+const MINUTE_MS = 60_000;
+const WRITER = { unhealthyMsMax: 5 * MINUTE_MS };
+
+/** The running container of a task that publishes port 80. */
+class Lab implements Disposable {
+  readonly clock = new VirtualClock();
+  readonly state = { Status: 'running', Running: true, ExitCode: 0, Health: { Status: 'healthy', Log: [] } };
+  readonly exit = Promise.withResolvers<object>();
+  readonly controller: ContainerController;
+  readonly #ended = new AbortController();
+  listens = true;
+  isBusy = false;
+  outcome: unknown;
+
+  constructor(lifecycle: TaskLifecycle | undefined) {
+    const summary = () => ({ id: 'c1', ports: [], state: this.state });
+    const revision = { task: { container: {} }, ports: [{ protocol: 'tcp', targetPort: 80 }] };
+    const containers = {
+      summary,
+      withLabel: () => [summary()],
+      counters: () => ({ cpuNs: this.isBusy ? this.clock.monotonicMs() * 1e5 : 0 }),
+      wait: () => this.exit.promise,
+      waitUntilHealthy: async () => undefined,
+      waitUntilUnhealthy: async () => undefined,
+      stop: async () => Object.assign(this.state, { Running: false }),
+    };
+    const network = { listens: () => this.listens, forgetFlows: async () => undefined };
+    const modules = {
+      clock: this.clock,
+      containers,
+      network,
+      portWaits: { listening: async () => undefined },
+    };
+    this.controller = new ContainerController({ task: { id: 't' }, revision } as never, modules as never);
+    this.controller.setLifecycle(lifecycle);
+  }
+
+  begin(step: 'start' | 'wait'): void {
+    this.controller[step](this.#ended.signal).then(
+      (result) => Object.assign(this, { outcome: result ?? 'ready' }),
+      (error: Error) => Object.assign(this, { outcome: error.message }),
+    );
+  }
+
+  async stay(health: string, minutes: number): Promise<void> {
+    this.state.Health.Status = health;
+    await this.clock.advance(minutes * MINUTE_MS);
+  }
+
+  [Symbol.dispose](): void {
+    this.#ended.abort();
+  }
+}
+
+test('lifecycle: a first start outlasts its health check and its ports, and is ready afterwards', async (t) => {
+  using lab = new Lab({ unhealthyMsMax: 0, isFirstStart: true, requiredPorts: ['80/tcp'] });
+  lab.listens = false;
+  lab.begin('start');
+  await lab.stay('unhealthy', 6);
+  t.is(lab.controller.info().fault, 'unhealthy');
+  await lab.stay('healthy', 3);
+  t.is(lab.outcome, undefined);
+  lab.listens = true;
+  await lab.stay('healthy', 1);
+  t.like(lab, { outcome: 'ready', state: { Running: true } });
+  t.like(lab.controller.info(), { fault: undefined, openPorts: ['80/tcp'] });
+});
+
+for (const step of ['start', 'wait'] as const)
+  test(`lifecycle: in ${step}, an unhealthy writer is stopped at its limit`, async (t) => {
+    using lab = new Lab(WRITER);
+    lab.begin(step);
+    await lab.stay('unhealthy', 4.9);
+    t.true(lab.state.Running);
+    await lab.stay('unhealthy', 0.2);
+    t.false(lab.state.Running);
+    t.regex(JSON.stringify(lab.outcome), /unhealthy container/);
+  });
+
+test('lifecycle: a recovery resets the limit, and a new limit applies at once', async (t) => {
+  using lab = new Lab(WRITER);
+  lab.begin('wait');
+  await lab.stay('unhealthy', 4);
+  await lab.stay('healthy', 0.1);
+  t.is(lab.controller.info().fault, undefined);
+  await lab.stay('unhealthy', 4);
+  t.true(lab.state.Running);
+  lab.controller.setLifecycle(undefined);
+  await lab.stay('unhealthy', 0.1);
+  t.false(lab.state.Running);
+});
+
+test('lifecycle: a task without a required port fails after an idle minute, and not while it is busy', async (t) => {
+  using lab = Object.assign(new Lab({ requiredPorts: ['80/tcp'] }), { listens: false, isBusy: true });
+  lab.begin('start');
+  await lab.stay('healthy', 3);
+  t.is(lab.outcome, undefined);
+  lab.isBusy = false;
+  await lab.stay('healthy', 1.1);
+  t.regex(String(lab.outcome), /^nothing listens on port 80\/tcp, where the version before did/);
+  t.false(lab.state.Running);
+});
+
+test('lifecycle: a running task that gets its rules late reports a port that it opens late', async (t) => {
+  using lab = Object.assign(new Lab(undefined), { listens: false });
+  lab.begin('wait');
+  lab.controller.setLifecycle(WRITER);
+  await lab.stay('healthy', 1);
+  t.deepEqual(lab.controller.info().openPorts, []);
+  lab.listens = true;
+  await lab.stay('healthy', 1);
+  t.deepEqual(lab.controller.info().openPorts, ['80/tcp']);
+});
+
+test('lifecycle: a task that runs once is not done if its container was stopped', async (t) => {
+  using lab = new Lab({ runsOnce: true });
+  lab.begin('wait');
+  lab.exit.resolve({ exitCode: 0, wasStopped: true });
+  await lab.stay('healthy', 0.1);
+  t.deepEqual(lab.outcome, { code: 0, error: 'its container was stopped' });
+});
