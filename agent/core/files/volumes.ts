@@ -3,6 +3,7 @@ import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import type { AsideFolder } from '#proto/types/volumes/volume.ts';
 import { type MountPoint, timestamp } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
@@ -77,7 +78,9 @@ export class LocalVolumes {
   constructor(opts: { folder: string }, modules: Modules) {
     this.folders = new VolumeFolders(opts.folder, modules.random);
     this.#modules = modules;
-    for (const record of modules.table.all() as VolumeRecord[]) this.#byName.set(record.name, record);
+    // Release 0.5.0 has stored empty options, which cannot be mounted.
+    for (const record of modules.table.all() as VolumeRecord[])
+      this.#byName.set(record.name, withoutEmptyOptions(record));
     this.folders.finishRemovals((name) => this.has(name));
     this.#undoFills();
   }
@@ -154,7 +157,7 @@ export class LocalVolumes {
     if (odd !== undefined) throw invalid(`create ${request.name}: invalid option: "${odd}"`);
     const existing = request.name ? this.#byName.get(request.name) : undefined;
     if (existing) return existing;
-    const record = newVolumeRecord(request, this.#modules);
+    const record = withoutEmptyOptions(newVolumeRecord(request, this.#modules));
     checkName(record.name);
     this.#make(record);
     this.#byName.set(record.name, record);
@@ -390,6 +393,10 @@ export function newVolumeRecord(
     labels: name ? (labels ?? null) : { ...labels, [ANONYMOUS]: '' },
     options: options && Object.keys(options).length > 0 ? options : null,
   };
+}
+
+function withoutEmptyOptions(record: VolumeRecord): VolumeRecord {
+  return mountsNothing('local', record.options ?? {}) ? { ...record, options: null } : record;
 }
 
 /** Returns the restricting flags, such as `noexec`, of the mount that a path is on. */

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import { checkSocket } from '../route/socket-advice.ts';
 import { checkExtensions, insideProject, pathKindOf, projectPathOf } from './folders/binds.ts';
 import { folderMountsOf } from './folders/folder-mounts.ts';
@@ -115,6 +116,7 @@ function checkVolumesFrom({ project, service, refuse, warn }: ServiceContext): v
       warn(
         'volumes_from',
         `has no effect: ${other} has no \`volumes\`. List there the folders that it shares`,
+        'broken',
       );
   }
 }
@@ -172,7 +174,10 @@ function namedVolumeOf(project: Project, key: string, mount: ComposeMount): Json
   const volume = entryOf(project.model.volumes, key) ?? {};
   const own = {
     Labels: withStackLabel(project, { ...volume.labels, ...mount.volume?.labels }),
-    DriverConfig: given({ Name: volume.driver, Options: volume.driver_opts }),
+    DriverConfig: given({
+      Name: volume.driver,
+      Options: mountsNothing(volume.driver, volume.driver_opts) ? undefined : volume.driver_opts,
+    }),
   };
   return {
     Source: objectNameOf(project, key, volume),

@@ -4,7 +4,13 @@ import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
-import { hostFoldersOf, hostFoldersText, isWithin, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import {
+  hostFoldersOf,
+  hostFoldersText,
+  isWithin,
+  nodeVolumesOf,
+  tiedNodeOf,
+} from '#proto/types/volumes/host-folders.ts';
 import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { FREEING_LABEL } from '../../orchestrator/volumes/host-folders.ts';
@@ -38,7 +44,20 @@ export function placeLines(view: StoreView, { stack, spec }: PreparedStack, { wr
     ...roots
       .filter((root) => [...paths].some((path) => isWithin(path, root)))
       .flatMap((root) => folderLine(context, root, spec.services) ?? []),
+    ...[...new Set(written.flatMap(nodeVolumesOf).map(({ path }) => path))].flatMap((name) =>
+      nodeVolumeLines(context, name, spec.services),
+    ),
   ];
+}
+
+function nodeVolumeLines(context: Context, name: string, specs: readonly ServiceSpec[]): string[] {
+  const users = specs.filter((spec) => nodeVolumesOf(spec).some(({ path }) => path === name));
+  return [...Map.groupBy(users, tiedNodeOf)].flatMap(([nodeId, group]) => {
+    const names = namesOf(context, group);
+    if (nodeId === undefined)
+      return areSeveralTasks(users) ? `${name}: each task of ${names} gets that of its node` : [];
+    return `${name}: its driver_opts tie ${names} to ${nodeNameOf(context.view.nodes, nodeId)}. For one on each node, give the volume the label shoal.volume.follow=false`;
+  });
 }
 
 function volumeLine(context: Context, name: string, specs: readonly ServiceSpec[]): string | undefined {
@@ -96,9 +115,11 @@ function namesOf({ stack }: Context, specs: readonly ServiceSpec[]): string {
 
 /** Returns the danger if a service keeps a host folder, and its tasks leave the node that has the files. */
 export function leftFolders(view: StoreView, before: ServiceSpec, after: ServiceSpec): string[] {
-  const kept = hostFoldersOf(after).some(({ path }) =>
-    hostFoldersOf(before).some((old) => old.path === path),
-  );
+  const pathsOf = (spec: ServiceSpec): string[] =>
+    [...hostFoldersOf(spec), ...nodeVolumesOf(spec).filter(({ isInMemory }) => !isInMemory)].map(
+      ({ path }) => path,
+    );
+  const kept = pathsOf(after).some((path) => pathsOf(before).includes(path));
   const [was, is] = [before, after].map(tiedNodeOf);
   if (!kept || was === is) return [];
   const left = (was === undefined ? nodesOfTasks(view, before) : [was]).filter((id) => id !== is);

@@ -1,7 +1,7 @@
 import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Node } from '#proto/types/objects.ts';
-import { hostFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
+import { nodeFoldersOf, normalPath } from '#proto/types/volumes/host-folders.ts';
 import { callNode, type NodeCallModules, nameOf, wholeBody } from '../../api/node-call.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
@@ -35,7 +35,7 @@ export async function withSurvey(
   const asked = isAsked ? [...wholeOf(view).nodes.all()].filter(mayAnswer) : [];
   const answers = await Promise.all(asked.map((node) => ask(node, questions, signal, modules)));
   signal.throwIfAborted();
-  const hasFolders = request.services.some((spec) => hostFoldersOf(spec).length > 0);
+  const hasFolders = request.services.some((spec) => nodeFoldersOf(spec).length > 0);
   const nodes = answers.filter((answer) => answer !== undefined);
   return {
     ...request,

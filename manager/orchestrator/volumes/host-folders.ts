@@ -1,7 +1,7 @@
 import type { Task } from '#proto/types/objects.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { cannotLeaveText, hostFoldersText, tiedNodeOf, WAY_OFF } from '#proto/types/volumes/host-folders.ts';
+import { cannotLeaveText, hostFoldersText, tiedNodeOf, wayOffOf } from '#proto/types/volumes/host-folders.ts';
 import type { Pin } from '#scheduler/place.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
@@ -29,7 +29,7 @@ export function hostFolderPinOf(
   const hasRunThere = view.tasks.lazyByService(serviceId).some((task) => task.nodeId === nodeId);
   return {
     nodeId,
-    required: { reason, remedy: WAY_OFF },
+    required: { reason, remedy: wayOffOf(service.spec) },
     ignoresAvailability: hasRunThere && !isJob(service.spec.mode),
   };
 }

@@ -1,6 +1,7 @@
 import type { NodeId } from '../ids.ts';
-import { settingsOf } from '../settings/read.ts';
+import { settingsOf, volumeSettingsOf } from '../settings/read.ts';
 import type { Mount, ServiceSpec } from '../specs.ts';
+import { isLocalDriver, mountedKindOf, mountsNothing } from './driver-options.ts';
 
 /* The folders of the host that a service mounts, and the node to which they tie it. */
 
@@ -40,9 +41,34 @@ export function hostFoldersOf({ task }: Pick<ServiceSpec, 'task'>): HostFolder[]
 /** A local volume with the option `bind` is a folder of the host, too. */
 function hostPathOf({ type, source, volume }: Mount): string | undefined {
   if (type === 'bind') return source;
-  const { name, options } = volume?.driver ?? {};
-  const isBind = (name || 'local') === 'local' && /(^|,)r?bind(,|$)/.test(options?.['o'] ?? '');
-  return isBind ? options?.['device'] : undefined;
+  const { name, options = {} } = volume?.driver ?? {};
+  return isLocalDriver(name) && mountedKindOf(options) === 'bind' ? options['device'] : undefined;
+}
+
+/** A named volume that each node mounts from its own memory or disk. `path` is a text such as `volume shop_sockets`. */
+export interface NodeVolume extends HostFolder {
+  /** Its files do not last, so it only matters that its users run together. */
+  readonly isInMemory: boolean;
+}
+
+const IN_MEMORY = ['/run', '/var/run', '/dev/shm'];
+
+/** Returns the volumes with `driver_opts` that are neither remote nor host folders. */
+export function nodeVolumesOf({ task }: Pick<ServiceSpec, 'task'>): NodeVolume[] {
+  return (task.container.mounts ?? []).flatMap(({ source, readOnly, volume }) => {
+    const { name, options = {} } = volume?.driver ?? {};
+    if (!source || source.includes('{{') || !isLocalDriver(name) || mountsNothing(name, options)) return [];
+    const [kind, device] = [mountedKindOf(options), normalPath(options['device'] ?? '')];
+    const isInMemory =
+      kind === 'memory' || (kind === 'bind' && IN_MEMORY.some((each) => isWithin(device, each)));
+    const isOfNode = (isInMemory || kind === 'disk') && volumeSettingsOf(volume).follows;
+    return isOfNode ? { path: `volume ${source}`, writes: !readOnly, isInMemory } : [];
+  });
+}
+
+/** Returns everything that can tie a service to a node. */
+export function nodeFoldersOf(spec: Pick<ServiceSpec, 'task'>): HostFolder[] {
+  return [...hostFoldersOf(spec), ...nodeVolumesOf(spec)];
 }
 
 /** Returns the empty text for the root. */
@@ -63,18 +89,23 @@ export function tiedNodeOf(spec: Pick<ServiceSpec, 'task' | 'labels'>): NodeId |
   const nodeId = settingsOf(spec).hostFolderNode as NodeId | undefined;
   if (nodeId === undefined || !spec.task.placement?.constraints?.includes(tieConstraintOf(nodeId)))
     return undefined;
-  return hostFoldersOf(spec).length > 0 ? nodeId : undefined;
+  return nodeFoldersOf(spec).length > 0 ? nodeId : undefined;
 }
 
 /** Returns a text such as `host folder /srv/db`, with the writable folders of a service if it has any. */
 export function hostFoldersText(spec: Pick<ServiceSpec, 'task'>): string {
   const all = hostFoldersOf(spec);
+  if (all.length === 0) return [...new Set(nodeVolumesOf(spec).map(({ path }) => path))].join(', ');
   const named = all.some(({ writes }) => writes) ? all.filter(({ writes }) => writes) : all;
   return `host folder ${[...new Set(named.map(({ path }) => path))].join(', ')}`;
 }
 
-export const WAY_OFF = 'copy the folder, and deploy with a constraint for the other node';
+export function wayOffOf(spec: ServiceSpec): string {
+  const hasFiles =
+    hostFoldersOf(spec).length > 0 || nodeVolumesOf(spec).some(({ isInMemory }) => !isInMemory);
+  return `${hasFiles ? 'copy the folder, and ' : ''}deploy with a constraint for the other node`;
+}
 
 export function cannotLeaveText(spec: ServiceSpec, node: string): string {
-  return `service ${spec.name} cannot leave ${node}, which has its ${hostFoldersText(spec)}. To move it, ${WAY_OFF}`;
+  return `service ${spec.name} cannot leave ${node}, which has its ${hostFoldersText(spec)}. To move it, ${wayOffOf(spec)}`;
 }

@@ -4,6 +4,7 @@ import type { Revision } from '../objects.ts';
 import { volumeSettingsOf } from '../settings/read.ts';
 import type { LabelMap, Mount } from '../specs.ts';
 import { expandTemplates } from '../task-template.ts';
+import { mountsNothing } from './driver-options.ts';
 import type { Volume, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
 /* The rules about volumes that managers and nodes must apply alike. */
@@ -14,7 +15,7 @@ export type NamedMount = Mount & { readonly source: string };
 /** Whether a mount names a volume of the driver `local` without a device. */
 export function isNamedFolder(mount: Mount): mount is NamedMount {
   const { name, options = {} } = mount.volume?.driver ?? {};
-  const isFolder = (name || 'local') === 'local' && Object.keys(options).length === 0;
+  const isFolder = mountsNothing(name, options);
   // Nodes refuse a name of one letter, as Docker does. Its task must reach a node to get that error.
   return mount.type === 'volume' && (mount.source ?? '').length > 1 && isFolder;
 }

@@ -75,7 +75,7 @@ export function checkCommonNode(
 }
 
 /** Whether a service gets another volume or other constraints. What runs already is not refused. */
-function changesPlace(view: StoreView, spec: ServiceSpec): boolean {
+export function changesPlace(view: StoreView, spec: ServiceSpec): boolean {
   const present = view.services.byName(spec.name)?.spec;
   const placeOf = (each: ServiceSpec): unknown => [
     commonMountsOf(each)

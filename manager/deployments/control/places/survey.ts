@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { LabelMap, Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import { type HostPathContent, hostFoldersOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -39,7 +40,8 @@ export interface Storage {
 }
 
 export function storageOf({ volume }: Mount): Storage {
-  return { driver: volume?.driver?.name || 'local', options: volume?.driver?.options ?? {} };
+  const { name, options = {} } = volume?.driver ?? {};
+  return { driver: name || 'local', options: mountsNothing(name, options) ? {} : options };
 }
 
 /** Returns the host paths whose content decides where a service runs: all until it is tied, then new ones. */

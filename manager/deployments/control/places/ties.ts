@@ -8,6 +8,8 @@ import {
   type HostPathContent,
   hostFoldersOf,
   isWithin,
+  nodeFoldersOf,
+  nodeVolumesOf,
   tieConstraintOf,
   tiedNodeOf,
 } from '#proto/types/volumes/host-folders.ts';
@@ -15,20 +17,23 @@ import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
 import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
-import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { hasSeveralTasks, managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
 import { groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
+import { changesTasks } from '../../plan/wanted-spec.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
-import { gatheringVolumesOf } from './shared-volumes.ts';
+import { changesPlace, gatheringVolumesOf } from './shared-volumes.ts';
 import type { Survey } from './survey.ts';
 
 /*
  * Ties the services that write to a folder of the host, or share it, to one node. The tie is a constraint in the spec that
  * the deployment stores: it replaces no task on that node, volumes of the same tasks move there, and a rollback restores it.
+ * A volume that a node mounts from its own disk or memory counts as such a folder.
  */
 
 const { label: NODE_LABEL } = PLACE_SETTINGS.hostFolderNode;
+const { label: SHARED_LABEL } = PLACE_SETTINGS.sharesVolumes;
 
 /** Whether host folders may tie a service. */
 export function mayBeTied(spec: ServiceSpec): boolean {
@@ -72,6 +77,8 @@ class Ties {
   readonly #others: readonly ServiceSpec[];
   /** The paths that a service writes to, and that differ from node to node. */
   readonly #written: readonly string[];
+  /** Those of `#written` that are volumes in memory. */
+  readonly #inMemory: readonly string[];
   readonly #ties = new Map<ServiceSpec, NodeId>();
 
   constructor(
@@ -85,11 +92,13 @@ class Ties {
     this.#specs = specs.filter(mayBeTied);
     this.#survey = survey;
     this.#others = others.filter((spec) => tiedNodeOf(spec) !== undefined);
-    this.#written = [...this.#specs, ...this.#others].flatMap((spec) =>
-      hostFoldersOf(spec).flatMap(({ path, writes }) =>
-        writes && !this.#isSameEverywhere(spec, path) ? path : [],
-      ),
+    const all = [...this.#specs, ...this.#others];
+    const folders = all.flatMap((spec) =>
+      hostFoldersOf(spec).filter(({ path, writes }) => writes && !this.#isSameEverywhere(spec, path)),
     );
+    const disks = all.flatMap(nodeVolumesOf).filter(({ writes, isInMemory }) => writes && !isInMemory);
+    this.#inMemory = sharedMemoryOf(this.#view, this.#specs);
+    this.#written = [...[...folders, ...disks].map(({ path }) => path), ...this.#inMemory];
   }
 
   choose(): ReadonlyMap<ServiceSpec, NodeId> {
@@ -99,13 +108,38 @@ class Ties {
       ...gatheringVolumesOf(this.#view, spec),
       ...joinKeysOf(spec),
     ];
-    for (const group of groupsOf(this.#specs, keysOf)) this.#tieGroup(group);
+    for (const group of groupsOf(this.#specs, keysOf)) {
+      this.#tieGroup(group);
+      this.#maybeGather(group);
+    }
     return this.#ties;
+  }
+
+  /** Brings the users of a volume in memory together, which leave no data behind. Unchanged files move no task. */
+  #maybeGather(group: readonly ServiceSpec[]): void {
+    const users = group.filter((spec) => this.#foldersOf(spec).length > 0);
+    const movable = users.filter((spec) =>
+      this.#foldersOf(spec).every((path) => this.#inMemory.includes(path)),
+    );
+    const homes = new Set(users.map((spec) => this.#ties.get(spec)));
+    if (movable.length === 0 || (homes.size === 1 && !homes.has(undefined))) return;
+    const fixed = group.filter((spec) => !movable.includes(spec));
+    const leading = fixed.some((spec) => this.#ties.has(spec)) ? fixed : group;
+    if (users.some((spec) => isChanged(this.#view, spec)) && this.#tieTogether(movable, fixed, leading))
+      return;
+    for (const spec of movable) this.#ties.delete(spec);
+    const volumes = [...new Set(movable.flatMap((spec) => this.#foldersOf(spec)))].join(', ');
+    const remedy =
+      this.#suitable(group).length > 0
+        ? 'the next change of one of them brings them together'
+        : 'give them constraints that one node meets';
+    const Text = `${volumes} is in the memory of each node, and its users run on several, so they do not share its files: ${remedy}`;
+    this.#draft.findings.notices.push({ Level: 'broken', Text });
   }
 
   /** Returns the written paths at or above the binds of a service. */
   #foldersOf(spec: ServiceSpec): string[] {
-    const own = hostFoldersOf(spec);
+    const own = nodeFoldersOf(spec);
     return [...new Set(this.#written.filter((folder) => own.some(({ path }) => isWithin(path, folder))))];
   }
 
@@ -136,7 +170,7 @@ class Ties {
 
   #isSurveyed(spec: ServiceSpec, home: NodeId): boolean {
     const paths = this.#survey.nodes.find(({ nodeId }) => nodeId === home)?.paths;
-    return this.#foldersOf(spec).every((path) => paths?.has(path));
+    return this.#foldersOf(spec).every((path) => !path.startsWith('/') || paths?.has(path));
   }
 
   /** Returns the nodes on which a service has used these folders, or will by an earlier deployment that has not ended. */
@@ -149,7 +183,7 @@ class Ties {
       ...(service ? [service.spec] : []),
       ...queued.filter(({ name }) => name === spec.name),
     ].filter((each) =>
-      hostFoldersOf(each).some(({ path }) =>
+      nodeFoldersOf(each).some(({ path }) =>
         folders.some((own) => isWithin(path, own) || isWithin(own, path)),
       ),
     );
@@ -229,12 +263,31 @@ class Ties {
   }
 }
 
+/** Returns the volumes in memory that several tasks share, unless followed volumes keep those together: they can then move. */
+function sharedMemoryOf(view: StoreView, specs: readonly ServiceSpec[]): string[] {
+  const pathsOf = (spec: ServiceSpec): string[] =>
+    nodeVolumesOf(spec).flatMap(({ path, isInMemory }) => (isInMemory ? path : []));
+  const mayBeApart = (spec: ServiceSpec): boolean =>
+    spec.labels?.[SHARED_LABEL] !== undefined && !settingsOf(spec).sharesVolumes;
+  return [...new Set(specs.flatMap(pathsOf))].filter((path) => {
+    const users = specs.filter((spec) => pathsOf(spec).includes(path) && !mayBeApart(spec));
+    const groups = groupsOf(specs, (spec) => gatheringVolumesOf(view, spec));
+    const areTogether = groups.some((group) => users.every((spec) => group.includes(spec)));
+    return (users.length > 1 || users.some(hasSeveralTasks)) && !areTogether;
+  });
+}
+
+function isChanged(view: StoreView, spec: ServiceSpec): boolean {
+  const present = view.services.byName(spec.name);
+  return present === undefined || changesTasks(present, spec) || changesPlace(view, spec);
+}
+
 /** Returns the nodes of the tasks of a stored service; if none runs, the node on which one has last written to a host folder. */
 export function nodesOfTasks(view: StoreView, spec: ServiceSpec): NodeId[] {
   const service = view.services.byName(spec.name);
   const tasks = service === undefined ? [] : view.tasks.lazyByService(service.id);
   const active = new Set(tasks.filter(isOnNode).flatMap(({ nodeId }) => nodeId ?? []));
-  if (active.size > 0 || !hostFoldersOf(spec).some(({ writes }) => writes)) return [...active];
+  if (active.size > 0 || !nodeFoldersOf(spec).some(({ writes }) => writes)) return [...active];
   const home = homeOf(view, tasks);
   return home === undefined ? [] : [home];
 }

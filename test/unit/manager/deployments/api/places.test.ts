@@ -317,3 +317,57 @@ test('places: the plan names the unchanged service that moves to the volume of a
     { Tasks: [{ Action: 'move', To: on }] },
   );
 });
+
+function withOptions(Options: object, Labels: object = {}): object {
+  return {
+    Type: 'volume',
+    Source: 'shop_run',
+    Target: '/run/app',
+    VolumeOptions: { Labels, DriverConfig: { Options } },
+  };
+}
+
+const TMPFS = { type: 'tmpfs', device: 'tmpfs' };
+
+for (const [kind, mount, count] of [
+  ['empty options', withOptions({ type: '', o: '', device: '' }), 1],
+  ['a tmpfs', withOptions(TMPFS), 1],
+  ['a disk', withOptions({ type: 'ext4', device: '/dev/sdb' }), 1],
+  ['a bind', withOptions({ type: 'none', o: 'bind', device: '/srv/app' }), 1],
+  ['a bind below /run', withOptions({ type: 'none', o: 'bind', device: '/run/app' }), 1],
+  ['NFS', withOptions({ type: 'nfs', o: 'addr=nas', device: ':/app' }), 3],
+  ['a tmpfs that is not followed', withOptions(TMPFS, { 'shoal.volume.follow': 'false' }), 3],
+] as const)
+  test(`places: the users of a volume with ${kind} run on ${count} of 3 nodes`, async (t) => {
+    await using lab = await openLab();
+    const Services = [user('web', mount, THREE), user('php', mount)];
+    await lab.deploy({ Services });
+    t.deepEqual([running(lab).length, new Set(nodesOf(lab)).size], [4, count]);
+    t.true((await lab.plan({ Services })).Unchanged);
+  });
+
+test('places: a tmpfs volume ties neither its only task, nor tasks that a followed volume keeps together', async (t) => {
+  await using lab = await openLab();
+  const both = ['web', 'php'].map((name) =>
+    service(name, { container: { Mounts: [UPLOADS, withOptions(TMPFS)] } }),
+  );
+  t.deepEqual(tiesOf(surveyed(lab, { Services: [user('web', withOptions(TMPFS))] }, {})), [undefined]);
+  t.deepEqual(tiesOf(surveyed(lab, { Services: both }, {})), [undefined, undefined]);
+});
+
+test('places: the users of a split tmpfs volume keep their tasks, and follow the one that changes', async (t) => {
+  await using lab = await openLab();
+  const users = (web: object, php = {}) => ({
+    Services: [user('web', withOptions(TMPFS), { ...THREE, ...web }), user('php', withOptions(TMPFS), php)],
+  });
+  await lab.deploy(users({ Labels: { 'shoal.host-folder.follow': 'false' } }));
+  const before = running(lab);
+  t.like((await lab.plan(users({}))).Notices, [{ Level: 'broken' }]);
+  await lab.deploy(users({}));
+  t.deepEqual(running(lab), before);
+  for (const on of ['w1', 'w2']) {
+    t.regex(String((await lab.plan(users({}, { on }))).Places), new RegExp(`tie web, php to ${on}`));
+    await lab.deploy(users({}, { on }));
+    t.deepEqual(nodesOf(lab), [on, on, on, on]);
+  }
+});
