@@ -10,7 +10,7 @@ import type { PortBinding } from './networks/node-network.ts';
  * (agent/exec/container). The engine works without a cluster. Failures are ShoalErrors with Docker's messages.
  */
 
-/** A file that a container sees read-only, and that never reaches the disk of the machine: a secret or config. */
+/** A secret or config. Unless it is writable, it never reaches the disk of the machine. */
 export interface MemoryFile {
   /** Absolute path in the container. */
   readonly destination: string;
@@ -18,6 +18,9 @@ export interface MemoryFile {
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;
+  readonly isWritable?: boolean;
+  /** The container's user becomes the owner if it could not read, or write, the file otherwise. */
+  readonly servesUser?: boolean;
 }
 
 /** What a container has only while it runs, and only in memory. No inspection shows it. */

@@ -87,8 +87,19 @@ export interface ContainerSpecJson {
   readonly Args?: readonly string[];
   readonly Env?: readonly string[];
   readonly Mounts?: readonly MountJson[];
-  readonly Secrets?: readonly { readonly SecretName: string }[];
-  readonly Configs?: readonly { readonly ConfigName: string; readonly File?: { readonly Name: string } }[];
+  readonly Secrets?: readonly (FileReferenceJson & { readonly SecretName: string })[];
+  readonly Configs?: readonly (FileReferenceJson & { readonly ConfigName: string })[];
+}
+
+export interface FileReferenceJson {
+  readonly File?: { readonly Name: string };
+  /** Set by `shoal deploy`. If the project's file is writable or private, a task gets this owner and mode. */
+  readonly Origin?: {
+    readonly UID: number;
+    readonly GID: number;
+    readonly Mode: number;
+    readonly Writable?: boolean;
+  };
 }
 
 export interface MountJson {

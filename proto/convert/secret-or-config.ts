@@ -1,8 +1,9 @@
 import type * as wire from '../gen/shoal.ts';
 import type { AssignedSecretOrConfig } from '../types/assignments.ts';
+import { FILE_ORIGINS } from '../types/file-origins.ts';
 import type { SecretOrConfigId } from '../types/ids.ts';
 import type { SecretOrConfig } from '../types/objects.ts';
-import type { SecretOrConfigReference, SecretOrConfigSpec } from '../types/specs.ts';
+import type { FileOrigin, SecretOrConfigReference, SecretOrConfigSpec } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
 import { driver, rowConverter } from './common.ts';
 import {
@@ -39,12 +40,20 @@ const environment = since(
   ),
 );
 
+const origin = messageConverter<FileOrigin, wire.FileReferenceOrigin>('origin of a secret or config', {
+  uid: uint32,
+  gid: uint32,
+  mode: uint32,
+  writable: optional(flag),
+});
+
 export const secretOrConfigReferences: Converter<readonly SecretOrConfigReference[], wire.FileReferenceList> =
   optionalList(
     messageConverter<SecretOrConfigReference, wire.FileReference>('reference to a secret or config', {
       id: id<SecretOrConfigId>(),
       name: text,
       target: optional(target),
+      origin: optional(since(FILE_ORIGINS, origin)),
       environment: optional(environment),
       runtime: optional(flag),
     }),

@@ -187,6 +187,15 @@ export interface DeviceMapping {
   readonly cgroupPermissions?: string;
 }
 
+/** A file of a Compose project. If it is writable or private, a task gets this owner and mode instead of the target's. */
+export interface FileOrigin {
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
+  /** Each task gets a copy that it may change. */
+  readonly writable?: boolean;
+}
+
 /** A secret or config of a container. */
 export interface SecretOrConfigReference {
   readonly id: SecretOrConfigId;
@@ -199,6 +208,8 @@ export interface SecretOrConfigReference {
     readonly gid: string;
     readonly mode: number;
   };
+  /** Set by `shoal deploy`. Docker Swarm does not have this. */
+  readonly origin?: FileOrigin;
   /** The environment variable that holds the secret. Docker Swarm does not have this. */
   readonly environment?: { readonly name: string };
   /** The config is an input of the runtime (`Runtime` in the Engine API), such as a credential spec. */

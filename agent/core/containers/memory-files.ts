@@ -1,33 +1,61 @@
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { MemoryFile } from '../engine.ts';
+import { accountsIn } from '../files/accounts.ts';
 import { maybeReadText } from '../linux/files/maybe-read.ts';
 import { toHostId } from '../linux/security/id-map.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
+import { requestedCapabilities } from '../oci/capabilities.ts';
 import { bindMount } from '../oci/mounts.ts';
 import type { OciMount } from '../oci/types.ts';
+import { resolveUser } from '../oci/user.ts';
+import type { ContainerSpec } from './record.ts';
 
 const OPTIONS = ['bind', 'ro', 'nosuid', 'nodev', 'rprivate'];
+const WRITABLE_OPTIONS = OPTIONS.filter((option) => option !== 'ro');
+const [READ, WRITE] = [0o4, 0o2];
 const ANY_EXECUTE = 0o111;
 const VARIABLES_FILE = 'variables';
 
 /**
  * Writes the files into the container's bundle, which is in memory (a tmpfs) and removed when the container has ended.
- * Returns their mounts.
+ * Writable files can grow, so they go to `disk`, which the root of a user namespace cannot reach. Returns their mounts.
  */
 export function writeMemoryFiles(
   bundle: string,
   files: readonly MemoryFile[],
   users: UserNamespace | undefined,
+  disk = bundle,
 ): OciMount[] {
-  if (files.length === 0) return [];
-  const folder = join(bundle, 'files');
-  mkdirSync(folder, { mode: 0o711 });
-  return files.map(({ destination, data, uid, gid, mode }, index) => {
+  return files.map(({ destination, data, uid, gid, mode, isWritable }, index) => {
+    const folder = join(isWritable && !users ? disk : bundle, 'files');
+    // A container can make its writable file a setuid program, which no user of the machine may reach.
+    mkdirSync(folder, { recursive: true, mode: users ? 0o711 : 0o700 });
     const path = join(folder, String(index));
     writeFileSync(path, data, { mode: 0o600 });
     setAttributes(path, { uid, gid, mode }, users);
+    if (isWritable) return bindMount(path, destination, WRITABLE_OPTIONS);
     return bindMount(path, destination, mode & ANY_EXECUTE ? OPTIONS : [...OPTIONS, 'noexec']);
+  });
+}
+
+/** Returns the files with the owners that `servesUser` asks for. `root` is the container's root file system. */
+export function servingUser(
+  files: readonly MemoryFile[],
+  { config, hostConfig }: ContainerSpec,
+  root: string,
+): readonly MemoryFile[] {
+  if (!files.some(({ servesUser }) => servesUser)) return files;
+  const {
+    uid,
+    gid,
+    additionalGids = [],
+  } = resolveUser(config.User ?? '', hostConfig.GroupAdd ?? [], accountsIn(root));
+  if (uid === 0 && requestedCapabilities(hostConfig).includes('CAP_DAC_OVERRIDE')) return files;
+  return files.map((file) => {
+    const granted = [gid, ...additionalGids].includes(file.gid) ? file.mode >> 3 : file.mode;
+    const needed = file.isWritable ? READ | WRITE : READ;
+    return file.servesUser && (granted & needed) !== needed ? { ...file, uid } : file;
   });
 }
 

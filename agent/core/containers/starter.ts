@@ -1,5 +1,5 @@
 import { chmodSync, chownSync, existsSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { codeOf, type FailureCode, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { logOptions } from '#proto/logs/options.ts';
@@ -36,7 +36,7 @@ import { cgroupPath } from './bundle.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
 import { fenceContainer } from './fencing.ts';
-import { writeMemoryFiles, writeVariables } from './memory-files.ts';
+import { servingUser, writeMemoryFiles, writeVariables } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
 
@@ -62,7 +62,9 @@ export type StarterModules = Pick<
   | 'spawner'
   | 'userNamespace'
   | 'volumeDrivers'
-> & { readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath' | 'setLinks'> };
+> & {
+  readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath' | 'setLinks'>;
+};
 
 /** Starts containers, and releases their resources after they have ended. */
 export class Starter implements AsyncDisposable {
@@ -125,7 +127,8 @@ export class Starter implements AsyncDisposable {
     );
     const leftMs = inputs.lease?.();
     if (leftMs) await fenceContainer(spec, sandbox?.netnsPath, leftMs, this.#core);
-    const mounts = [...writeMemoryFiles(bundle, files, users), ...socket];
+    const owned = servingUser(files, spec, join(bundle, 'rootfs'));
+    const mounts = [...writeMemoryFiles(bundle, owned, users, dirname(rootfs.logPath(spec.id))), ...socket];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
     const supervised = await runtime.create(this.#supervision(spec));

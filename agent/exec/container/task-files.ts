@@ -1,6 +1,7 @@
 import { invalid, refused } from '#proto/base/errors.ts';
 import { executeTemplate, type TemplateFunctions } from '#proto/go-template/execute.ts';
 import type { AssignedSecretOrConfig } from '#proto/types/assignments.ts';
+import { effectiveOriginOf } from '#proto/types/file-origins.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import { secretVariableEntry } from '#proto/types/secret-variables.ts';
 import type { ContainerSpec, SecretOrConfigReference } from '#proto/types/specs.ts';
@@ -51,6 +52,7 @@ export class TaskFiles {
         uid: ownerOf(target.uid, name),
         gid: ownerOf(target.gid, name),
         mode: target.mode,
+        ...accessOfOrigin(reference, folder === SECRETS_FOLDER),
       },
     ];
   }
@@ -95,6 +97,14 @@ export class TaskFiles {
       config: contentOf('config', configs),
     };
   }
+}
+
+/** A secret is never writable, because its copy would be on the disk. */
+function accessOfOrigin(reference: SecretOrConfigReference, isSecret: boolean): Partial<MemoryFile> {
+  const origin = effectiveOriginOf(reference);
+  if (origin === undefined) return {};
+  const { uid, gid, mode, writable = false } = origin;
+  return { uid, gid, mode: mode & 0o777, isWritable: writable && !isSecret, servesUser: true };
 }
 
 function decodeUtf8(data: Uint8Array, { name }: SecretOrConfigReference): string {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
+import { PLAIN_ORIGIN, writableOriginOf } from './file-origins.ts';
 import { runsAsConfig } from './folders/binds.ts';
 import type { Compose as Json } from './json.ts';
 import type { ComposeMount } from './model.ts';
@@ -9,7 +10,7 @@ import { type LocalFile, type Project, type ServiceContext, withStackLabel } fro
 import { type DataUse, dataFieldsOf, shownPath } from './secrets-and-configs.ts';
 
 /*
- * A relative path names a file beside the Compose file, which the nodes do not have. Small files that tasks only read
+ * A relative path names a file beside the Compose file, which the nodes do not have. Small files
  * travel as configs; folders/ has the others.
  */
 
@@ -40,23 +41,34 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
       .filter(([path]) => isSent(path))
       .map(([path, file]) => boundFile(project, join(source, path), posix.join(target, path), file));
   if (found?.kind !== 'file') {
-    context.warn('volumes', `${shownPath(project, source)} does not exist, so ${target} is an empty folder`);
+    context.warn(
+      'volumes',
+      `${shownPath(project, source)} does not exist, so ${target} is an empty folder`,
+      'note',
+    );
     return [];
   }
   if (!read_only)
     context.warn(
       'volumes',
-      `${shownPath(project, source)} becomes a config, so tasks cannot write to ${target}. Add :ro if they only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
+      `${shownPath(project, source)} is a copy in each task, so what a task writes to ${target} is not shared, and ends with it. Add :ro if tasks only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
+      'note',
     );
-  return [boundFile(project, source, target, found)];
+  return [boundFile(project, source, target, found, read_only ? PLAIN_ORIGIN : writableOriginOf(found))];
 }
 
-function boundFile(project: Project, path: string, target: string, file: LocalFile): BoundFile {
+function boundFile(
+  project: Project,
+  path: string,
+  target: string,
+  file: LocalFile,
+  Origin?: Json,
+): BoundFile {
   const name = derivedName(project, basename(path), relative(project.directory, path));
   return {
     target,
     config: { Name: name, Labels: withStackLabel(project), ...dataFieldsOf(file.data) },
-    use: { name, target: { File: { Name: target, ...accessOf(file) } } },
+    use: { name, target: { File: { Name: target, ...accessOf(file) }, Origin } },
   };
 }
 

@@ -1,7 +1,8 @@
-import { relative } from 'node:path';
+import { posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { keysNamedByRoutes } from '../route/compose-labels.ts';
+import { declaredOriginOf, PLAIN_ORIGIN } from './file-origins.ts';
 import type { Compose as Json } from './json.ts';
 import { type ComposeData, type ComposeDataReference, entryOf } from './model.ts';
 import {
@@ -9,6 +10,7 @@ import {
   type Project,
   type Report,
   type ServiceContext,
+  serviceNameOf,
   servicesOf,
   withStackLabel,
 } from './project.ts';
@@ -116,5 +118,26 @@ function fileOf(context: ServiceContext, section: DataSection, reference: Compos
   for (const [key, id] of Object.entries({ uid, gid }))
     if (!/^\d+$/.test(id))
       context.refuse(`${section}.${key}`, `expected a number, found ${JSON.stringify(id)}`);
-  return { File: { Name: isDefault ? source : target, UID: uid, GID: gid, Mode } };
+  const Name = isDefault ? source : target;
+  return { File: { Name, UID: uid, GID: gid, Mode }, Origin: originOf(context, section, reference, Name) };
+}
+
+/** The mode of an encrypted file says nothing about its plain text. */
+function originOf(
+  context: ServiceContext,
+  section: DataSection,
+  reference: ComposeDataReference,
+  target: string,
+): Json | undefined {
+  const { project, name } = context;
+  const { references } = project.running.services.get(serviceNameOf(project, name)) ?? {};
+  const pathOf = (given = ''): string => posix.resolve(section === 'secrets' ? '/run/secrets' : '/', given);
+  const running = references?.[section].find(({ File }) => pathOf(File?.Name) === pathOf(target));
+  const path = entryOf(project.model[section], reference.source)?.file ?? '';
+  const file = project.paths.get(path);
+  const isGiven = (reference.uid ?? reference.gid ?? reference.mode) !== undefined;
+  // Managers keep the stored origin of a reference that has none.
+  if (file?.kind !== 'file' || isGiven || project.decrypted?.has(path))
+    return running?.Origin && PLAIN_ORIGIN;
+  return declaredOriginOf(context, { section, shown: shownPath(project, path), file, running });
 }

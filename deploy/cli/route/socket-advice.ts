@@ -10,5 +10,6 @@ export function checkSocket({ warn }: ServiceContext, { source = '', target = ''
   warn(
     'volumes',
     `${source} is Docker's socket, where Shoal does not listen by default. Remove this mount, and set "${SERVICE_SETTINGS.apiRole.label}: viewer" (or deployer, operator) in deploy.labels: each task then gets a socket with that role at ${SOCKET_LINKS[0]}${path}. It lists the containers of its own node, and the services of all nodes`,
+    'broken',
   );
 }

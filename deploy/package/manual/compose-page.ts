@@ -39,7 +39,7 @@ that folder counts as relative, also as \`\${PWD}/data\`.
 | item of \`volumes\` | result |
 | --- | --- |
 | \`./data:/var/lib/mysql\`, a writable folder | a [volume](../concepts/volumes.md), filled from the folder. Services with the same path, or one in it, share the volume and its node |
-| \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config, which tasks cannot write to. Without \`:ro\` a warning says so, and an empty file or a database gets a volume |
+| \`./nginx.conf:/etc/nginx/nginx.conf\`, a file below ${LIMITS.configBytesEnd / 1024} KiB | a config. Without \`:ro\`, each task gets [a writable copy](#single-files), and an empty file or a database gets a volume |
 | \`./conf.d:/etc/nginx/conf.d:ro\`, a folder of that size with up to ${CONFIG_ENTRIES_MAX} entries | a config for each file. \`/docker-entrypoint-initdb.d\` needs no \`:ro\` |
 | \`./site:/srv:ro\`, anything larger | an image, mounted read-only on any node |
 | \`data:/var/lib/mysql\` | a volume. All its users, replicas too, [run where it is](../concepts/volumes.md#shared-volumes) |
@@ -54,6 +54,18 @@ such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
 
 **Files outside volumes end with their task, also in a crash.** Compose restarts the same container, and keeps its files until it recreates it. Shoal
 starts a new container each time. To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
+
+### Single files
+
+A small file without \`:ro\` is a writable copy in each task. Its changes are not shared, and end with the task; the plan says so. To keep them, give
+the mount \`x-shoal-path: files\`. The copy keeps an owner other than the deploying user. If the container's user could not write to it, it belongs to that user.
+
+The \`file\` of a secret or config belongs to root and has mode 0444, unless the service sets \`uid\`, \`gid\` or \`mode\`, or the file is private. A private
+file, which is not readable for everyone, keeps its owner and mode, as MongoDB and ssh need for their keys.
+
+- If the container's user could not read it, it belongs to that user. A program that starts as root and then changes its user needs the right owner, or \`uid\`.
+- If a service without \`user\` already has it with mode 0444, or is deployed from a Mac, it stays so, and the plan says that. Set \`uid\` and \`mode\` to restrict it.
+- A copy with the same mode that belongs to the deploying user, as in another checkout, changes nothing.
 
 ### Writable folders
 
@@ -100,6 +112,8 @@ a loopback address is refused. Services of the same network need no published po
 
 - A service without \`restart\` and \`deploy\` is done if it exits with 0 during its deployment, and runs again only when it changes. One that fails,
   or ends later, is restarted as in Docker Swarm. So give a step that takes longer than the deployment \`restart: "no"\`.
+- A replica keeps its host name through crashes, moves and updates. Compose changes it in an update.
+- A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#volumes-without-a-name).
 - A service that another one needs \`service_completed_successfully\` is a [job](../concepts/services.md#jobs). A step that gains or loses such a
   dependent later keeps the mode that it has.

@@ -1,4 +1,5 @@
 import { OWN_SETTINGS } from '#proto/api/specs/container-spec.ts';
+import { withStoredOrigins } from '#proto/types/file-origins.ts';
 import type { ContainerSpec, SecretOrConfigReference, ServiceSpec } from '#proto/types/specs.ts';
 
 /*
@@ -24,8 +25,9 @@ export function withDroppedSettings(spec: ServiceSpec, stored: ServiceSpec, user
     ...Object.fromEntries(dropped.map((key) => [key, before[key]])),
     ...(given.secrets && { secrets: withVariables(given.secrets, before.secrets ?? []) }),
   };
+  const completed = { ...spec, task: { ...spec.task, container } };
   return {
-    spec: { ...spec, task: { ...spec.task, container } },
+    spec: isDocker ? withStoredOrigins(completed, stored) : completed,
     kept: dropped.map((key) => OWN_SETTINGS[key][0]),
   };
 }

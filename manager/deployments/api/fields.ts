@@ -74,11 +74,11 @@ function asOneValue(words: readonly string[] | undefined): string[] {
 function shownReference(
   view: StoreView,
   kind: SecretOrConfigKind,
-  { id, target, environment }: SecretOrConfigReference,
+  { id, target, environment, origin }: SecretOrConfigReference,
 ): string {
   const name = view[`${kind}s`].get(id)?.spec.name ?? id;
   if (environment !== undefined) return `${name} as variable ${environment.name}`;
-  return target === undefined
-    ? name
-    : `${name} at ${target.name} (${target.uid}:${target.gid}, mode ${target.mode.toString(8)})`;
+  if (target === undefined) return name;
+  const { uid, gid, mode } = origin && !origin.writable ? origin : target;
+  return `${name} at ${target.name} (${uid}:${gid}, mode ${mode.toString(8)}${origin?.writable ? ', writable' : ''})`;
 }

@@ -1,4 +1,4 @@
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
 import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
 import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { sameValue } from '#proto/types/same-value.ts';
@@ -7,6 +7,7 @@ import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
 import { isDerivedVolume } from '../../orchestrator/volumes/derived.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
+import { postponedOriginNotes, withoutNewOrigins, withReadableOrigins } from './file-origins.ts';
 import { imageOf } from './image-volumes.ts';
 import {
   allowsOverlap,
@@ -42,17 +43,22 @@ export function prepareStarts(
   specs: readonly ServiceSpec[],
 ): { readonly services: ServiceSpec[]; readonly dangers: StackProblem[] } {
   const dangers: StackProblem[] = [];
-  const services = specs.map((wanted) => {
-    const running = view.services.byName(wanted.name)?.spec;
+  const services = specs.map((requested) => {
+    const running = view.services.byName(requested.name)?.spec;
+    const wanted = withReadableOrigins(view, requested, running);
     const paths = lastingPathsOf(request, wanted, running);
-    const kept = running && asRunning(request, wanted, running, paths);
+    const kept = running && asRunning(request, withoutNewOrigins(wanted, running), running, paths);
     const outcome = { request, running, paths, spec: kept ?? withLastingVolumes(request, wanted, paths) };
     const at = (key: string) => (message: string) => problemAt(stack, { service: wanted.name, key }, message);
-    const notes = [
-      ...(kept ? notesOfKept(outcome) : notesOfChanged(outcome)).map(at('volumes')),
-      ...(outcome.spec.task.restart === wanted.task.restart ? [] : [KEPT_RESTART]).map(at('restart')),
-    ];
-    findings.warnings.push(...notes.map(formatProblem));
+    const tell = (Level: NoticeLevel, key: string, messages: readonly string[]): void => {
+      const texts = messages.map(at(key)).map(formatProblem);
+      if (Level === 'warning') findings.warnings.push(...texts);
+      else findings.notices.push(...texts.map((Text) => ({ Level, Text })));
+    };
+    if (kept) tell('warning', 'volumes', notesOfKept(outcome));
+    else for (const [level, messages] of notesOfChanged(outcome)) tell(level, 'volumes', messages);
+    if (outcome.spec.task.restart !== wanted.task.restart) tell('note', 'restart', [KEPT_RESTART]);
+    tell('note', 'volumes', postponedOriginNotes(view, requested, outcome.spec));
     if (!kept) dangers.push(...losses(outcome).map(at('volumes')));
     return outcome.spec;
   });
@@ -91,9 +97,17 @@ function notesOfKept({ spec, paths }: Outcome): string[] {
   ];
 }
 
-function notesOfChanged(outcome: Outcome): string[] {
-  const { spec, paths } = outcome;
-  if (paths.length === 0) return unknownImageNotes(outcome);
+function notesOfChanged(outcome: Outcome): [NoticeLevel, string[]][] {
+  const isUnbuilt = outcome.request.unbuilt.includes(outcome.spec.name);
+  return [
+    ['note', lastingDataNotes(outcome)],
+    ['warning', hiddenFilesNotes(outcome)],
+    [isUnbuilt ? 'detail' : 'warning', unknownImageNotes(outcome)],
+  ];
+}
+
+function lastingDataNotes({ spec, paths }: Outcome): string[] {
+  if (paths.length === 0) return [];
   if (isJob(spec.mode))
     return [
       `each run of the job starts with a new volume at ${paths.join(', ')}. To keep its data, mount a named volume there`,
@@ -102,8 +116,6 @@ function notesOfChanged(outcome: Outcome): string[] {
     spec.mode.kind === 'global' ? 'a volume on each node' : 'a volume that ties each replica to its node';
   return [
     `the data at ${paths.join(', ')} outlives updates, in ${where}; ${orderText(spec)}. ${FOR_SCRATCH}`,
-    ...hiddenFilesNotes(outcome),
-    ...unknownImageNotes(outcome),
   ];
 }
 

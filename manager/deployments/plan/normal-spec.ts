@@ -1,5 +1,6 @@
 import { capabilityName } from '#proto/types/access/exceptions.ts';
 import { RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS, UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
+import { effectiveOriginOf } from '#proto/types/file-origins.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import {
   type ContainerSpec,
@@ -129,11 +130,14 @@ function normalMountOf(
 
 /** The name is left out: the id identifies the data, and a version changes its name when another one replaces it. */
 function normalReferenceOf(reference: SecretOrConfigReference, folder: string): SecretOrConfigReference {
-  const { target } = reference;
+  const { target, origin: _, ...rest } = reference;
   if (target === undefined) return { ...withoutEmpty(reference), name: '' };
   const path = target.name.startsWith('/') ? target.name : `${folder}/${target.name}`;
   const file = { name: path, uid: target.uid || '0', gid: target.gid || '0', mode: target.mode };
-  return { ...withoutEmpty(reference), name: '', target: file };
+  const effective = effectiveOriginOf(reference);
+  // The owner of a writable file differs between checkouts. Where it decides who may read, the target has it.
+  const origin = effective?.writable ? { ...effective, uid: 0, gid: 0 } : effective;
+  return { ...withoutEmpty({ ...rest, origin }), name: '', target: file };
 }
 
 /** For swap, 0 differs from an absent value. */

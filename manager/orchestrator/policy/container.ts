@@ -93,6 +93,13 @@ function references(what: string): Rule<readonly SecretOrConfigReference[]> {
         // The file also exists on the node, where it must not be a program that runs as root.
         mode: unprivileged('no setuid, setgid or sticky bit', (mode) => mode <= PERMISSION_BITS),
       }),
+      origin: object<NonNullable<SecretOrConfigReference['origin']>>({
+        uid: allowed,
+        gid: allowed,
+        // Nodes take only its permission bits.
+        mode: allowed,
+        writable: allowed,
+      }),
       environment: object<NonNullable<SecretOrConfigReference['environment']>>({ name: allowed }),
       runtime: allowed,
     }),

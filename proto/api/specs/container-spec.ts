@@ -142,6 +142,15 @@ function referenceField(kind: 'Secret' | 'Config'): Field<SecretOrConfigReferenc
         mode: ['Mode', withDefault(countField, 0)],
       }),
     ],
+    origin: [
+      'Origin',
+      objectField<NonNullable<SecretOrConfigReference['origin']>>({
+        uid: ['UID', withDefault(countField, 0)],
+        gid: ['GID', withDefault(countField, 0)],
+        mode: ['Mode', withDefault(countField, 0)],
+        writable: ['Writable', booleanField],
+      }),
+    ],
     environment: [
       'Environment',
       objectField<NonNullable<SecretOrConfigReference['environment']>>({

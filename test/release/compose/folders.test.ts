@@ -151,7 +151,7 @@ test.serial(
       const before = await tasks();
 
       project.write({ 'db/base/3': 'later', 'uploads/later': '' });
-      t.regex(await project.deploy(), /\.\/db: this data is not sent.*is up to date/s);
+      t.regex(await project.deploy(), /is up to date.*\.\/db: this data is not sent/s);
       const ci = new Project(cluster, 'once', 'ci');
       ci.write(tracked);
       ci.mount(volumes);
@@ -227,6 +227,27 @@ test.serial('folders: a small read-only folder cannot be written, and a writable
     await project.deploy();
     t.is(await project.run('app', 'cat /acme.json'), 'key');
   }),
+);
+
+test.serial(
+  'files: a mounted file is a writable copy, and a private secret stays private and readable',
+  (t) =>
+    withProject(t, 'one', async (project, cluster) => {
+      const volumes = ['./conf:/conf', './conf:/fixed:ro'];
+      const root = { ...IDLE, deploy: QUICK, volumes, secrets: ['key'] };
+      const model = { services: { root, user: { ...root, user: '7' } }, secrets: { key: { file: './key' } } };
+      project.write({ conf: 'a', key: 'k', 'compose.yaml': JSON.stringify(model) });
+      chownSync(join(project.folder, 'key'), 999, 999);
+      chmodSync(join(project.folder, 'key'), 0o400);
+      t.regex(await project.deploy(), /is a copy in each task/);
+      const script =
+        'printf b >>/conf; touch /fixed; cat /conf /run/secrets/key; stat -c " %u %a" /run/secrets/key';
+      const refusal = 'touch: /fixed: Read-only file system';
+      t.is(await project.run('root', `chown 5 /conf; ${script}`), `${refusal}\nabk 999 400`);
+      await cluster.docker('m1', 'service', 'update', '--force', 'one_user');
+      t.is(await project.run('user', script), `${refusal}\nabk 7 400`);
+      t.regex(await project.deploy(), /is up to date/);
+    }),
 );
 
 test.serial('folders: a daemon that is killed during a deployment of many files completes it', (t) =>

@@ -132,6 +132,7 @@ const secretOrConfigReferences = shortList(
     { id: anyId<'secret or config'>(), name: text },
     {
       target: object({ name: text, uid: text, gid: text, mode: uint32 }, {}),
+      origin: object<specs.FileOrigin>({ uid: uint32, gid: uint32, mode: uint32 }, { writable: flag }),
       environment: object({ name: text }, {}),
       runtime: flag,
     },

@@ -39,8 +39,9 @@ function volumeMountOf(
 ): MountJson {
   const { volume, subpath, image, owner, notes } = place;
   const { folder, filesImage, dataImage, folderOwner } = FOLDER_SETTINGS;
-  const reports = { information: context.warnOfStack, warning: context.warnOfStack, refusal: context.refuse };
-  for (const { level, text } of notes) reports[level]('volumes', text);
+  for (const { level, text } of notes)
+    if (level === 'refusal') context.refuse('volumes', text);
+    else context.warnOfStack('volumes', text, level);
   const labels = {
     ...volume.labels,
     [folder.label]: volume.folder,

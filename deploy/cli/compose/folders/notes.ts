@@ -23,11 +23,10 @@ function warning(text: string): Note {
   return { level: 'warning', text };
 }
 
-function information(text: string): Note {
-  return { level: 'information', text };
+function note(text: string): Note {
+  return { level: 'note', text };
 }
 
-/** A copy of data is worth a warning: it must be the right data, because there is no second one. */
 export function newVolumeNote(
   shown: string,
   volume: string,
@@ -35,8 +34,8 @@ export function newVolumeNote(
   upload: Upload | undefined,
 ): Note {
   const kept = `${shown} is kept in the new volume ${volume}`;
-  if (upload === undefined || data.length === 0) return information(kept);
-  return warning(
+  if (upload === undefined || data.length === 0) return note(kept);
+  return note(
     `${kept}. Copied now, and never again: ${namesOf(shown, data)} (${humanSize(totalSizeOf(upload.entries))})`,
   );
 }
@@ -44,7 +43,7 @@ export function newVolumeNote(
 export function unsentDataNotes(shown: string, data: readonly string[], reason: string): Note[] {
   if (data.length === 0) return [];
   return [
-    warning(
+    note(
       `${namesOf(shown, data)}: this data is not sent, because ${reason}. For files that each deployment should update, see x-shoal-path in docs/reference/compose.md`,
     ),
   ];
@@ -58,7 +57,7 @@ export interface MountedPath {
 }
 
 export function emptyFolderNote(path: MountedPath): Note {
-  return warning(
+  return note(
     `${path.shown} has no files here, so those of the last deployment stay in its volume. To remove one, ${removalText(path, ['/FILE'])}`,
   );
 }
@@ -84,7 +83,7 @@ export function removalsOf(
   const notes = [
     ...about(
       deleted,
-      'warning',
+      'note',
       'removed from the project. The volume loses such files, too, unless a task has changed them',
     ),
     ...about(

@@ -1,4 +1,4 @@
-import type { MountJson } from '#proto/api/docker.ts';
+import type { FileReferenceJson, MountJson } from '#proto/api/docker.ts';
 import type { SentFiles } from '#proto/api/node.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { FolderManifest } from '#proto/types/volumes/folders.ts';
@@ -56,7 +56,7 @@ export interface InVolume extends Mounted {
 
 /** What the plan says about a path. */
 export interface Note {
-  readonly level: 'information' | 'warning' | 'refusal';
+  readonly level: 'note' | 'warning' | 'refusal';
   readonly text: string;
 }
 
@@ -76,6 +76,7 @@ interface RunningService {
   readonly isJob: boolean;
   readonly mounts: readonly MountJson[];
   readonly configTargets: readonly string[];
+  readonly references?: Readonly<Record<'secrets' | 'configs', readonly FileReferenceJson[]>>;
 }
 
 export const NEW_STACK: StackState = { services: new Map(), volumes: new Map() };

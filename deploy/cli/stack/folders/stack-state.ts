@@ -23,9 +23,14 @@ export async function stackStateOf(
   return {
     services: new Map(
       services.map(({ Spec: { Name, Mode, TaskTemplate } }) => {
-        const { Mounts: mounts = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
+        const {
+          Mounts: mounts = [],
+          Configs: configs = [],
+          Secrets: secrets = [],
+        } = TaskTemplate.ContainerSpec ?? {};
         const isJob = 'ReplicatedJob' in Mode || 'GlobalJob' in Mode;
-        return [Name, { isJob, mounts, configTargets: Configs.flatMap(({ File }) => File?.Name ?? []) }];
+        const configTargets = configs.flatMap(({ File }) => File?.Name ?? []);
+        return [Name, { isJob, mounts, configTargets, references: { secrets, configs } }];
       }),
     ),
     volumes: new Map(
