@@ -24,6 +24,8 @@ interface ResolvedImage {
 /** Resolves an image name through this node, other nodes and the registry. */
 export interface ImageResolver {
   resolve(reference: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
+  /** Returns the image that a manager has with this tag, or any node with this digest. No registry is asked. */
+  resolveInCluster?(reference: string, signal: AbortSignal, via?: string): Promise<ResolvedImage | undefined>;
   /** Returns the paths of `VOLUME` in an image (`name@digest`). */
   volumesOf?(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<readonly string[]>;
   /** Returns the warning that `resolve` gives if only a worker's local tag maps `reference` to this digest. */
@@ -197,7 +199,7 @@ function currentPin({ pinned, container }: TaskSpec, tag: ImageName): PinnedImag
 }
 
 /** Like `currentPin`. A client that has resolved the image itself has written its platforms into the placement. */
-function currentPinWithPlatforms(task: TaskSpec, tag: ImageName): PinnedImage | undefined {
+export function currentPinWithPlatforms(task: TaskSpec, tag: ImageName): PinnedImage | undefined {
   const current = currentPin(task, tag);
   const platforms = task.pinned === undefined ? task.placement?.platforms : undefined;
   return current && platforms ? { ...current, platforms } : current;
@@ -284,7 +286,7 @@ async function resolve(
   }
 }
 
-function pinnedImage(image: string, found: ResolvedImage['platforms']): PinnedImage {
+export function pinnedImage(image: string, found: ResolvedImage['platforms']): PinnedImage {
   const platforms = found.filter(({ os }) => os !== '').map(platformOf);
   return { image, ...(platforms.length > 0 && { platforms }) };
 }

@@ -33,10 +33,25 @@ export interface StackJson {
   readonly MayEnd?: readonly string[];
   /** Services whose order start-first also holds for volumes without a name, to which two tasks then write. */
   readonly StartsFirst?: readonly string[];
+  /** Services that get no requests, as far as their files show. From their next change on, a task stops before its successor starts. */
+  readonly Background?: readonly string[];
+  /** The tags of other services are resolved in each deployment. */
+  readonly PullPolicies?: readonly PullPolicyJson[];
   /** The project's folder on the client. The deployment is refused while a container outside services writes to a part that it copies. */
   readonly Directory?: string;
   /** The deployment is refused if the running stack has a value at one of these places. */
   readonly UnsetVariables?: readonly UnsetVariableJson[];
+}
+
+/** When the registry is asked for the tag of a service's image. */
+export interface PullPolicyJson {
+  /** The full name. */
+  readonly Service: string;
+  readonly Policy: 'always' | 'missing' | 'never' | 'refresh';
+  /** For `refresh`: how long a response of the registry counts. */
+  readonly Seconds?: number;
+  /** The client can build the image, so the result of an earlier build does not count as found. */
+  readonly OrBuild?: boolean;
 }
 
 export interface UnsetVariableJson {
@@ -95,6 +110,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly WithoutBackup?: readonly string[];
   /** Changes that can lose data or requests, such as a volume that is no longer used. */
   readonly Dangers: readonly StackProblem[];
+  /** The services of `PullPolicies` whose images were found. Absent without policies, and while a manager runs a release before 0.6.0. */
+  readonly FoundByPolicy?: readonly string[];
   /** Those of `Warnings` that have another level than `warning`. Absent if there is none. */
   readonly Notices?: readonly Notice[];
   /** Whether the stack already runs as requested. */

@@ -123,6 +123,11 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.resolve(reference, { purpose: 'pin', auth, signal, via });
   }
 
+  /** Like `resolve`, but asks no registry. */
+  resolveInCluster(reference: string, signal: AbortSignal, via?: string): Promise<ResolvedImage | undefined> {
+    return this.#resolver.resolveInCluster(reference, { purpose: 'pin', signal, via });
+  }
+
   /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
   inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });

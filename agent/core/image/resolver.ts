@@ -82,6 +82,17 @@ export class Resolver {
     return { ...found.registry.root.descriptor, platforms: await platformsAt(found.registry, opts.signal) };
   }
 
+  /** Resolves a reference without its registry. A worker counts only for a digest, because it can give any image any tag. */
+  async resolveInCluster(reference: string, opts: LookupOpts): Promise<ResolvedImage | undefined> {
+    const own = localTag(this.#modules.store.table, reference);
+    if (own && isAuthoritative(own) && opts.via === undefined) return own;
+    const wanted = withDefaultTag(parseReference(reference));
+    const tags: KnownTag[] = [...(own ? [own] : []), ...(await this.#tagsOf('manager', wanted, opts)).tags];
+    if (wanted.digest !== undefined) return tags[0] ?? (await this.#tagsOf('worker', wanted, opts)).tags[0];
+    const originals = tags.filter(({ copiedFrom }) => copiedFrom === undefined);
+    return originals.find((tag) => isAuthoritative(tag) && tag.holderId === opts.via) ?? bestTag(originals);
+  }
+
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */
   async workerWarning(reference: string, digest: string, opts: LookupOpts): Promise<string | undefined> {
     const own = localTag(this.#modules.store.table, reference);

@@ -71,8 +71,10 @@ const SERVICE_KEYS: readonly Row[] = [
   translated('mem_reservation', 'a task starts only on a node that has this much memory unreserved'),
   translated('platform', 'tasks run only on nodes of this platform'),
   translated('runtime', '`nvidia` means `gpus: all`; others than `runc` and `crun` are refused'),
-  translated('pull_policy', 'each deployment looks the tag up or builds it; other policies are warned of'),
-  warned('pull_refresh_after', 'each deployment looks the tag up'),
+  translated(
+    'pull_policy pull_refresh_after',
+    '[when the registry is asked](../guides/deploy.md#pulling-images); by default in each deployment',
+  ),
   warned('attach develop', 'only commands of Docker Compose use it'),
   warned('annotations', 'tasks have no annotations: use `labels`'),
   warned('cpu_shares cpuset cpu_rt_period cpu_rt_runtime', 'services do not have this setting: use `cpus`'),
@@ -98,7 +100,10 @@ const SERVICE_KEYS: readonly Row[] = [
 
 const UPDATE_KEYS: readonly Row[] = [
   translated('parallelism delay failure_action monitor max_failure_ratio'),
-  translated('order', 'the default is `start-first` where two tasks can run at once'),
+  translated(
+    'order',
+    'the default is `start-first` for a service that [serves requests](../guides/deploy.md#update-order), if two tasks can run at once',
+  ),
 ];
 
 const GPU_KEYS: readonly Row[] = [

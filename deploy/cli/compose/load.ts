@@ -1,6 +1,8 @@
 import type { NamedJson, StackJson, StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { adviseRoutes } from '../route/traefik-advice.ts';
+import { backgroundServicesOf } from './background/services.ts';
+import { textsBelow } from './background/texts.ts';
 import type { StackBuild } from './builds.ts';
 import { buildsOf } from './builds.ts';
 import { checkKeys, findValues, refuseAt } from './check-keys.ts';
@@ -19,7 +21,8 @@ import { parseModel } from './parse-output.ts';
 import { previewVariablesOf } from './preview/hosts.ts';
 import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
 import { Findings, type Project, type StackWarning, serviceNameOf, servicesOf } from './project.ts';
-import type { LoadOpts } from './project-files.ts';
+import { type LoadOpts, projectNameOf } from './project-files.ts';
+import { pullPoliciesOf } from './pull-policy.ts';
 import { dataObjectsOf } from './secrets-and-configs.ts';
 import { serviceOf } from './service.ts';
 import { Decrypted, unreadableEnvFile } from './sops/decrypted.ts';
@@ -66,7 +69,9 @@ export async function loadStack(
   const plain = await decrypted.apply(withPreviewObjects(whole, opts, findings), files, findings);
   const { project, uploads } = await projectOf(files, plain, opts, stateOf);
   const variables = new Map([...project.variables, ...decrypted.variables]);
-  const translation = translate({ ...project, variables, decrypted: decrypted.files });
+  const readable = { ...project, variables, decrypted: decrypted.files };
+  const translation = translate(readable);
+  if (all.includes(project.stack)) await checkNamedLikeService(project, opts, stateOf);
   const Inactive = all
     .filter((name) => entryOf(model.services, name) === undefined)
     .map((name) => serviceNameOf(project, name));
@@ -75,6 +80,7 @@ export async function loadStack(
     stack: {
       ...translation.stack,
       ...startsOf(project),
+      Background: backgroundServicesOf(readable, textsBelow),
       Inactive,
       UnsetVariables,
       Directory: project.directory,
@@ -91,6 +97,20 @@ export async function loadStack(
       ...translation.warnings,
     ].map(decrypted.hideInProblem),
   };
+}
+
+/** `docker compose up web` means one service. Here it would start a second copy of a project that is deployed already. */
+async function checkNamedLikeService(
+  { stack, running }: Project,
+  opts: LoadOpts,
+  stateOf: StateReader,
+): Promise<void> {
+  if (opts.name === undefined || running.services.size > 0) return;
+  const own = projectNameOf(opts);
+  if (!own || (await stateOf(own, false)).services.size === 0) return;
+  throw invalid(
+    `${stack} is a service, but the argument names a stack: this would start a second copy of all services of ${own}. Run "shoal deploy" without it, which updates only what has changed. If you want that copy, set COMPOSE_PROJECT_NAME=${stack}`,
+  );
 }
 
 interface Loading {
@@ -209,6 +229,7 @@ export function translate(project: Project): Translation {
       ...distinct(services.flatMap(({ configs }) => configs)),
     ],
     ExternalVolumes: externalVolumesOf(project),
+    PullPolicies: contexts.flatMap(pullPoliciesOf),
   };
   adviseRoutes(contexts, stack);
   const builds = contexts.flatMap(buildsOf);

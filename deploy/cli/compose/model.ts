@@ -65,6 +65,7 @@ export interface ComposeService {
   readonly pre_stop?: readonly ComposeHook[];
   readonly privileged?: boolean;
   readonly pull_policy?: string;
+  readonly pull_refresh_after?: string;
   readonly read_only?: boolean;
   readonly restart?: string;
   readonly runtime?: string;

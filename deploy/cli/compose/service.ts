@@ -35,7 +35,6 @@ export function serviceOf(context: ServiceContext): { spec: NamedJson; configs: 
     devices: devicesOf(context),
   };
   const Image = imageOf(context);
-  checkPullPolicy(context);
   const labels = {
     ...healthLabelOf(context),
     ...service.deploy?.labels,
@@ -80,12 +79,6 @@ export function imageOf({ project, name, service }: ServiceContext): string {
   return (
     service.image ?? `${project.model.name}-${name}`.toLowerCase().replace(/[._-]*[._][._-]+|-+[._]/g, '-')
   );
-}
-
-function checkPullPolicy({ service, warn }: ServiceContext): void {
-  const { pull_policy: policy, build } = service;
-  if (policy === undefined || (build ? ['build', 'never'] : ['always']).includes(policy)) return;
-  warn('pull_policy', `has no effect: each deployment ${build ? 'builds the image' : 'looks the tag up'}`);
 }
 
 function referencesOf(field: 'SecretName' | 'ConfigName', uses: readonly DataUse[]): Json[] | undefined {

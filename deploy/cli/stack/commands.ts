@@ -1,5 +1,5 @@
 import { existsSync, statSync } from 'node:fs';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { collectValues } from '../context.ts';
 import { addList, type ListOpts } from '../list.ts';
 import { parseExpiry, parseWhole } from '../option-values.ts';
@@ -51,6 +51,14 @@ function withFileOptions(command: Command): Command {
     .option('--env-file <file>', 'variables for the Compose files, instead of .env', collectValues)
     .option('--project-directory <folder>', 'where relative paths start; by default at the first file')
     .option('--strict', 'refuse every variable that is not set, instead of warning of it', false)
+    .addOption(
+      new Option('--pull <when>', 'when to ask registries for tags, instead of each pull_policy').choices([
+        'always',
+        'missing',
+        'never',
+        'policy',
+      ]),
+    )
     .option('--verbose', 'also show the details of the plan that need no action', false)
     .option('--keep-orphans', 'keep the services of the stack that the files no longer have', false)
     .option(

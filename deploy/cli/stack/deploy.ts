@@ -18,6 +18,13 @@ import { openBoard } from './board.ts';
 import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { BuildError, runBuildx } from './build/buildx.ts';
+import {
+  checkPoliciesObeyed,
+  chooseBuilds,
+  type PullOpts,
+  policiesFor,
+  withPlannedPulls,
+} from './build/pulls.ts';
 import { buildFor, imageOf, runBuilds } from './build/run-builds.ts';
 import { StackImages } from './build/stack-images.ts';
 import { chooseFolderImages, withFolderImages } from './folders/folder-images.ts';
@@ -42,7 +49,7 @@ import {
   watchModules,
 } from './watch.ts';
 
-export interface DeployOpts {
+export interface DeployOpts extends PullOpts {
   readonly file?: readonly string[];
   readonly profile?: readonly string[];
   readonly envFile?: readonly string[];
@@ -55,12 +62,10 @@ export interface DeployOpts {
   readonly dryRun?: boolean;
   readonly detach?: boolean;
   readonly replace?: boolean;
-  readonly rebuild?: readonly string[];
   readonly message?: string;
   /** Nanoseconds. */
   readonly observe?: number;
   readonly ignoreRequests?: boolean;
-  readonly preview?: string;
   /** Nanoseconds; 0 for never. */
   readonly expires?: number;
 }
@@ -88,7 +93,7 @@ interface RunOutcome extends Outcome {
 export function deploy(name: string | undefined, opts: DeployOpts, command: Command): Promise<void> {
   return exitWith(async () => {
     try {
-      const run = await openRun(name, opts, command);
+      const run = await withoutPulledBuilds(await openRun(name, opts, command));
       const outcome = await carryOut(run);
       if (opts.json) printJson(reportOf(run, outcome));
       else printAddresses(run, outcome);
@@ -137,6 +142,22 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
     address,
     notices: new NoticePrinter(opts, modules),
   };
+}
+
+async function withoutPulledBuilds(run: Run): Promise<Run> {
+  const { loaded, opts, stack } = run;
+  if (loaded.problems.length > 0) return run;
+  const { builds, notices } = await chooseBuilds(loaded, opts, async (certain) => {
+    const request = await requestOf({ ...run, loaded: { ...loaded, builds: certain } });
+    const images = new StackImages({
+      order: planBuilds(certain).order,
+      prefix: await imagePrefixOf(run),
+      rebuild: [],
+    });
+    return await stack.plan(images.planned(request));
+  });
+  run.notices.add(notices.map(loaded.decrypted.hideInNotice));
+  return { ...run, loaded: { ...loaded, builds } };
 }
 
 function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
@@ -211,9 +232,13 @@ async function prefixOf(stack: StackClient, preview: Preview | undefined): Promi
   return preview ? previewImagePrefixOf(stack.name, prefix) : prefix;
 }
 
-async function planOf({ stack, loaded }: Run, request: DeploymentRequest): Promise<StackPlanView> {
+async function planOf(
+  { stack, loaded, opts, notices }: Run,
+  request: DeploymentRequest,
+): Promise<StackPlanView> {
   const plan = await stack.plan(request);
   if (request.Expires && plan.Expires === undefined && plan.Problems.length === 0) throw tooOldForExpiry();
+  notices.add(checkPoliciesObeyed(request, plan, opts));
   return loaded.decrypted.hideInPlan(plan);
 }
 
@@ -232,6 +257,7 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
   });
   return {
     ...stack,
+    PullPolicies: policiesFor(run.loaded, run.opts),
     RegistryAuth: Object.fromEntries(logins),
     KeepOthers: keepOrphans,
     Replace: replace,
@@ -289,10 +315,14 @@ async function offer(
   unbuilt: readonly string[] = [],
 ): Promise<RunOutcome> {
   const { opts, stack, out, errors, notices } = run;
+  const accept = async (): Promise<RunOutcome> => ({
+    ...(await submit(run, withPlannedPulls(request, plan))),
+    plan,
+  });
   notices.add(noticesOf(plan));
   if (plan.Problems.length > 0) return refuse(run, plan.Problems);
   if (opts.dryRun) showDryRun(run, plan, unbuilt);
-  else if (plan.Unchanged && plan.Expires !== undefined) return { ...(await submit(run, request)), plan };
+  else if (plan.Unchanged && plan.Expires !== undefined) return await accept();
   else if (plan.Unchanged) out.print([`${stack.name} is up to date. Nothing changes.`]);
   if (opts.dryRun || plan.Unchanged) {
     notices.printNotes();
@@ -300,7 +330,7 @@ async function offer(
   }
   printStackPlan(out, `Plan for ${stack.name}`, plan, notices);
   notices.printBroken();
-  if (opts.yes || (await agrees(`Deploy ${stack.name}?`))) return { ...(await submit(run, request)), plan };
+  if (opts.yes || (await agrees(`Deploy ${stack.name}?`))) return await accept();
   errors.print(['Nothing was deployed.']);
   return { exitCode: EXIT.notDeployed, plan };
 }

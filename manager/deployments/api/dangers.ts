@@ -1,7 +1,9 @@
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { problemAt } from '#proto/text/deployment-problems.ts';
+import { parseImageName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
+import { currentPinWithPlatforms } from '../../control/image-pin.ts';
 import { isInFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
@@ -18,7 +20,7 @@ const PORTS_NAMED_MAX = 5;
 export function dangersOf(
   view: StoreView,
   stack: string,
-  { writes, removed }: Pick<Outline, 'writes' | 'removed'>,
+  { writes, removed, deployment }: Outline,
 ): StackProblem[] {
   const ofChanged = writes.flatMap(({ before, spec }) => {
     const at = (key: string, messages: readonly string[]): StackProblem[] =>
@@ -30,6 +32,7 @@ export function dangersOf(
       ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
       ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
       ...at('volumes', cutFirstStarts(view, before, spec)),
+      ...at('image', deployment.spec.restores === undefined ? movedTags(before.spec, spec) : []),
       ...at('ports', lostPorts(before.spec, spec)),
     ];
   });
@@ -63,6 +66,26 @@ function lastingMountsOf(spec: ServiceSpec): Mount[] {
   const binds =
     spec.task.container.mounts?.filter(({ type, readOnly }) => type === 'bind' && !readOnly) ?? [];
   return [...volumeMountsOf(spec), ...binds];
+}
+
+/** Images that a deployment has built are named with their digests, so they do not count. */
+function movedTags(before: ServiceSpec, after: ServiceSpec): string[] {
+  const { container, pinned } = after.task;
+  const name = parseImageName(container.image);
+  if (name === undefined || name.digest !== undefined || pinned === undefined) return [];
+  const running = currentPinWithPlatforms(before.task, name)?.image;
+  const data = lastingMountsOf(after).filter(
+    ({ readOnly, source }) => !readOnly && !source?.endsWith('.sock'),
+  );
+  if (
+    running === undefined ||
+    parseImageName(running)?.digest === parseImageName(pinned.image)?.digest ||
+    data.length === 0
+  )
+    return [];
+  return [
+    `the tag ${container.image} has moved to another image, which may convert the data at ${data.map(({ target }) => target).join(', ')} for good. Back it up first. To pull only on request, write "pull_policy: missing"; to keep the running image, write "image: ${running}"`,
+  ];
 }
 
 function lostMounts(view: StoreView, before: ServiceSpec, after: ServiceSpec): string[] {

@@ -7,11 +7,13 @@ import {
   givenIntegerField,
   listField,
   objectField,
+  oneOf,
   textField,
   textListField,
+  withDefault,
 } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
-import type { DeploymentRequest, PreviewJson } from '#proto/api/stacks.ts';
+import type { DeploymentRequest, PreviewJson, PullPolicyJson } from '#proto/api/stacks.ts';
 import { formatDurationOrDays, NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { isJsonObject } from '#proto/base/json.ts';
@@ -56,6 +58,13 @@ const unsetVariable = objectField<Partial<UnsetVariable>>({
   key: ['Key', textField],
 });
 
+const pullPolicy = objectField<PullPolicyJson>({
+  Service: ['Service', withDefault(textField, '')],
+  Policy: ['Policy', withDefault(oneOf('pull policy', ['always', 'missing', 'never', 'refresh']), 'always')],
+  Seconds: ['Seconds', givenCountField],
+  OrBuild: ['OrBuild', booleanField],
+});
+
 const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Services: ['Services', objects],
   Networks: ['Networks', objects],
@@ -65,6 +74,8 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   Inactive: ['Inactive', textListField],
   MayEnd: ['MayEnd', textListField],
   StartsFirst: ['StartsFirst', textListField],
+  Background: ['Background', textListField],
+  PullPolicies: ['PullPolicies', listField(pullPolicy)],
   UnsetVariables: ['UnsetVariables', listField(unsetVariable)],
   Directory: ['Directory', textField],
   RegistryAuth: ['RegistryAuth', anyJson],
@@ -114,6 +125,8 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     inactive: body.Inactive ?? [],
     mayEnd: body.MayEnd ?? [],
     startsFirst: body.StartsFirst ?? [],
+    background: body.Background ?? [],
+    pullPolicies: body.PullPolicies ?? [],
     unsetVariables: unsetVariablesOf(body),
     directory: body.Directory,
     unbuilt: body.Unbuilt ?? [],

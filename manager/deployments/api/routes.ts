@@ -15,10 +15,12 @@ import type { ClusterApiModules } from '../../api/manager.ts';
 import { buildProjectFor, imagePrefixFor } from '../../control/images/names.ts';
 import { asStoredFor } from '../../orchestrator/policy/placement.ts';
 import { scopedView } from '../../projects/scoped-view.ts';
+import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { DeploymentManager } from '../control/control.ts';
 import { refuseProblems } from '../control/deployments.ts';
 import { withAllowedLoopbackPorts } from '../control/loopback-ports.ts';
+import { TagChecks } from '../control/pull-policy.ts';
 import type { StackRequest } from '../control/request.ts';
 import { PLANS_WAITING_MAX } from '../forecast/routes.ts';
 import type { WantedBase } from '../history/built-images.ts';
@@ -37,7 +39,7 @@ export function deploymentRoutes(
   { reads, writes }: Handlers<DeploymentManager>,
   { clock }: Pick<ClusterApiModules<DeploymentManager>, 'clock'>,
 ): Route[] {
-  const plans = new Mutex({ callsMax: PLANS_WAITING_MAX });
+  const plans = { turns: new Mutex({ callsMax: PLANS_WAITING_MAX }), checks: new TagChecks() };
   return [
     implement(
       'GET /shoal/stacks',
@@ -113,42 +115,53 @@ function projectOfPreview(view: StoreView, stack: string, caller: Caller): strin
 }
 
 async function stackRequestOf(view: StoreView, request: ApiRequest): Promise<StackRequest> {
-  const wanted = decodeStackRequest(request.ref, await request.json<unknown>());
+  const decoded = decodeStackRequest(request.ref, await request.json<unknown>());
+  // Any manager makes plans, and none may promise what an older leader would ignore.
+  const wanted = managersRun(view, '0.6.0') ? decoded : { ...decoded, pullPolicies: [], background: [] };
   return wanted.preview
     ? { ...wanted, project: projectOfPreview(view, wanted.stack, request.caller) }
     : wanted;
 }
 
-/** Pins the images and computes the plan. `plans` makes plans wait for each other, but not for registries. */
+/** What all plans of a manager share. */
+interface Plans {
+  /** Makes plans wait for each other, but not for registries. */
+  readonly turns: Mutex;
+  readonly checks: TagChecks;
+}
+
+/** Pins the images and computes the plan. */
 async function planned(
   { control, store, dialer, clock }: Modules,
   wanted: StackRequest,
   { signal, forwardedBy: via, caller }: ApiRequest,
-  plans: Mutex,
+  { turns, checks }: Plans,
 ): Promise<{ readonly pinned: StackRequest; readonly plan: StackPlanView }> {
   const allowed = withAllowedLoopbackPorts(store.view(), caller, wanted);
   const withImages = await control.deployments.pinImages(allowed, {
     signal,
     caller,
+    checks,
+    nowMs: clock.monotonicMs(),
     ...(via !== undefined && { via }),
   });
   const authorise = (): void => void control.checkDeployment(control.deployments.prepare(withImages));
   const opts = { isConfined: !caller.rights.isAdministrator, signal, authorise };
   const view = scopedView(store.view(), caller, 'deploy');
   const pinned = await withSurvey(view, withImages, opts, { dialer, clock });
-  const plan = await plans.run(() => {
+  const plan = await turns.run(() => {
     const prepared = asStoredFor(caller, control.deployments.prepare(pinned));
     const copy = store.copy();
     copy.write(control.checkDeployment(prepared));
     return planStack(copy, prepared, signal);
   });
-  return { pinned, plan };
+  return { pinned, plan: { ...plan, ...(pinned.foundByPolicy && { FoundByPolicy: pinned.foundByPolicy }) } };
 }
 
 async function submit(
   manager: Modules,
   request: ApiRequest,
-  plans: Mutex,
+  plans: Plans,
 ): Promise<Answer<'POST /shoal/stacks/{name}/deployments'>> {
   const { deployments } = manager.control;
   const wanted = await stackRequestOf(manager.store.view(), request);

@@ -8,14 +8,13 @@ import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../../control/image-pin.ts';
 import { checkImages } from '../../control/images/use.ts';
 import { keptAuth, withAuth } from '../../control/registry-auth.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
+import { NotPulled, type PolicyLookup, pinByPolicy } from './pull-policy.ts';
 import { ownerOf, type StackRequest } from './request.ts';
 
-export interface Lookup {
+export interface Lookup extends PolicyLookup {
   readonly caller?: Caller;
-  readonly signal: AbortSignal;
-  /** Id of the manager that got the request, if it was forwarded. */
-  readonly via?: string;
 }
 
 /** Returns the request with the images of all services pinned, side by side. An image that is not found is a problem. */
@@ -23,8 +22,11 @@ export async function withPinnedImages(
   view: StoreView,
   request: StackRequest,
   modules: PinModules,
-  { signal, ...pin }: Lookup,
+  lookup: Lookup,
 ): Promise<StackRequest> {
+  const { signal, checks, nowMs, ...pin } = lookup;
+  const policies = new Map(request.pullPolicies?.map((policy) => [policy.Service, policy]));
+  const ofStack = servicesOfStack(view, request.stack).map(({ spec }) => spec.task);
   const findings = new Findings(request.stack);
   const shared = { ...modules, images: sharingLookups(modules.images) };
   const pinned = async (requested: ServiceSpec): Promise<{ spec: ServiceSpec; error?: unknown }> => {
@@ -36,7 +38,12 @@ export async function withPinnedImages(
     if (request.unbuilt.includes(spec.name)) return { spec: withLastBuild(spec, before) };
     try {
       await checkImages({ before, spec, givenAuth }, modules, signal, pin);
+      const [policy, { image }] = [policies.get(spec.name), spec.task.container];
+      const kept =
+        policy && (await pinByPolicy({ policy, image, own: before?.spec.task, ofStack }, modules, lookup));
+      if (kept) return { spec: { ...spec, task: { ...spec.task, pinned: kept } } };
       const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
+      if (task.pinned && warnings.length === 0) checks.record(task.pinned, nowMs);
       findings.warnings.push(...warnings);
       return { spec: { ...spec, task } };
     } catch (error) {
@@ -47,8 +54,10 @@ export async function withPinnedImages(
   const results = await Promise.all(request.services.map(pinned));
   for (const { spec, error } of results)
     if (error !== undefined) findings.add({ service: spec.name, key: 'image' }, notFound(spec, error));
+  const found = results.filter(({ spec, error }) => policies.has(spec.name) && error === undefined);
   return {
     ...request,
+    ...(policies.size > 0 && { foundByPolicy: found.map(({ spec }) => spec.name) }),
     services: results.map(({ spec }) => spec),
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],
@@ -93,6 +102,7 @@ function isBuildOf(image: string, tag: string): boolean {
 
 function notFound({ task }: ServiceSpec, error: unknown): string {
   if (codeOf(error) === 'FORBIDDEN') return messageOf(error);
+  if (error instanceof NotPulled) return `image ${task.container.image} ${error.message}`;
   return `image ${task.container.image} was not found on the nodes or in its registry: ${messageOf(error)}. Check its name, build it, or log in to its registry`;
 }
 

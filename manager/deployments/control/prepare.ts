@@ -14,6 +14,7 @@ import { checkReplicas } from '../../control/service-checks.ts';
 import { checkIngress } from '../../control/service-networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
+import { withBackgroundOrder } from './background.ts';
 import { prepareExpiry } from './expiry.ts';
 import { prepareNetworks } from './networks.ts';
 import { withPlaces } from './places/prepare.ts';
@@ -55,7 +56,8 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const wanted = prepareServices(draft, request, { secret: secret.used, config: config.used });
   const { services: storable, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
-  const services = withPlaces(draft, asPreview(draft, request, storable), staying, request);
+  const placed = withPlaces(draft, asPreview(draft, request, storable), staying, request);
+  const services = placed.map((each) => withBackgroundOrder(draft, request, each));
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);

@@ -1,4 +1,4 @@
-import type { StackProblem } from '#proto/api/stacks.ts';
+import type { PullPolicyJson, StackProblem } from '#proto/api/stacks.ts';
 import type { DeploymentSpec } from '#proto/types/deployment.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import type { LabelMap, NetworkSpec, SecretOrConfigSpec, ServiceSpec } from '#proto/types/specs.ts';
@@ -23,6 +23,11 @@ export interface StackRequest {
   readonly mayEnd?: readonly string[];
   /** The names of the services whose owner has asked for the order start-first. */
   readonly startsFirst?: readonly string[];
+  /** The names of the services that get no requests, and have the order start-first only by default. */
+  readonly background?: readonly string[];
+  readonly pullPolicies?: readonly PullPolicyJson[];
+  /** The names of the services with a pull policy whose images were found; absent until the images are pinned. */
+  readonly foundByPolicy?: readonly string[];
   readonly unsetVariables?: readonly UnsetVariable[];
   /** The project's folder on the client, which may run on a node. */
   readonly directory?: string | undefined;
