@@ -3,6 +3,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
 import { parseDocument } from 'yaml';
 import type { Preview } from '#proto/types/previews.ts';
+import { interpolated } from './variables/interpolate.ts';
 
 /* Finds the files and the name of a project by the rules of Compose, without running it. */
 
@@ -79,18 +80,6 @@ export function projectNameOf(given: Location): string | undefined {
 function nameIn(text: string): string {
   const node = parseDocument(text, { schema: 'failsafe' }).get('name');
   return typeof node === 'string' ? node : '';
-}
-
-/** Replaces `$NAME`, `${NAME}` and the forms with a default or an error. A variable that is not set stays as it is written. */
-export function interpolated(text: string, lookUp: (name: string) => string | undefined): string {
-  return text.replace(
-    /\$(?:\$|(\w+)|\{(\w+)(?:(:?)([-?])([^}]*))?\})/g,
-    (whole, bare, braced, colon, sign, fallback) => {
-      if (whole === '$$') return '$';
-      const value = lookUp(bare ?? braced);
-      return sign === '-' && (value === undefined || (colon && value === '')) ? fallback : (value ?? whole);
-    },
-  );
 }
 
 /** A file that cannot be read is empty: it is optional, or Compose reports it. */

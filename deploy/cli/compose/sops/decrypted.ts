@@ -10,9 +10,10 @@ import { SWARM_TEMPLATE } from '../container.ts';
 import type { ComposeModel, ComposeService, Named } from '../model.ts';
 import type { Report } from '../project.ts';
 import { type Findings, servicesOf } from '../project.ts';
-import { directoryOf, interpolated, type LoadOpts, textOf, withAbsolutePaths } from '../project-files.ts';
+import { directoryOf, type LoadOpts, textOf, withAbsolutePaths } from '../project-files.ts';
+import { interpolated } from '../variables/interpolate.ts';
 import { type EnvFile, envFilesOf } from '../variables/unset.ts';
-import { CIPHER_TEXT, decrypt, type SopsFormat, sopsFormatOf } from './sops.ts';
+import { CIPHER_TEXT, checkedFormatOf, decrypt, type SopsFormat, sopsFormatOf } from './sops.ts';
 import { parseVariables } from './variables.ts';
 
 /* Replaces the cipher text in a project. A decrypted variable reaches its task as a secret, so that no spec has its value. */
@@ -21,6 +22,7 @@ import { parseVariables } from './variables.ts';
 const TELLING_CHARS_MIN = 6;
 /** With the name of a preview and a hash, the name of the secret still has at most 64 characters. */
 const NAME_CHARS_MAX = 20;
+const AS_IT_IS = '. To send it as it is, write "x-shoal-decrypt: false" beside "file"';
 const HIDDEN = '(hidden)';
 
 /** A variable of a service, and the file or service that it belongs to. */
@@ -48,13 +50,13 @@ export class Decrypted {
   async withVariables(given: LoadOpts): Promise<LoadOpts> {
     const opts = withAbsolutePaths(given);
     const paths = opts.envFiles?.length ? opts.envFiles : [join(directoryOf(opts), '.env')];
-    const plain = paths.filter((path) => sopsFormatOf(textOf(path), path) === undefined);
+    const plain = paths.filter((path) => checkedFormatOf(path, this.#opts) === undefined);
     if (plain.length === paths.length) return given;
     const all: NodeJS.ProcessEnv = {};
     const decrypted: NodeJS.ProcessEnv = {};
     for (const path of paths) {
       const text = plain.includes(path) ? textOf(path) : await this.#variablesText(path);
-      for (const [name, value] of parseVariables(text, { ...all, ...opts.env })) {
+      for (const [name, value] of parseVariables(text, { ...all, ...opts.env }, { path })) {
         all[name] = value;
         if (plain.includes(path)) delete decrypted[name];
         else decrypted[name] = value;
@@ -75,7 +77,8 @@ export class Decrypted {
       ...Object.values(model.secrets ?? {}),
       ...Object.values(model.configs ?? {}),
     ]) {
-      const format = file === undefined || isWanted === false ? undefined : sopsFormatOf(textOf(file), file);
+      const format =
+        file === undefined || isWanted === false ? undefined : checkedFormatOf(file, this.#opts, AS_IT_IS);
       if (file !== undefined && format !== undefined) this.files.set(file, await this.#decrypt(file, format));
     }
     const hasCipherText = servicesOf(model).some(([, { environment = {} }]) =>
@@ -198,7 +201,7 @@ export class Decrypted {
     const earlier: [string, string][] = [];
     for (let end = 1; used.length > 0 && end < envFiles.length; end++)
       earlier.push(...(await this.#variablesOf(envFiles.slice(0, end), files)));
-    return parseVariables(text, Object.fromEntries(await files.variables(used)), { isRaw, earlier });
+    return parseVariables(text, Object.fromEntries(await files.variables(used)), { path, isRaw, earlier });
   }
 
   async #variablesText(path: string): Promise<string> {

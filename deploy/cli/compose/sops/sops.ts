@@ -1,9 +1,12 @@
 import { execFile } from 'node:child_process';
-import { relative, resolve } from 'node:path';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join, relative, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { RunOpts } from '../compose-program.ts';
+import { textOf } from '../project-files.ts';
 
 /* Recognises files that SOPS has encrypted, and has the user's `sops` decrypt them. Plain text passes only through a pipe. */
 
@@ -18,7 +21,8 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const ERROR_CHARS_MAX = 1_500;
 
 /** Returns undefined for a file that is not encrypted. The content decides, because sops knows only a few endings of names. */
-export function sopsFormatOf(text: string, path: string): SopsFormat | undefined {
+export function sopsFormatOf(saved: string, path: string): SopsFormat | undefined {
+  const text = asSopsWrote(saved);
   if (!text.includes(CIPHER_TEXT)) return undefined;
   const json = maybeParseJson(text);
   if (isJsonObject(json)) {
@@ -30,9 +34,31 @@ export function sopsFormatOf(text: string, path: string): SopsFormat | undefined
   return /^sops:\s*$/m.test(text) ? 'yaml' : undefined;
 }
 
+/** Like `sopsFormatOf`, but throws FAILED_PRECONDITION if the file has cipher text in no known format. */
+export function checkedFormatOf(path: string, { cwd }: RunOpts, otherRemedy = ''): SopsFormat | undefined {
+  const text = textOf(path);
+  const format = sopsFormatOf(text, path);
+  // In UTF-16, every second byte of such a file is zero. A comment may quote cipher text.
+  const values = text.replaceAll('\0', '').replace(/^[ \t]*#.*/gm, '');
+  if (format !== undefined || !values.includes(`${CIPHER_TEXT}data:`)) return format;
+  throw refused(
+    `${relative(cwd, path)} has values that SOPS has encrypted, but is no whole file of SOPS in UTF-8: restore it, or encrypt it again${otherRemedy}. Nothing was deployed`,
+  );
+}
+
+/** Undoes what editors and Git do on Windows. The line ends of the plain text are encrypted, so they stay. */
+function asSopsWrote(text: string): string {
+  return text.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n');
+}
+
 /** Returns the plain text of a file. Throws FAILED_PRECONDITION without the program or a key, and if the file was changed. */
 export async function decrypt(path: string, format: SopsFormat, { cwd, env }: RunOpts): Promise<Buffer> {
-  const args = ['--decrypt', `--input-type=${format}`, `--output-type=${format}`, resolve(cwd, path)];
+  const saved = textOf(resolve(cwd, path));
+  using copy =
+    asSopsWrote(saved) === saved ? undefined : mkdtempDisposableSync(join(tmpdir(), 'shoal-sops-'));
+  const input = copy ? join(copy.path, basename(path)) : resolve(cwd, path);
+  if (copy) writeFileSync(input, asSopsWrote(saved));
+  const args = ['--decrypt', `--input-type=${format}`, `--output-type=${format}`, input];
   const opts = {
     cwd,
     env,

@@ -17,9 +17,10 @@ import { COMPOSE_ENV, writeProject } from './compose-project.ts';
 const HAS_SOPS = findProgram('sops') !== undefined && findProgram('age-keygen') !== undefined;
 const STAND_IN = `#!/bin/sh
 for path; do :; done
-cmp -s "$path" "$path.copy" || { echo "MAC mismatch" >&2; exit 51; }
+name=$(basename "$path")
+cmp -s "$path" "$name.copy" || { echo "MAC mismatch" >&2; exit 51; }
 [ -e "$SOPS_AGE_KEY_FILE" ] || { echo "Failed to get the data key" >&2; exit 128; }
-base64 -d "$path.plain"
+base64 -d "$name.plain"
 `;
 
 /** Writes a project, and encrypts some of its files. Returns the options that load it. */
@@ -102,8 +103,8 @@ test('sops: an env_file gives the variables that Compose reads from its plain te
   t.deepEqual([loaded.problems, loaded.warnings], [[], []]);
   t.deepEqual(variablesOf(loaded), variablesOf(await loadStack(project(t, files, {}))));
   t.notRegex(JSON.stringify(loaded.stack.Services), /planted|ENC|sops_/);
-  t.is(parseVariables('A=own\nB=$A', {}, { earlier: [['A', 'first']] }).get('B'), 'own');
-  t.is(parseVariables('A=pa$word', {}).get('A'), 'pa$word');
+  t.is(parseVariables('A=own\nB=$A', {}, { path: 'a.env', earlier: [['A', 'first']] }).get('B'), 'own');
+  t.is(parseVariables('A=pa$word', {}, { path: 'a.env' }).get('A'), 'pa$word');
 });
 
 test('sops: secrets, configs, secrets of builds and .env are decrypted, and plans hide the values', async (t) => {
@@ -173,4 +174,54 @@ test('sops: without the program or the key, with a changed file, or with cipher 
   await t.throwsAsync(loadStack(project(t, files, { 's.env': 'binary' })), {
     message: /encrypted as binary, expected lines NAME=VALUE/,
   });
+});
+
+test('sops: an encrypted .env has the forms of variables that Compose reads from its plain text', async (t) => {
+  const words = ['x', '%{SET}', '%{UNSET:-%{SET:+a$$b}}c', '$UNSET', '%{UNSET}'];
+  const forms = ['SET', 'EMPTY', 'UNSET']
+    .flatMap((name) =>
+      ['-', ':-', '+', ':+'].flatMap((sign) => words.map((word) => `<%{${name}${sign}${word}}>`)),
+    )
+    .concat('%{SET:?no}', '%{EMPTY?no}', '$%{SET}', '$1 $', '"\\%{SET} %{SET}}"', '%{EMPTY:-a}%{SET:+b}');
+  const lines = forms.map((form, at) => `V${at}=${form.replaceAll('%', '$')}\n`);
+  const files = {
+    'compose.yaml': `services: {web: {image: web, environment: [${forms.map((_form, at) => `V${at}`)}]}}`,
+    '.env': `SET=one\nEMPTY=\n${lines.join('')}`,
+  };
+  const expected = variablesOf(await loadStack(project(t, files, {})));
+  t.is(expected['V42'], '<a$bc>');
+  t.deepEqual(variablesOf(await loadStack(project(t, files, { '.env': 'dotenv' }))), expected);
+  for (const form of ['{UNSET?planted}', '{EMPTY:?}', '{planted', '{planted/a/b}']) {
+    const faulty = { ...files, '.env': `EMPTY=\nA=$${form}\n` };
+    await t.throwsAsync(loadStack(project(t, faulty, {})));
+    await t.throwsAsync(loadStack(project(t, faulty, { '.env': 'dotenv' })), {
+      message: /\.env: A: (?!.*planted)/,
+    });
+  }
+});
+
+test('sops: files with a byte order mark and CRLF are decrypted, and damaged ones are refused', async (t) => {
+  const files = {
+    'compose.yaml':
+      'services: {web: {image: web, env_file: s.env, environment: [A], secrets: [key]}}\nsecrets: {key: {file: key}}',
+    key: 'planted\r\n',
+    '.env': 'A=1\n',
+    's.env': 'B=2\n',
+  };
+  const formats = { key: 'binary', '.env': 'dotenv', 's.env': 'dotenv' } as const;
+  const loadAfter = (
+    names: readonly string[],
+    edit: (text: string) => string | Buffer,
+  ): Promise<LoadedStack> => {
+    const opts = project(t, files, formats);
+    for (const path of names.map((name) => join(opts.cwd, name)))
+      writeFileSync(path, edit(readFileSync(path, 'utf8')));
+    return loadStack(opts);
+  };
+  const loaded = await loadAfter(Object.keys(formats), (text) => `\uFEFF${text.replaceAll('\n', '\r\n')}`);
+  t.deepEqual(variablesOf(loaded), { A: '1', B: '2' });
+  t.is(textIn(loaded.stack.Secrets?.find(({ Name }) => Name === 'shop_key')), 'planted\r\n');
+  for (const name of ['key', '.env'])
+    for (const edit of [(text: string) => text.slice(0, 50), (text: string) => Buffer.from(text, 'utf16le')])
+      await t.throwsAsync(loadAfter([name], edit), { message: new RegExp(`^${name} has values that SOPS`) });
 });
