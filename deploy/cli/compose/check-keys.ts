@@ -42,7 +42,7 @@ function checkKey(value: unknown, place: Place, report: Report): void {
   if (isParent(place.path)) checkChildren(value, place, report);
   else if (rule === undefined)
     report.warn(place.key, 'has no effect: this release of Shoal does not know the key');
-  else if (rule.verdict === 'warned') report.warn(place.key, `has no effect: ${rule.note}`);
+  else if (rule.verdict === 'warned') report.warn(place.key, `has no effect: ${rule.note}`, rule.level);
   else if (rule.verdict === 'refused') report.refuse(place.key, rule.note);
 }
 

@@ -3,7 +3,7 @@ import { NAMESPACES, type Namespace } from '#proto/types/settings/task-table.ts'
 import type { LabelMap } from '#proto/types/specs.ts';
 import { sharesNamespace } from './container.ts';
 import { type ComposeModel, type ComposeService, entryOf } from './model.ts';
-import { type ServiceContext, servicesOf, withoutDots } from './project.ts';
+import { type ServiceContext, serviceNameOf, servicesOf, withoutDots } from './project.ts';
 import { splitOnce } from './values.ts';
 
 const COMPLETED = 'service_completed_successfully';
@@ -30,7 +30,7 @@ export function dependencyLabelOf(context: ServiceContext): LabelMap {
     if (restart && !isImplied(service, name))
       context.warn(
         `depends_on.${name}.restart`,
-        `has no effect: ${context.name} keeps running while ${name} is updated`,
+        `has no effect: ${context.name} keeps running while ${name} is updated. If it does not reconnect, run "docker service update --force ${serviceNameOf(project, context.name)}" afterwards`,
       );
     if (named.includes(withoutDots(name))) return [];
     if (isAwaitedToComplete(project.model, name)) return `${withoutDots(name)}:completed`;
@@ -92,6 +92,7 @@ export function joinLabelsOf(context: ServiceContext): LabelMap {
     context.warn(
       NAMESPACE_KEYS[first.namespace],
       `only the first replica of ${first.host} is joined, as with Compose`,
+      'detail',
     );
   return {
     [SERVICE_SETTINGS.joins.label]: withoutDots(first.host),

@@ -69,7 +69,7 @@ export function modeOf(context: ServiceContext): Json {
 export function updateConfigsOf(context: ServiceContext, canOverlap: boolean): Json {
   const { update_config: update, rollback_config: rollback } = context.service.deploy ?? {};
   if (modeNameOf(context).endsWith('-job')) {
-    if (update) context.warn('deploy.update_config', 'has no effect: the service is a job');
+    if (update) context.warn('deploy.update_config', 'has no effect: the service is a job', 'detail');
     return { RollbackConfig: rollback && updateConfigOf(context, 'rollback_config', undefined) };
   }
   const order = canOverlap ? 'start-first' : undefined;

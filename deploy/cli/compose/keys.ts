@@ -1,3 +1,5 @@
+import type { NoticeLevel } from '#proto/api/stacks.ts';
+
 /*
  * What becomes of each key of the Compose specification. The translation reports the keys that this table warns of or refuses,
  * and docs/reference/compose.md prints it.
@@ -14,6 +16,8 @@ export interface KeyRule {
   readonly note: string;
   /** Whether the rule also covers the keys below these. */
   readonly coversChildren: boolean;
+  /** For the verdict `warned`. */
+  readonly level?: NoticeLevel;
 }
 
 type Row = Omit<KeyRule, 'parent'>;
@@ -25,6 +29,16 @@ function row(verdict: Verdict, coversChildren: boolean): (keys: string, note?: s
 const translated = row('translated', false);
 const warned = row('warned', true);
 const refused = row('refused', true);
+
+/** The application does not miss these keys. */
+function needless(keys: string, note: string): Row {
+  return { ...warned(keys, note), level: 'detail' };
+}
+
+/** Whatever relies on these keys fails. */
+function broken(keys: string, note: string): Row {
+  return { ...warned(keys, note), level: 'broken' };
+}
 
 /** Compose applies these keys before it prints the model. */
 function resolved(keys: string): Row {
@@ -75,7 +89,7 @@ const SERVICE_KEYS: readonly Row[] = [
     'pull_policy pull_refresh_after',
     '[when the registry is asked](../guides/deploy.md#pulling-images); by default in each deployment',
   ),
-  warned('attach develop', 'only commands of Docker Compose use it'),
+  needless('attach develop', 'only commands of Docker Compose use it'),
   warned('annotations', 'tasks have no annotations: use `labels`'),
   warned('cpu_shares cpuset cpu_rt_period cpu_rt_runtime', 'services do not have this setting: use `cpus`'),
   warned('cpu_count cpu_percent', 'it is a setting of Windows: use `cpus`'),
@@ -86,7 +100,7 @@ const SERVICE_KEYS: readonly Row[] = [
     'uts',
     "each task has a hostname of its own: for the node's, write `hostname: '{{.Node.Hostname}}'`",
   ),
-  warned('userns_mode', "tasks always run in the node's user namespace"),
+  needless('userns_mode', "tasks always run in the node's user namespace"),
   warned('mac_address', FIXED_ADDRESS),
   warned('external_links', 'services of a shared network are reached by their own names'),
   refused(
@@ -173,13 +187,14 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   [`${SERVICE}.networks.*`]: [
     translated('aliases driver_opts'),
-    warned('ipv4_address ipv6_address link_local_ips mac_address', FIXED_ADDRESS),
+    broken('ipv4_address ipv6_address link_local_ips', FIXED_ADDRESS),
+    warned('mac_address', FIXED_ADDRESS),
     warned('interface_name priority gw_priority', 'the node chooses the interfaces and routes of a task'),
   ],
   [`${SERVICE}.ports`]: [
     translated('target published protocol mode name'),
     translated('host_ip', 'a loopback address is that of each node; other addresses are refused'),
-    warned('app_protocol', 'ports are balanced by connection, whatever their protocol'),
+    needless('app_protocol', 'ports are balanced by connection, whatever their protocol'),
   ],
   [`${SERVICE}.post_start`]: HOOK_KEYS,
   [`${SERVICE}.pre_stop`]: HOOK_KEYS,
@@ -190,7 +205,7 @@ const ROWS: Readonly<Record<string, readonly Row[]>> = {
   ],
   [`${SERVICE}.volumes.bind`]: [
     translated('propagation create_host_path recursive'),
-    warned('selinux', 'Shoal does not change the SELinux labels of files'),
+    needless('selinux', 'Shoal does not change the SELinux labels of files'),
   ],
   [`${SERVICE}.volumes.volume`]: [translated('nocopy subpath labels')],
   [`${SERVICE}.volumes.tmpfs`]: [translated('size mode')],

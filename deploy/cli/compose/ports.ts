@@ -28,7 +28,7 @@ const LOOPBACK = /^(127\.|\[?::1\]?$|localhost$)/;
 export function portsOf(context: ServiceContext): PortJson[] {
   const { ports = [], network_mode: mode } = context.service;
   if (ports.length > 0 && (mode === 'host' || mode === 'none')) {
-    context.warn('ports', `has no effect with \`network_mode: ${mode}\``);
+    context.warn('ports', `has no effect with \`network_mode: ${mode}\``, 'detail');
     return [];
   }
   const published = ports
@@ -76,13 +76,15 @@ export function loopbackLabelOf(context: ServiceContext): LabelMap {
     context.warn(
       'ports',
       'those of loopback addresses are not published, because the networks of the service are internal',
+      'note',
     );
     return {};
   }
   if (distinct.length > LOOPBACK_PORTS_MAX)
     context.warn(
       'ports',
-      `only the first ${LOOPBACK_PORTS_MAX} of the ${distinct.length} ports of loopback addresses are published`,
+      `only the first ${LOOPBACK_PORTS_MAX} of the ${distinct.length} ports of loopback addresses are published: list fewer, or publish them on all addresses`,
+      'broken',
     );
   return {
     [SERVICE_SETTINGS.loopbackPorts.label]: formatLoopbackPorts(distinct.slice(0, LOOPBACK_PORTS_MAX)),
@@ -100,6 +102,7 @@ function loopbackPortsFor(context: ServiceContext, port: ComposePort): LoopbackP
       context.warn(
         'ports',
         `${text} is not published: expected a loopback address other than 127.0.0.11 and two port numbers, such as "127.0.0.1:8080:${TargetPort}"`,
+        'broken',
       );
     return parsed ?? [];
   });

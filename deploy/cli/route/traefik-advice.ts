@@ -25,12 +25,17 @@ export function adviseRoutes(contexts: readonly ServiceContext[], stack: StackJs
   for (const context of labelled) {
     const own = translated.find(({ spec }) => spec.name === serviceNameOf(context.project, context.name));
     const advice = own && adviceOf(context, own);
-    if (advice) context.warn('labels', advice);
+    if (advice) context.warn('labels', advice, hasContainerLabels(context.service) ? 'warning' : 'detail');
   }
 }
 
 function hasTraefikLabels({ labels, deploy }: ServiceContext['service']): boolean {
   return settingsOfLabels({ ...labels, ...deploy?.labels }).size > 0;
+}
+
+/** Traefik works with the labels of a service on all nodes, but with those of containers only on its own. */
+function hasContainerLabels({ labels }: ServiceContext['service']): boolean {
+  return settingsOfLabels(labels).size > 0;
 }
 
 /** Under Compose, Traefik reads the labels of containers. A spec that cannot be decoded is left to the managers' checks. */
@@ -55,8 +60,7 @@ function adviceOf(
   const steps = secrets.map(({ before }) => `the users of basic authentication go into a secret: ${before}`);
   const lines = [...labels, ...[...steps, ...notes].map((note) => `# ${note}`)];
   if (lines.length === 0 || (labels.length === 0 && isTraefik(spec))) return '';
-  const limit =
-    settingsOfLabels(service.labels).size > 0 ? 'Traefik finds only the containers of its own node. ' : '';
+  const limit = hasContainerLabels(service) ? 'Traefik finds only the containers of its own node. ' : '';
   const offer =
     labels.length > 0
       ? "Shoal's routes can take Traefik's place, at ports 80 and 443 of the nodes, with these labels:"

@@ -1,5 +1,5 @@
 import type { ObjectPlan } from '#proto/api/plans.ts';
-import type { StackPlanView, StackProblem } from '#proto/api/stacks.ts';
+import type { Notice, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
@@ -75,7 +75,11 @@ export async function planStack(
       ...rotationDangers(before, prepared, objects),
       ...routeDangers(before, prepared),
     ],
-    ...noticeFields([...notices, ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning)]),
+    ...noticeFields([
+      ...notices,
+      ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning),
+      ...waitsOf(before, outline).map((Text): Notice => ({ Level: 'note', Text })),
+    ]),
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };
@@ -191,20 +195,22 @@ function releaseProblems(view: StoreView, { deployment, writes }: Outline, atMs:
   return findings.problems;
 }
 
-function warningsOf(view: StoreView, { deployment, writes, down }: Outline, nowMs: number): string[] {
-  const ofServices = writes.flatMap(({ id, spec }) => [
+function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string[] {
+  return writes.flatMap(({ id, spec }) => [
     ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
     ...volumeWarnings(view, id, spec, nowMs),
     ...certificateWarnings(view, spec, nowMs),
   ]);
+}
+
+function waitsOf(view: StoreView, { deployment, down }: Outline): string[] {
   const ofDown = down.map(
     (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,
   );
   const last = view.deployments.unfinishedOf(deployment.stack).at(-1);
-  if (last === undefined) return [...ofServices, ...ofDown];
+  if (last === undefined) return ofDown;
   const effect = deployment.spec.replaces ? 'replaces it' : 'waits for it';
   return [
-    ...ofServices,
     `deployment ${last.number} has not ended: this one ${effect}, and the plan starts from the present state`,
   ];
 }

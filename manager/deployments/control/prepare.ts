@@ -157,7 +157,7 @@ function checkPorts(
     record(spec);
   }
   const warnings = loopbackWarnings(book, specs, [...staying.map(({ spec }) => spec), ...specs]);
-  findings.warnings.push(...warnings.slice(0, PORTS_NAMED_MAX));
+  findings.notices.push(...warnings.slice(0, PORTS_NAMED_MAX));
 }
 
 /** Loopback ports are never refused: services may have the same one on different nodes, and each node decides. */
@@ -165,23 +165,29 @@ function loopbackWarnings(
   book: PortBook,
   specs: readonly ServiceSpec[],
   all: readonly ServiceSpec[],
-): string[] {
+): Notice[] {
   const claims = all.flatMap((spec) =>
     (settingsOf(spec).loopbackPorts ?? []).map((port) => ({ spec, port })),
   );
   const byBinding = Map.groupBy(claims, ({ port }) => bindingOf(port));
-  const warningsOf = (spec: ServiceSpec, port: LoopbackPort): string[] => {
+  const warningsOf = (spec: ServiceSpec, port: LoopbackPort): Notice[] => {
     const subject = `service ${spec.name}: ${bindingOf(port)}`;
     const holder = book.holderAgainst({ ...port, publishMode: 'host' }, port.publishedPort)?.service.spec;
     if (holder !== undefined)
       return [
-        `${subject} is not published, because service ${holder.name} has that port on all addresses: choose another port`,
+        {
+          Level: 'broken',
+          Text: `${subject} is not published, because service ${holder.name} has that port on all addresses: choose another port`,
+        },
       ];
     const other = byBinding.get(bindingOf(port))?.find((claim) => claim.spec !== spec)?.spec;
     return other === undefined
       ? []
       : [
-          `${subject} is also a port of service ${other.name}, so each gets it only on the nodes of its own tasks, and the older one where both run`,
+          {
+            Level: 'warning',
+            Text: `${subject} is also a port of service ${other.name}, so each gets it only on the nodes of its own tasks, and the older one where both run`,
+          },
         ];
   };
   return claims.flatMap(({ spec, port }) => (specs.includes(spec) ? warningsOf(spec, port) : []));
