@@ -9,6 +9,7 @@ import type { Controller } from '../orchestrator/controller.ts';
 import { enforcer } from '../orchestrator/enforcer.ts';
 import { globalController } from '../orchestrator/global.ts';
 import { handoverController } from '../orchestrator/handover.ts';
+import { hostnameController } from '../orchestrator/hostnames/controller.ts';
 import { jobController } from '../orchestrator/jobs.ts';
 import { nodeDownController } from '../orchestrator/node-down.ts';
 import { oneOffController } from '../orchestrator/one-offs/controller.ts';
@@ -53,6 +54,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   autoscaleController,
   rollingController,
   handoverController,
+  hostnameController,
   reaper,
   revisionController,
   releaseController,

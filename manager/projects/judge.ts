@@ -59,6 +59,7 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   ssoProvider: refuse,
   trustRule: refuse,
   spentToken: refuse,
+  hostname: refuse,
   accessPort: refuse,
   user: refuse,
   credential: refuse,

@@ -112,6 +112,7 @@ function otherTables(
     attachments: rowsOf(view.attachments, hidden, { byNode: () => [] }),
     ssoProviders: rowsOf(view.ssoProviders, hidden),
     trustRules: rowsOf(view.trustRules, hidden),
+    hostnames: rowsOf(view.hostnames, hidden),
     spentTokens: rowsOf(view.spentTokens, hidden),
     accessPorts: rowsOf(view.accessPorts, hidden),
     users: rowsOf(view.users, hidden),

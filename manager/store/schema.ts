@@ -12,7 +12,7 @@ import { node } from '#proto/convert/node.ts';
 import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { DEPLOYMENTS, revision, service } from '#proto/convert/service.ts';
 import { type Converter, since } from '#proto/convert/shape.ts';
-import { task } from '#proto/convert/task.ts';
+import { keptHostname, task } from '#proto/convert/task.ts';
 import { volume } from '#proto/convert/volume.ts';
 import type { SnapshotRecord } from '#proto/gen/shoal.ts';
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
@@ -20,6 +20,7 @@ import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oid
 import type { Project } from '#proto/types/access/project.ts';
 import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
 import type { Stack } from '#proto/types/deployment.ts';
+import type { KeptHostname } from '#proto/types/hostnames.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
@@ -198,6 +199,13 @@ export const SCHEMA = {
     converter: stack,
     rows: RowTable<Stack>,
     since: EXPIRING_STACKS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  hostname: {
+    converter: keptHostname,
+    rows: RowTable<KeptHostname>,
+    since: { release: '0.6.0', what: 'the host names that tasks have passed on' },
     waitsFor: 'managers',
     notifies: [],
   },

@@ -87,6 +87,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   joinedTaskId: optional(id<TaskId>()),
   preStop: optional(text),
   replacesHealthy: optional(flag),
+  hostname: optional(text),
   released: flag,
   lifecycle: optional(
     messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {

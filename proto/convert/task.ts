@@ -1,4 +1,5 @@
 import type * as wire from '../gen/shoal.ts';
+import type { KeptHostname } from '../types/hostnames.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type { NetworkAttachment, Task, TaskStatus } from '../types/objects.ts';
 import { type DesiredState, FAULT_WORDS, type TaskFault, TaskState } from '../types/states.ts';
@@ -78,4 +79,9 @@ export const task = rowConverter<Task, wire.Task>('task', {
   released: optional(flag),
   attempt: optional(uint32),
   joinedTaskId,
+});
+
+export const keptHostname = rowConverter<KeptHostname, wire.KeptHostname>('host name', {
+  id: text,
+  name: text,
 });

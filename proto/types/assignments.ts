@@ -54,6 +54,8 @@ export interface AssignedTask {
   readonly preStop?: string;
   /** The task continues with the data of one that was healthy. Counts only when its container is created. */
   readonly replacesHealthy?: boolean;
+  /** The host name of the task's slot. Counts only when its container is created. */
+  readonly hostname?: string;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
   /** Absent for Swarm's rules. */
@@ -143,7 +145,7 @@ export interface EndpointInfo {
   readonly networks: readonly NetworkAttachment[];
   /** First of the container's 16 mesh addresses; absent without published ports. */
   readonly meshAddr?: string;
-  /** DNS names of the task: container name, hostname and short container id. */
+  /** DNS names of the task: container name, hostname, short container id, and the names of its slot. */
   readonly names: readonly string[];
   /** 0 for tasks of global services; absent for a container outside services. */
   readonly slot?: number;

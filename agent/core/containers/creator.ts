@@ -4,6 +4,7 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { Platform } from '#proto/image/platform.ts';
 import { canRunOn, formatPlatform, parsePlatform, platformWarnings } from '#proto/image/platform.ts';
+import { namedContainerId } from '#proto/types/hostnames.ts';
 import type { CoreModules } from '../core-modules.ts';
 import { storedCgroupParent } from '../defaults.ts';
 import type { TaskExtras } from '../engine.ts';
@@ -75,7 +76,7 @@ export class Creator {
     const { containers, random, events, machine } = this.#modules;
     const isTaken = (word: string): boolean => containers.hasName(word);
     const bare = name ? checkedContainerName(name) : randomName(random, isTaken);
-    const id = randomId(random);
+    const id = extras && request.config.Hostname ? namedContainerId(randomId(random)) : randomId(random);
     containers.reserve(bare, id);
     try {
       const spec = await this.#spec(id, bare, request, extras);

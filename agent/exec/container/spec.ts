@@ -80,7 +80,7 @@ export function awaitsClient({ revision }: TaskContext): boolean {
 function configOf(spec: ContainerSpec, context: TaskContext, name: string): ContainerConfig {
   return {
     Image: spec.image,
-    Hostname: spec.hostname ?? '',
+    Hostname: spec.hostname || (context.task.hostname ?? ''),
     User: spec.user ?? '',
     Env: spec.env ?? [],
     Cmd: spec.args ?? null,

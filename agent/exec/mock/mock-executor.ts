@@ -1,6 +1,7 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
+import { namedContainerId } from '#proto/types/hostnames.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type {
@@ -94,7 +95,8 @@ class MockTask implements TaskController {
     this.#labels = context.revision.task.container.labels ?? {};
     this.#clock = clock;
     this.#forget = forget;
-    this.#id = context.task.id.padEnd(64, '0');
+    const id = context.task.id.padEnd(64, '0');
+    this.#id = context.task.hostname === undefined ? id : namedContainerId(id);
   }
 
   async prepare(signal: AbortSignal): Promise<void> {

@@ -183,7 +183,7 @@ export class Directory {
     const local = this.#input.locals.get(networkId);
     // As in Docker, containers on the default bridge cannot resolve each other's names.
     if (local?.name === 'bridge') return names;
-    const known = new Set<string>();
+    const known = new Map<string, EndpointInfo>();
     for (const group of this.#input.groups.values()) addGroup(names, networkId, group, known);
     for (const sandbox of this.#input.sandboxes.values()) {
       for (const on of sandbox.attachments) {
@@ -197,7 +197,7 @@ export class Directory {
         const own = known.has(address) ? sandbox.names : [...sandbox.names, ...on.aliases];
         const servers = [{ name: sandbox.names[0] ?? address, addresses: all }];
         for (const name of own) {
-          names.addContainer(name, all);
+          if (!known.get(address)?.names.includes(name)) names.addContainer(name, all);
           names.addServers(name, { ports: [], servers });
         }
         for (const each of all) names.call(each, sandbox.names[0]);
@@ -232,14 +232,21 @@ function withoutSuffix(name: string, network: string): string {
 }
 
 /** Adds the names of a service, of its tasks as a group (`tasks.NAME`) and of each task. */
-function addGroup(names: NetworkNames, networkId: string, group: ServiceGroup, known: Set<string>): void {
+function addGroup(
+  names: NetworkNames,
+  networkId: string,
+  group: ServiceGroup,
+  known: Map<string, EndpointInfo>,
+): void {
   const { service, endpoints } = group;
   const onNetwork = endpoints.filter((endpoint) => addressesOn(networkId, endpoint.networks).length > 0);
+  const replicas = Map.groupBy(onNetwork, replicaOf);
   for (const endpoint of onNetwork) {
     const addresses = addressesOn(networkId, endpoint.networks);
-    for (const name of endpoint.names) names.addContainer(name, addresses);
+    for (const name of heldNames(endpoint, replicas.get(replicaOf(endpoint))))
+      names.addContainer(name, addresses);
     for (const address of addresses) {
-      known.add(address);
+      known.set(address, endpoint);
       names.call(address, endpoint.names[0]);
     }
   }
@@ -257,6 +264,19 @@ function addGroup(names: NetworkNames, networkId: string, group: ServiceGroup, k
     }
   }
   if (vip !== undefined) names.call(vip, service.name);
+}
+
+/** Returns the names that lead to a task. While two tasks of a replica share a name, it leads to the one that is fitter to answer. */
+function heldNames(task: EndpointInfo, ofReplica: readonly EndpointInfo[] = []): string[] {
+  const fitter = ofReplica.filter((other) => fitnessOf(other) > fitnessOf(task));
+  return task.names.filter((name) => !fitter.some(({ names }) => names.includes(name)));
+}
+
+/** A task that is stopping comes before one that has no process yet. */
+function fitnessOf({ active, standby, startPhase }: EndpointInfo): number {
+  if (active) return 3;
+  if (standby || startPhase === 'starting') return 2;
+  return startPhase === 'preparing' ? 0 : 1;
 }
 
 /** The tasks of a service on one network. */

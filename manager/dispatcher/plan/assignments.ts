@@ -22,6 +22,7 @@ import { routePortsOf } from './ingress/task-routes.ts';
 import { lifecycleOf, predecessorOf } from './lifecycle.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import {
+  assignedHostnameOf,
   assignedSecretOrConfig,
   assignedTask,
   attachmentsOfNode,
@@ -157,6 +158,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...ownerOf(view, task),
         ...preStopOf(view, task),
         ...predecessorOf(view, task),
+        ...assignedHostnameOf(view, task),
       }
     : undefined;
 }

@@ -15,6 +15,7 @@ import type {
 } from '#proto/types/assignments.ts';
 import { conditionMessage } from '#proto/types/conditions.ts';
 import { ipv6SubnetOf } from '#proto/types/dual-stack.ts';
+import { SHORT_ID_CHARS } from '#proto/types/hostnames.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type {
   Cluster,
@@ -36,6 +37,8 @@ import {
 } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { expandTemplate, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
+import { composeNameOf } from '../../orchestrator/hostnames/names.ts';
+import { keepsHostnames, slotHostnameOf } from '../../orchestrator/hostnames/slots.ts';
 import { isUnhealthy } from '../../orchestrator/lifecycle.ts';
 import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
@@ -66,6 +69,11 @@ export function assignedTask(task: Task): AssignedTask {
     ...(task.leavingVersion === undefined ? {} : { leavingVersion: task.leavingVersion }),
     ...(task.joinedTaskId === undefined ? {} : { joinedTaskId: task.joinedTaskId }),
   };
+}
+
+export function assignedHostnameOf(view: StoreView, task: Task): Pick<AssignedTask, 'hostname'> {
+  const hostname = isTerminal(task.status.state) ? undefined : slotHostnameOf(view, task);
+  return hostname === undefined ? {} : { hostname };
 }
 
 /** Nodes record the project with the task's output, which outlives the service. */
@@ -342,8 +350,25 @@ function taskNames(view: StoreView, task: Task): string[] {
   if (revision === undefined || task.nodeId === undefined) return [];
   const facts = templateFacts(task, revision, view.nodes.get(task.nodeId));
   const { hostname } = revision.task.container;
-  const names = [taskNameOf(facts), hostnameOf(hostname, facts), shortContainerId(task)];
+  const names = [
+    taskNameOf(facts),
+    hostnameOf(hostname, facts),
+    shortContainerId(task),
+    ...slotNames(view, task),
+  ];
   return [...new Set(names.filter((name) => name !== undefined && name !== ''))] as string[];
+}
+
+function slotNames(view: StoreView, task: Task): (string | undefined)[] {
+  const service = view.services.get(task.serviceId);
+  if (service === undefined || !hasSlotNames(view, task)) return [];
+  return [slotHostnameOf(view, task), composeNameOf(service.spec, task)];
+}
+
+/** A task on a lost node leaves the names of its slot to its successor. */
+export function hasSlotNames({ services, nodes }: StoreView, task: Task): boolean {
+  if (!keepsHostnames(services.get(task.serviceId))) return false;
+  return !isAskedToStop(task) || isUp(task.nodeId && nodes.get(task.nodeId));
 }
 
 function templateFacts(task: Task, revision: Revision, node: Node | undefined): TemplateFacts {
@@ -369,5 +394,3 @@ function hostnameOf(template: string | undefined, facts: TemplateFacts): string 
 export function shortContainerId({ status }: Task): string | undefined {
   return status.state < TaskState.Running ? undefined : status.container?.id.slice(0, SHORT_ID_CHARS);
 }
-
-const SHORT_ID_CHARS = 12;

@@ -4,6 +4,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
+import { keepsHostnames } from '../../orchestrator/hostnames/slots.ts';
 import { hasRoutes } from '../../store/row-tables.ts';
 import {
   type EventBatch,
@@ -22,6 +23,7 @@ import {
   attachedEndpoint,
   balancedAs,
   hasComposeNames,
+  hasSlotNames,
   hasTrafficCheck,
   isAssigned,
   isEndpoint,
@@ -206,6 +208,7 @@ function endpointFields(task: Task | undefined, view: StoreView): object | undef
     specVersion,
     ...balanced,
     isShut: isShut(view, task),
+    hasSlotNames: hasSlotNames(view, task),
     container,
     meshAddr,
     imagePorts,
@@ -250,6 +253,7 @@ function balancingTouches(
   const scopes = serviceScopes([previous, row]);
   const moved =
     !sameValue(reach(previous), reach(row)) ||
+    keepsHostnames(previous) !== keepsHostnames(row) ||
     hasComposeNames(previous) !== hasComposeNames(row) ||
     hasTrafficCheck(previous) !== hasTrafficCheck(row);
   const tasks = moved ? view.tasks.byService(id as ServiceId) : [];
@@ -264,7 +268,14 @@ function balancingTouches(
 }
 
 function serviceFields(service: Service | undefined): object | undefined {
-  return service && { ...serviceInfo(service), ...reach(service), hasCheck: hasTrafficCheck(service) };
+  return (
+    service && {
+      ...serviceInfo(service),
+      ...reach(service),
+      hasCheck: hasTrafficCheck(service),
+      keepsHostnames: keepsHostnames(service),
+    }
+  );
 }
 
 /** Returns the fields of a service that decide which nodes need it. */

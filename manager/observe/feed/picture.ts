@@ -25,7 +25,9 @@ type Candidates = Map<TaskId, Task | undefined>;
 /** A snapshot of this many has 2.7 MB. */
 const TASKS_MAX = 50_000;
 /** Tasks are too many to be counted. */
-const COUNTED_TABLES = TABLES.filter((table) => table !== 'task' && table !== 'revision');
+const COUNTED_TABLES = TABLES.filter(
+  (table) => table !== 'task' && table !== 'revision' && table !== 'hostname',
+);
 
 /** The nodes and tasks that viewers with equal rights have been told. All views must be scoped to these rights. */
 export class Picture {

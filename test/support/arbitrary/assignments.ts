@@ -54,6 +54,7 @@ const assignedTask = object<AssignedTask>(
     leavingVersion: count,
     joinedTaskId: anyId<'task'>(),
     preStop: fc.string(),
+    hostname: text,
     replacesHealthy: fc.boolean(),
     drainMs: uint32,
     lifecycle: fc.constantFrom(

@@ -36,7 +36,7 @@ import {
   anyUpdateStatus,
 } from './objects.ts';
 import { anySpentToken, anySsoProvider, anyTrustRule } from './oidc.ts';
-import { anyServiceSpec, flag } from './specs.ts';
+import { anyServiceSpec, flag, text } from './specs.ts';
 import { anyVolume } from './volumes.ts';
 
 /*
@@ -129,6 +129,9 @@ const puts: fc.Arbitrary<Change>[] = [
   anySsoProvider.map((row) => ({ kind: 'putSsoProvider', ssoProvider: unstored(row) })),
   anyTrustRule.map((row) => ({ kind: 'putTrustRule', trustRule: unstored(row) })),
   anySpentToken.map((row) => ({ kind: 'putSpentToken', spentToken: unstored(row) })),
+  fc
+    .record({ id: fc.constantFrom('a.1', 'b.1'), name: text })
+    .map((row) => ({ kind: 'putHostname', hostname: { ...row } })),
   anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
   anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
   anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),

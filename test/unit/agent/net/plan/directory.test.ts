@@ -203,3 +203,17 @@ test('names of Compose: lead other containers to starting tasks only while none 
   t.deepEqual(reached(STARTING, {}), ['10.0.1.21']);
   t.deepEqual(reached(STARTING, { active: false, standby: true }), ['10.0.1.21']);
 });
+
+test('names of slots: lead to one task of the slot, also while it starts', (t) => {
+  const client = containerOnOverlay('c', '10.0.1.50', 2);
+  const names = ['shop-web-1'];
+  const answer = (...tasks: Partial<EndpointInfo>[]): string => {
+    const state = composeState(tasks.map((task) => ({ ...task, names })));
+    return String(directoryOf(state, [client, { ...HERE, names }]).addressesOf(client, 'shop-web-1'));
+  };
+  t.is(answer(STARTING, {}), '10.0.1.21');
+  t.is(answer({}, STARTING), '10.0.1.11');
+  t.is(answer({ active: false }, STARTING), '10.0.1.21');
+  t.is(answer({ active: false }, PREPARING), '10.0.1.11');
+  t.is(answer(STARTING, { slot: 2 }), '10.0.1.11,10.0.1.21', 'replicas with one `hostname`');
+});

@@ -1,0 +1,48 @@
+import type { LazyTask } from '#proto/types/lazy-task.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
+import type { Change } from '../../store/changes.ts';
+import { mayWriteTable } from '../../store/releases.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Controller } from '../controller.ts';
+import { servicesInScope } from '../in-scope.ts';
+import { EMPTY_PLAN } from '../plans.ts';
+import { inheritedHostnameOf, keepsHostnames, tasksBySlot } from './slots.ts';
+
+/** Limit on the kept names of services that no longer exist. */
+const UNUSED_MAX = 10_000;
+
+/**
+ * Stores the host name that a slot inherits, before the reaper deletes the task that had it. It waits until that task is
+ * replaced or removed, because no manager can return to release 0.5.0 afterwards.
+ */
+export const hostnameController: Controller = {
+  name: 'hostnames',
+  plan(view, { scope, nowMs }) {
+    const services = servicesInScope(view, scope).filter(keepsHostnames);
+    const changes = services.flatMap((service) => planService(view, service));
+    if (changes.length === 0 || !mayWriteTable('hostname', view, nowMs)) return EMPTY_PLAN;
+    return { changes: [...changes, ...dropUnused(view)] };
+  },
+};
+
+function planService(view: StoreView, service: Service): Change[] {
+  return [...tasksBySlot(view, service)].flatMap(([id, tasks]): Change[] => {
+    const name = tasks.some(comesOrGoes) ? inheritedHostnameOf(view, id, tasks) : undefined;
+    if (name === undefined || name === view.hostnames.get(id)?.name) return [];
+    return [{ kind: 'putHostname', hostname: { id, name } }];
+  });
+}
+
+function comesOrGoes({ state, desired }: LazyTask): boolean {
+  return state < TaskState.Running || desired === TaskState.Remove;
+}
+
+function dropUnused({ hostnames, services }: StoreView): Change[] {
+  if (hostnames.size <= UNUSED_MAX) return [];
+  return [...hostnames.all()]
+    .filter(({ id }) => services.byName(id.slice(0, id.lastIndexOf('.'))) === undefined)
+    .sort((a, b) => b.version - a.version)
+    .slice(UNUSED_MAX)
+    .map(({ id }) => ({ kind: 'delete', table: 'hostname', id }));
+}
