@@ -7,7 +7,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { isScheduled, jobIterationOf } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
-import { isAskedToStop, TaskState, taskStateName } from '#proto/types/states.ts';
+import { isAskedToStop, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import { findNode, findService, findTask } from '../control/lookup.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isAccepting, isLost } from '../orchestrator/slots.ts';
@@ -115,12 +115,23 @@ function* candidates(
 
 function isChosen(view: StoreView, task: Task, filters: Filters): boolean {
   return (
+    !isLeftOver(view, task) &&
     matchesFilter(filters, 'id', (value) => task.id.startsWith(value)) &&
     matchesFilter(filters, 'desired-state', (value) => taskStateName(task.desired) === value) &&
     matchesFilter(filters, 'runtime', (value) => value === 'container' || value === '') &&
     matchesFilter(filters, 'name', (value) => nameOf(view, task).startsWith(value)) &&
     matchesLabels(filters, labelsOf(view, task))
   );
+}
+
+/**
+ * Whether a task of a removed service has ended. `docker stack rm --detach=false` counts the replies that have such a task, and
+ * waits until that count equals the number of tasks, which may then never happen.
+ */
+function isLeftOver({ services }: StoreView, { serviceId, status }: Task): boolean {
+  if (!isTerminal(status.state)) return false;
+  const service = services.get(serviceId);
+  return service === undefined || service.pendingDelete === true;
 }
 
 /** `web.1.<task id>`, or `web.<node id>.<task id>` for a global service. */

@@ -154,3 +154,13 @@ test('a task that waits for its restart delay says when it starts', async (t) =>
   const { body } = await lab.get('/tasks');
   t.is((body as { Status: { Err: string } }[])[0]?.Status.Err, 'next try at 03:04:05 UTC, 2026-01-02');
 });
+
+test('tasks: those of a removed service are listed only until they end', async (t) => {
+  const { lab, web1, web2, webId } = await busy();
+  await using _ = lab;
+  const filters = { label: ['tier=front'] };
+  await lab.write(taskStatusIs(web1, TaskState.Failed));
+  t.deepEqual(await listed(lab, filters), new Set([web1, web2]));
+  await lab.write({ kind: 'delete', table: 'service', id: webId });
+  t.deepEqual(await listed(lab, filters), new Set([web2]));
+});
