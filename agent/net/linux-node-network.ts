@@ -13,6 +13,7 @@ import {
 import type {
   AttachmentInfo,
   AttachmentRequest,
+  ContainerPort,
   EndpointConnections,
   LocalNetwork,
   NodeNetwork,
@@ -21,6 +22,7 @@ import type {
   SandboxRequest,
 } from '../core/networks/node-network.ts';
 import { netnsPath } from './apply.ts';
+import { boundPorts } from './bound-ports.ts';
 import { countByTask } from './connection-counts.ts';
 import type { Resolver } from './dns/resolver.ts';
 import type { FirewallWatch } from './firewall-watch.ts';
@@ -242,13 +244,15 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return inboundConnections(pid, { tcp: new Set(ports), sctp: new Set() }, isNode);
   }
 
-  async reachListeners(containerId: string, pid: number, ports: readonly number[]): Promise<void> {
+  async reachListeners(containerId: string, pid: number, ports: readonly ContainerPort[]): Promise<boolean> {
     const before = this.#wanted.sandboxes.get(containerId);
-    if (before === undefined) return;
+    const meshAddr = before && meshAddressOf(this.#reconciler.plan?.context.mesh, before);
+    if (before === undefined || meshAddr === undefined) return before?.slot === undefined;
+    const bound = boundPorts(pid, ports);
     const known = before.narrowListeners ?? [];
-    const unknown = ports.filter((port) => !known.some((each) => each.port === port));
-    const found = narrowListenersOf(before, openSockets(pid, 'tcp'), unknown);
+    const found = narrowListenersOf(before, meshAddr, bound);
     if (found.length > 0) await this.#extend(before, { ...before, narrowListeners: [...known, ...found] });
+    return bound.every(({ addresses }) => addresses.length > 0);
   }
 
   whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined {
@@ -260,7 +264,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
       const bindings = sockets.filter((one) => one.port === port).map(({ address }) => bindingOf(address));
       if (bindings.length === 0) return `nothing listens on port ${port}/tcp`;
       if (bindings.some((binding) => reached.includes(binding))) continue;
-      if (sandbox?.narrowListeners?.some((each) => each.port === port)) continue;
+      if (sandbox?.narrowListeners?.some((each) => each.port === port && !each.isUdp)) continue;
       const where = bindings.includes('one') ? 'an address that routes do not reach' : 'localhost';
       return `port ${port}/tcp is open only at ${where}: let the program listen on 0.0.0.0`;
     }
@@ -272,12 +276,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
   }
 
   listens(pid: number, ports: readonly PortConfig[]): boolean {
-    return (['tcp', 'udp'] as const).every((protocol) => {
-      const wanted = ports.filter((port) => port.protocol === protocol);
-      if (wanted.length === 0) return true;
-      const open = new Set(openSockets(pid, protocol).map((socket) => socket.port));
-      return wanted.every((port) => open.has(port.targetPort));
-    });
+    return boundPorts(pid, ports).every(({ addresses }) => addresses.length > 0);
   }
 
   async endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]> {

@@ -20,6 +20,7 @@ import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../
 import type { IngressSettings } from '../types/ingress/state.ts';
 import type { TaskLifecycle } from '../types/lifecycle.ts';
 import { formatLoopbackPorts, LOOPBACK_PORTS, type LoopbackPort } from '../types/settings/loopback-ports.ts';
+import { portItems } from './common.ts';
 import { networkEncryption, networkSpec } from './network.ts';
 import { assignedSecretOrConfig } from './secret-or-config.ts';
 import { revision, endpoint as serviceEndpoint } from './service.ts';
@@ -95,6 +96,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
       isFirstStart: optional(flag),
       requiredPorts: optional(optionalTextList),
       runsOnce: optional(flag),
+      loopbackPorts: optional(portItems),
     }),
   ),
 });

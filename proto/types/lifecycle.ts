@@ -12,6 +12,8 @@ export interface TaskLifecycle {
   readonly requiredPorts?: readonly string[];
   /** An exit with 0 is final, so a stop from outside must not look like one. */
   readonly runsOnce?: boolean;
+  /** The service's ports of loopback addresses, which change without a new task. */
+  readonly loopbackPorts?: readonly PortConfig[];
 }
 
 /** Longer lists are ranges, whose ports a program opens on demand. */

@@ -106,6 +106,28 @@ test.serial(
   },
 );
 
+test.serial('upgrade: a task passes its host name on, also to a service that is created again', async (t) => {
+  t.timeout(15 * 60_000);
+  await withCluster(t, { managers: 1, workers: 0, program: OLD }, async (cluster) => {
+    const service = (line: string) => cluster.docker('m1', 'service', ...line.split(' '));
+    const create = () =>
+      service('create -q --name mq -l shoal.names=compose --init --update-monitor 1ms web:1 sleep 999');
+    const hostname = () => cluster.shoal('m1', ['service', 'exec', 'mq', '--', 'hostname']);
+    await buildWebImage(cluster, 'm1', '1');
+    await create();
+    const [before, containers] = [await hostname(), await runningContainers(cluster, 'm1')];
+    t.log(`host name: ${before}`);
+    await cluster.stop('m1');
+    await cluster.start('m1');
+    t.deepEqual(await runningContainers(cluster, 'm1'), containers);
+    await service('update -q --force mq');
+    t.is(await hostname(), before);
+    await service('rm mq');
+    await create();
+    t.is(await hostname(), before);
+  });
+});
+
 test.serial('upgrade: a volume is adopted where its task runs, and then moves with a drain', async (t) => {
   t.timeout(15 * 60_000);
   await withCluster(t, { managers: 2, workers: 1, program: OLD }, async (cluster) => {

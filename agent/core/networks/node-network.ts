@@ -187,8 +187,11 @@ export interface NodeNetwork extends AsyncDisposable {
   detach(containerId: string, networkId: string): Promise<Sandbox>;
   /** Gives a running container mesh addresses for the HTTP routes of a service. Its connections and its way out stay. */
   admitRoutes(containerId: string, serviceId: string): Promise<Sandbox>;
-  /** Leads routes to a program that listens on these TCP ports only at the container's address on one of its networks. */
-  reachListeners(containerId: string, pid: number, ports: readonly number[]): Promise<void>;
+  /**
+   * Leads routes and published ports to a program that listens only at one of the container's addresses. Returns false if that
+   * may still become necessary, because one of the ports is not open.
+   */
+  reachListeners(containerId: string, pid: number, ports: readonly ContainerPort[]): Promise<boolean>;
   /** Returns why ingress nodes cannot connect to these TCP ports of a container; undefined if they can. */
   whyUnreachable(containerId: string, pid: number, ports: readonly number[]): string | undefined;
   /** Counts the connections of ingress nodes to these TCP ports; in the host's network, those of all clients. */
@@ -199,7 +202,7 @@ export interface NodeNetwork extends AsyncDisposable {
   inboundConnections(containerId: string, pid: number, ports: readonly PortConfig[]): InboundConnections;
   /** Returns the tasks of a service that this node knows, with their open connections. */
   endpointConnections(serviceId: string): Promise<readonly EndpointConnections[]>;
-  /** Whether a process of the container listens on each TCP port and is bound to each UDP port. */
+  /** Whether a process of the container listens on each TCP port and is bound to each UDP port, at an address that clients can reach. */
   listens(pid: number, ports: readonly PortConfig[]): boolean;
   /** The id from which other nodes derive the keys for this node's ESP packets. It may change. */
   readonly espSession?: string;
@@ -228,3 +231,6 @@ export function isDeviceName(name: string): boolean {
 
 /** Modes of macvlan, which determine whether containers on one parent device reach each other. */
 export const MACVLAN_MODES = ['bridge', 'private', 'vepa', 'passthru'];
+
+/** The container's side of a port. */
+export type ContainerPort = Pick<PortConfig, 'protocol' | 'targetPort'>;

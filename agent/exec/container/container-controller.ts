@@ -31,6 +31,7 @@ import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import { OpenPorts } from './open-ports.ts';
+import { PortDelivery } from './port-delivery.ts';
 import type { PortWaits } from './port-waits.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { awaitsClient, containerOf, originOf } from './spec.ts';
@@ -69,6 +70,7 @@ export class ContainerController implements TaskController {
   readonly #hooks: ContainerHooks;
   readonly #health: ContainerHealth;
   readonly #openPorts: OpenPorts;
+  readonly #delivery: PortDelivery;
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
   #lifecycle: TaskLifecycle | undefined;
@@ -82,6 +84,7 @@ export class ContainerController implements TaskController {
     this.#hooks = new ContainerHooks(context, modules);
     this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
     this.#openPorts = new OpenPorts(context.revision, modules);
+    this.#delivery = new PortDelivery(this.#ports(), modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
@@ -135,6 +138,7 @@ export class ContainerController implements TaskController {
     if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
     await this.#healthy(id, explain, signal);
     const reason = await this.#listening(id, explain, signal);
+    await this.#deliverPorts(id, signal);
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0) throw failure(await this.#exit(id, signal));
     return reason;
@@ -171,6 +175,16 @@ export class ContainerController implements TaskController {
     });
     if (ofRoutes !== undefined || this.#lifecycle === undefined) return ofRoutes;
     return await this.#openPorts.require(id, this.#lifecycle.requiredPorts ?? [], explain, signal);
+  }
+
+  /** A task whose ports stay dead must not replace one that answers. A first start goes on, and `wait` tries again. */
+  async #deliverPorts(id: string, signal: AbortSignal): Promise<void> {
+    await this.#delivery.deliver(id).catch(async (cause: unknown) => {
+      signal.throwIfAborted();
+      if (this.#lifecycle?.isFirstStart) return;
+      await this.shutdown(signal);
+      throw new Error(`published ports cannot reach the task: ${messageOf(cause)}`, { cause });
+    });
   }
 
   async #startContainer(id: string): Promise<void> {
@@ -215,6 +229,7 @@ export class ContainerController implements TaskController {
     this.#hasLifecycle.promise
       .then(() => this.#openPorts.watch(id, changed, watching))
       .catch(() => undefined);
+    this.#delivery.watch(id, watching).catch(() => undefined);
     const unhealthy = this.#health.lost(id, changed, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
@@ -308,6 +323,7 @@ export class ContainerController implements TaskController {
 
   setLifecycle(lifecycle: TaskLifecycle | undefined): void {
     this.#lifecycle = lifecycle;
+    this.#delivery.add(lifecycle?.loopbackPorts);
     if (lifecycle !== undefined) this.#hasLifecycle.resolve();
   }
 

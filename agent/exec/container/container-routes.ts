@@ -57,7 +57,10 @@ export class ContainerRoutes implements TaskRoutes {
       await containers.admitRoutes(found.id, this.#context.task.serviceId);
       this.#imagePorts = await containers.imagePorts(found.id);
     }
-    await network.reachListeners(found.id, found.state.Pid, portsOf(this.#routes, this.#imagePorts));
+    const ports = portsOf(this.#routes, this.#imagePorts).map(
+      (targetPort) => ({ protocol: 'tcp', targetPort }) as const,
+    );
+    await network.reachListeners(found.id, found.state.Pid, ports);
   }
 
   /** Throws FAILED_PRECONDITION if a route could never reach the new container. Its task must not replace one that serves. */

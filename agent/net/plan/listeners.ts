@@ -3,8 +3,8 @@ import { type Item, policyRule } from './items.ts';
 import type { Listener, SandboxRecord } from './sandbox-record.ts';
 
 /*
- * Programs that listen at the address of their host name, as Next.js does. Routes send requests to a container's mesh addresses,
- * so a table in the container changes the destination. Other containers get no table, and so no connection tracking.
+ * Programs that listen at the address of their host name, as Next.js does. Routes and published ports lead to a container's mesh
+ * addresses, so a table in the container changes the destination. Other containers get no table, and so no connection tracking.
  */
 
 /** Marks the answers of such a program, which have the address of another link as their source. */
@@ -12,16 +12,27 @@ const ANSWER_MARK = 9_000;
 /** The rule for the main routing table has the priority 32,766. */
 const AFTER_MAIN = 40_000;
 
-/** Returns the listeners of these ports that only the container's address on one of its networks reaches. */
+export const ANY_ADDRESS = '0.0.0.0';
+
+export interface BoundPort extends Omit<Listener, 'address'> {
+  readonly addresses: readonly string[];
+}
+
+/** Returns the listeners that need a rule and have none yet. `meshAddr` is the first of the container's mesh addresses. */
 export function narrowListenersOf(
-  { attachments }: SandboxRecord,
-  sockets: readonly Listener[],
-  ports: readonly number[],
+  { attachments, narrowListeners: known = [] }: SandboxRecord,
+  meshAddr: string,
+  ports: readonly BoundPort[],
 ): Listener[] {
-  const own = attachments.map(({ address }) => withoutPrefixLength(address));
-  return ports.flatMap((port) => {
-    const socket = sockets.find((each) => each.port === port && own.includes(each.address));
-    return socket === undefined ? [] : [{ address: socket.address, port }];
+  const own = [...attachments.map(({ address }) => withoutPrefixLength(address)), meshAddr];
+  return ports.flatMap(({ addresses, ...bound }) => {
+    // Datagrams always go to the first mesh address, and connections to any.
+    const isReached = addresses.includes(ANY_ADDRESS) || (bound.isUdp && addresses.includes(meshAddr));
+    const address = own.find((each) => addresses.includes(each));
+    if (isReached || address === undefined) return [];
+    return known.some(({ port, isUdp }) => port === bound.port && isUdp === bound.isUdp)
+      ? []
+      : { ...bound, address };
   });
 }
 
@@ -29,7 +40,10 @@ export function narrowListenersOf(
 export function listenersTable(block: string, listeners: readonly Listener[]): string {
   return [
     'chain requests { type nat hook prerouting priority -100;',
-    ...listeners.map(({ address, port }) => `ip daddr ${block} tcp dport ${port} dnat to ${address}`),
+    ...listeners.map(
+      ({ address, port, isUdp }) =>
+        `ip daddr ${block} ${isUdp ? 'udp' : 'tcp'} dport ${port} dnat to ${address}`,
+    ),
     '}',
     'chain answers { type route hook output priority -150;',
     `ct direction reply ct original ip daddr ${block} meta mark set ${ANSWER_MARK}`,

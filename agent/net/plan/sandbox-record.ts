@@ -32,6 +32,7 @@ export interface Listener {
   /** IPv4. */
   readonly address: string;
   readonly port: number;
+  readonly isUdp?: true;
 }
 
 /** The wanted state of a container's sandbox: the request and the assigned values. */
@@ -49,7 +50,7 @@ export interface SandboxRecord {
   readonly mesh: boolean;
   /** The service whose HTTP routes reach the container. It stays when the service loses its routes. */
   readonly routedService?: string;
-  /** The ports of routes on which the program listens only at one of the container's addresses. */
+  /** The routed or published ports on which the program listens only at one of the container's addresses. */
   readonly narrowListeners?: readonly Listener[];
   /** Number of the container's block of mesh addresses, 1 to MESH_SLOTS_MAX. */
   readonly slot?: number;

@@ -28,7 +28,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   const service = view.services.get(task.serviceId);
   if (service === undefined || isTerminal(task.status.state)) return {};
   const unhealthyMsMax = unhealthyMsMaxOf(view, service);
-  const { runsOnce } = settingsOf(service.spec);
+  const { runsOnce, loopbackPorts } = settingsOf(service.spec);
   if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
   const starts = task.status.state < TaskState.Running;
   const requiredPorts = starts && followsCompose(service.spec) ? requiredPortsOf(view, task) : [];
@@ -38,6 +38,13 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
       ...(starts && isFirstWithData(view, task) && { isFirstStart: true }),
       ...(requiredPorts.length > 0 && { requiredPorts }),
       ...(runsOnce && { runsOnce }),
+      ...(loopbackPorts && {
+        loopbackPorts: loopbackPorts.map(({ protocol, targetPort, publishMode }) => ({
+          protocol,
+          targetPort,
+          publishMode,
+        })),
+      }),
     },
   };
 }
@@ -58,8 +65,8 @@ function requiredPortsOf(view: StoreView, task: Task): string[] {
 /** Whether the running tasks of a service get other rules. */
 export function changesLifecycle(previous: Service | undefined, row: Service | undefined): boolean {
   const [before, after] = [previous?.spec, row?.spec].map((spec) => {
-    const { unhealthyMsMax, runsOnce } = settingsOf(spec);
-    return { unhealthyMsMax, runsOnce, followsCompose: followsCompose(spec) };
+    const { unhealthyMsMax, runsOnce, loopbackPorts } = settingsOf(spec);
+    return { unhealthyMsMax, runsOnce, loopbackPorts, followsCompose: followsCompose(spec) };
   });
   return !sameValue(before, after);
 }

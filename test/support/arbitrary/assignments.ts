@@ -60,6 +60,7 @@ const assignedTask = object<AssignedTask>(
     lifecycle: fc.constantFrom(
       {},
       { unhealthyMsMax: 0, isFirstStart: true, requiredPorts: ['80/tcp'], runsOnce: true },
+      { loopbackPorts: [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] },
     ),
     project: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),

@@ -85,7 +85,9 @@ export class BareNetwork implements NodeNetwork {
     return { ...(this.opened.get(containerId) as Sandbox), routedService };
   }
 
-  async reachListeners(): Promise<void> {}
+  async reachListeners(): Promise<boolean> {
+    return true;
+  }
 
   whyUnreachable(): undefined {}
 

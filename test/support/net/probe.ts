@@ -37,18 +37,21 @@ async function serve(name: string, port: number): Promise<void> {
 }
 
 /** Accepts TCP connections at one address only. */
-function listenAt(host: string, port: number): Promise<void> {
-  return new Promise((resolve) =>
-    http.createServer((_, response) => response.end(host)).listen({ host, port }, resolve),
+async function listenAt(host: string, port: number): Promise<void> {
+  await answerUdp(dgram.createSocket('udp4'), host, port, host);
+  await new Promise<void>((resolve) =>
+    http
+      .createServer(({ socket }, response) => response.end(`${host} ${socket.remoteAddress}`))
+      .listen({ host, port }, resolve),
   );
 }
 
-async function answerUdp(socket: dgram.Socket, name: string, port: number): Promise<void> {
+async function answerUdp(socket: dgram.Socket, name: string, port: number, host?: string): Promise<void> {
   socket.on('message', (_, from) => socket.send(`${name} ${from.address}`, from.port, from.address));
   await new Promise<void>((resolve) => {
     // A namespace may be without IPv6.
     socket.once('error', () => resolve());
-    socket.bind(port, resolve);
+    socket.bind(port, host, resolve);
   });
 }
 

@@ -1,5 +1,5 @@
 /** Reads the sockets of a process's network namespace from /proc/PID/net. */
-import { closeSync } from 'node:fs';
+import { closeSync, readlinkSync } from 'node:fs';
 import { ipBytes } from '#proto/base/ip.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 import { rawSocket, SyscallError } from '../sys.ts';
@@ -91,6 +91,15 @@ export function bindingOf(address: string): 'all' | 'loopback' | 'one' {
 export function openSockets(pid: Pid, protocol: 'tcp' | 'udp'): SocketRow[] {
   const rows = [protocol, `${protocol}6`].flatMap((file) => socketRows(pid, file));
   return protocol === 'udp' ? rows : rows.filter((row) => row.state === LISTENING);
+}
+
+/** Whether a process is in the daemon's network namespace; false if it has ended. */
+export function isInOwnNetwork(pid: number): boolean {
+  try {
+    return readlinkSync(`/proc/${pid}/ns/net`) === readlinkSync('/proc/self/ns/net');
+  } catch {
+    return false;
+  }
 }
 
 const AF_INET = 2;

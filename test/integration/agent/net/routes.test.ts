@@ -4,6 +4,7 @@ import { withoutPrefixLength } from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
 import { addressOfTask } from '#proto/types/ingress/task-target.ts';
 import { meshNodeAddress } from '#proto/types/mesh.ts';
+import type { PortConfig } from '#proto/types/specs.ts';
 import { Cluster, lanAddress, NETWORK, POOL } from '#test/support/net/cluster.ts';
 import type { Remote } from '#test/support/net/remote.ts';
 import { containerId, OUTSIDE_CLIENT, startTask, type Task, Topology } from '#test/support/net/topology.ts';
@@ -125,17 +126,48 @@ test.serial('a container on an internal network cannot leave it from a mesh addr
 
 const NARROW_PORT = 82;
 
+function portsOf(targetPort: number): PortConfig[] {
+  return (['tcp', 'udp'] as const).map((protocol) => ({ protocol, targetPort, publishMode: 'host' }));
+}
+
+test.serial(
+  "published ports reach a program at its host name with the client's address, and none at localhost",
+  async (t) => {
+    const [node, own, wanted] = [topology.node(2), '10.0.1.23', portsOf(NARROW_PORT)];
+    const ports = wanted.map(({ protocol }) => ({
+      protocol,
+      containerPort: NARROW_PORT,
+      hostPort: 8082,
+      hostIp: '',
+    }));
+    const { sandbox, web } = await startTask(topology, 'narrow', 2, own, { ports });
+    t.teardown(() => node.net('closeSandbox', sandbox.containerId));
+    for (const address of ['127.0.0.1', own]) {
+      await web.call('listenAt', address, NARROW_PORT);
+      t.is(await node.net('listens', web.pid, wanted), address === own);
+      t.is(await node.net('reachListeners', sandbox.containerId, web.pid, wanted), address === own);
+    }
+    for (const verb of ['ask', 'askUdp'] as const)
+      t.is(await ext.call(verb, lanAddress(2), 8082), `${own} ${OUTSIDE_CLIENT}`);
+  },
+);
+
 test.serial('nodes reach a program that listens only at the address of its host name', async (t) => {
   for (const { sandbox, web } of [bridged, ...others]) {
     const own = withoutPrefixLength(sandbox.attachments[0]?.address ?? '');
     await web.call('listenAt', own, NARROW_PORT);
-    await topology.node(2).net('reachListeners', sandbox.containerId, web.pid, [80, NARROW_PORT]);
+    await topology
+      .node(2)
+      .net('reachListeners', sandbox.containerId, web.pid, [80, NARROW_PORT].flatMap(portsOf));
     t.is(
       await topology.node(2).net('whyUnreachable', sandbox.containerId, web.pid, [NARROW_PORT]),
       undefined,
     );
     for (const [at, host] of hosts.entries())
-      t.is(await host.call('ask', addressFor(at + 1, sandbox), NARROW_PORT), own);
+      t.is(
+        await host.call('ask', addressFor(at + 1, sandbox), NARROW_PORT),
+        `${own} ${meshNodeAddress(POOL, at + 1)}`,
+      );
   }
 });
 

@@ -34,7 +34,7 @@ class Lab {
         admitRoutes: () => (this.admitFailure ? Promise.reject(this.admitFailure) : Promise.resolve()),
       },
       network: {
-        reachListeners: async () => undefined,
+        reachListeners: async () => true,
         whyUnreachable: (_id, _pid, ports) =>
           ports.find((each) => !this.listening.includes(each))?.toString(),
         routeConnections: (_id, _pid, ports) => ({

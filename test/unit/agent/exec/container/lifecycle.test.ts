@@ -29,7 +29,11 @@ class Lab implements Disposable {
       waitUntilUnhealthy: async () => undefined,
       stop: async () => Object.assign(this.state, { Running: false }),
     };
-    const network = { listens: () => this.listens, forgetFlows: async () => undefined };
+    const network = {
+      listens: () => this.listens,
+      reachListeners: async () => true,
+      forgetFlows: async () => undefined,
+    };
     const modules = {
       clock: this.clock,
       containers,
