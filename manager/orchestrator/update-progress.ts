@@ -10,6 +10,7 @@ import { isUnhealthy } from './lifecycle.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
 import {
   activeOf,
+  hasSucceeded,
   isAccepting,
   isRunning,
   isUnplaced,
@@ -176,7 +177,9 @@ function isMember(state: ServiceState, { key }: Slot): boolean {
     (volume.data?.state ?? 'new') !== 'new' &&
     !volume.data?.isUnused &&
     !state.volumesOf(key === 1 ? 2 : 1).includes(volume);
-  return state.volumesOf(key).some(hasOwnData);
+  // A step that has finished is not expected back.
+  const hasFinished = (slot: Slot): boolean => hasSucceeded(state.service, newestOf(slot));
+  return state.volumesOf(key).some(hasOwnData) && !state.slots.every(hasFinished);
 }
 
 /** Returns until when a slot that is down is expected to run again; 0 if it could stay down indefinitely. */

@@ -1,12 +1,13 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
 import type { RolloutCause } from '#proto/types/verdict.ts';
 import { endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
 import { type Wait, waitOfFirstTasks } from '../dependencies/waiting.ts';
 import { type ServiceState, updateConfigOf } from '../service-state.ts';
-import { activeOf, endedByItself, newestOf, type Slot } from '../slots.ts';
+import { activeOf, endedByItself, hasSucceeded, newestOf, type Slot } from '../slots.ts';
 import { isOfUpdate } from '../update-progress.ts';
 import { causeOfDelay, causeOfFailure } from './causes.ts';
 import { isCurrent } from './readiness.ts';
@@ -112,8 +113,10 @@ export function awaiting(state: ServiceState, wait: Wait, sinceMs: number): Part
 
 /** Returns the rules for the tasks that start with a volume after its move or restore, whichever spec they have. */
 export function volumeStartPolicy(state: ServiceState, volume: string, sinceMs: number): RolloutPolicy {
-  const slots = state.slots.filter((slot) =>
-    state.volumesOf(slot.key, newestOf(slot).specVersion).some(({ id }) => id === volume),
+  const slots = state.slots.filter(
+    (slot) =>
+      isMeantToRun(state, slot) &&
+      state.volumesOf(slot.key, newestOf(slot).specVersion).some(({ id }) => id === volume),
   );
   const unplaced = slots
     .filter((slot) => activeOf(slot).every(({ nodeId }) => nodeId === undefined))
@@ -131,4 +134,10 @@ export function volumeStartPolicy(state: ServiceState, volume: string, sinceMs: 
       cause: () => (endedByItself(task) ? causeOfFailure : causeOfDelay)(state, task),
     })),
   };
+}
+
+/** A finished step, a job between its runs and a service that sleeps start no task after an operation. */
+function isMeantToRun({ service }: ServiceState, slot: Slot): boolean {
+  if (activeOf(slot).length > 0) return true;
+  return !(service.asleep || isJob(service.spec.mode) || hasSucceeded(service, newestOf(slot)));
 }
