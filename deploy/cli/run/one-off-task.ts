@@ -171,7 +171,7 @@ function exitStatusOf({ State, Err = '', ContainerStatus }: TaskJson['Status']):
   if (State === 'complete') return 0;
   if (Err !== `task: non-zero exit (${code})`)
     console.error(
-      `shoal: ${Err || 'the managers have stopped the task, as they do when its node is drained'}`,
+      `shoal: ${Err || 'the managers have stopped the task, as they do when its node is drained or its volume moves'}`,
     );
   const isOwnCode = Err.startsWith('task: non-zero exit') || START_FAILURES.includes(code);
   return State === 'failed' && isOwnCode ? code : NOT_RUN;

@@ -9,11 +9,10 @@ import type {
   ServiceSpec,
   TaskSpec,
 } from '#proto/types/specs.ts';
-import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { StoreView } from '../../store/view.ts';
 import { hostServiceOf } from '../dependencies/joins.ts';
 import { isDerivedVolume } from '../volumes/derived.ts';
-import { hasWriter } from '../volumes/writers.ts';
+import { dataAccessOf } from './data-access.ts';
 
 /* A one-off task is a job of its own, whose spec is derived from that of a service. */
 
@@ -46,20 +45,23 @@ const BASE_NAME_CHARS_MAX = 50;
 export function oneOffOf(view: StoreView, service: Service, command: OneOffCommand, suffix: string): OneOff {
   const { name, task } = service.spec;
   const container = containerOf(service, command);
-  const busy = busyVolumesOf(view, service, container.mounts ?? []);
-  const mounts = container.mounts?.map((mount) => (busy.has(mount) ? { ...mount, readOnly: true } : mount));
+  const { readOnly, overlaps } = dataAccessOf(view, service, container);
+  const mounts = container.mounts?.map((mount) =>
+    readOnly.has(mount) ? { ...mount, readOnly: true } : mount,
+  );
   return {
     spec: {
       name: `${name.slice(0, BASE_NAME_CHARS_MAX)}-run-${suffix}`,
-      labels: { [SERVICE_SETTINGS.oneOffOf.label]: name, ...joinLabelsOf(view, service) },
+      labels: {
+        [SERVICE_SETTINGS.oneOffOf.label]: name,
+        ...(overlaps && { [SERVICE_SETTINGS.oneOffOverlaps.label]: 'true' }),
+        ...joinLabelsOf(view, service),
+      },
       task: taskOf(task, { ...container, ...(mounts && { mounts }) }),
       mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 },
       endpoint: { mode: 'dnsrr' },
     },
-    warnings: [...busy.values()].map(
-      (volume) =>
-        `volume ${volume} is read-only for this command, because a task writes to it. To write, stop that task first, as with "shoal service scale ${name}=0"; or, if both may write, give the volume the label shoal.volume.overlap=true`,
-    ),
+    warnings: [...readOnly.values()],
   };
 }
 
@@ -134,14 +136,4 @@ function withServiceValues(template: string, { id, spec }: Service): string {
     return JSON.stringify(spec.labels?.[indexed ?? named ?? ''] ?? '');
   };
   return template.replace(/\{\{.*?\}\}/gs, (action) => action.replace(SERVICE_VALUE, literalOf));
-}
-
-/** Returns the writable mounts whose volume has a writer and allows no second one, with the volume's name. */
-function busyVolumesOf(view: StoreView, { id, spec }: Service, mounts: readonly Mount[]): Map<Mount, string> {
-  const busy = mounts.flatMap((mount) => {
-    const task = { container: { image: '', mounts: [mount] } };
-    const [named] = namedMountsOf({ serviceId: id, serviceName: spec.name, task }, 1);
-    return named && !mount.readOnly && hasWriter(view, named.source) ? [[mount, named.source] as const] : [];
-  });
-  return new Map(busy);
 }

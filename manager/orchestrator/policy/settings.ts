@@ -65,6 +65,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   dependsOn: owned('services'),
   deployRun: allowed,
   oneOffOf: owned('a service'),
+  oneOffOverlaps: allowed,
   apiRole: rule("at most the caller's own role", (text, { caller, project }) => {
     const role = SERVICE_SETTINGS.apiRole.type.parse(text);
     return role !== undefined && hasRole(caller.rights, role, project)

@@ -1,6 +1,6 @@
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { isOneOff, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { isOneOff, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { UpdateOrder } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { overlapsOn } from '#proto/types/volumes/rules.ts';
@@ -39,7 +39,8 @@ export function waitsForWriter(view: StoreView, { tasks }: Slot, task: Task): bo
 
 /**
  * Returns a task that must end before a pending task may be assigned: an earlier task of its slot, or a task whose service
- * or slot has given up the volume. Services that name one volume at the same time share it on purpose; one-off tasks do not.
+ * or slot has given up the volume. Services that name one volume at the same time share it on purpose; one-off tasks only
+ * with the label `shoal.one-off-overlaps`.
  */
 export function blockingWriterOf(
   view: StoreView,
@@ -69,9 +70,9 @@ export function blockingWriterOf(
 function takesTurnAfter(view: StoreView, task: Task, other: LazyTask, volume: Volume): boolean {
   if (overlapsOn(volume, task) || overlapsOn(volume, other)) return false;
   const name = volume.id;
-  const [isTaskOneOff, isOtherOneOff] = [task, other].map(({ serviceId }) =>
-    isOneOff(view.services.get(serviceId)?.spec),
-  );
+  const specs = [task, other].map(({ serviceId }) => view.services.get(serviceId)?.spec);
+  if (specs.some((spec) => settingsOf(spec).oneOffOverlaps)) return false;
+  const [isTaskOneOff, isOtherOneOff] = specs.map(isOneOff);
   if (!(isTaskOneOff || isOtherOneOff) || !writes(view, task, name) || !writes(view, other, name))
     return false;
   return isOnNode(other) || !isOtherOneOff || (isTaskOneOff === true && other.task.id < task.id);

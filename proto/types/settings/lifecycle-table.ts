@@ -24,4 +24,12 @@ export const LIFECYCLE_SETTINGS = {
     since: '0.6.0',
     modes: ['replicated', 'global'],
   },
+  oneOffOverlaps: {
+    label: 'shoal.one-off-overlaps',
+    type: BOOLEAN,
+    fallback: 'false',
+    help: '`shoal run` sets this if its command writes to a volume beside other tasks. Neither then waits for the other.',
+    since: '0.6.0',
+    modes: ['replicated-job'],
+  },
 } as const satisfies Record<string, Setting>;

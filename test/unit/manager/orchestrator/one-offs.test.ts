@@ -146,3 +146,44 @@ test('one-off: writers that arrive at the same moment take turns', (t) => {
   t.is(ids.filter((id) => runs(sim, id)).length, 1);
   t.is(sim.writersMax, 1);
 });
+
+const OF_COMPOSE = { labels: { 'shoal.names': 'compose' } };
+
+test('one-off: a command writes beside a service of Compose, which restarts meanwhile', (t) => {
+  const sim = new ReportingCluster();
+  const db = sim.deploy('db', [mount('data')], OF_COMPOSE);
+  const { spec, warnings } = oneOffOf(sim.view, sim.get(db), { args: ['dump'] }, 'x');
+  const id = sim.service(spec.name, spec);
+  sim.settle();
+  t.deepEqual([warnings, sim.writersMax, taskOf(sim, id).nodeId], [[], 2, taskOf(sim, db).nodeId]);
+  sim.report(taskOf(sim, db), { state: TaskState.Failed });
+  sim.advance(30_000);
+  t.deepEqual([sim.running(db).length, runs(sim, id)], [1, true]);
+});
+
+test("one-off: the service's own command gets no data to which a server writes", (t) => {
+  const sim = new ReportingCluster();
+  const mounts = [mount('data'), { type: 'bind', source: '/srv/wal/', target: '/wal' } as const];
+  const db = sim.deploy('db', mounts, OF_COMPOSE);
+  sim.template(db, { container: { image: 'db:1', args: ['serve'], mounts } });
+  sim.advance(30_000);
+  const readOnlyCount = (command: OneOffCommand): unknown =>
+    oneOffOf(sim.view, sim.get(db), command, 'x').spec.task.container.mounts?.filter(
+      ({ readOnly }) => readOnly,
+    ).length;
+  const commands = [{}, { args: [] }, { args: ['serve'] }, { args: ['--port=1'] }, { entrypoint: ['sh'] }];
+  t.deepEqual(commands.map(readOnlyCount), [2, 2, 2, 2, 0]);
+});
+
+test("one-off: a finished step runs again on another service's volume", (t) => {
+  const sim = new ReportingCluster();
+  sim.deploy('web', [mount('data')], OF_COMPOSE);
+  const step = sim.deploy('assets', [mount('data')], {
+    labels: { ...OF_COMPOSE.labels, 'shoal.run-once': 'true' },
+  });
+  sim.report(taskOf(sim, step), { state: TaskState.Complete });
+  sim.settle();
+  const { id, warnings } = run(sim, step);
+  sim.settle();
+  t.deepEqual([warnings, runs(sim, id)], [[], true]);
+});

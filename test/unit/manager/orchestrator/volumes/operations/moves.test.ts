@@ -1,5 +1,7 @@
 import test from 'ava';
 import { rolloutView } from '#manager/api/revisions/revisions.ts';
+import { whyNotBack } from '#manager/orchestrator/nodes/reboot-waits.ts';
+import { oneOffOf } from '#manager/orchestrator/one-offs/spec.ts';
 import { beginMove, cancelOperation } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { volumeViews } from '#manager/volumes/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -340,4 +342,52 @@ test('move: the start of the next task is a success after a second, and its fail
     [seenAfter(999, 'works'), seenAfter(1_000, 'works'), seenAfter(0, 'fails')],
     [undefined, 'succeeded', 'task db.1 failed: exit code 1'],
   );
+});
+
+test('move: the wait for tasks leaves out finished steps and jobs', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data']);
+  cluster.outcome = (_task, { container }, step) =>
+    step === 'run' && container.image !== 'db:1' ? 'completes' : 'works';
+  const ids = [
+    cluster.deploy('step', [mount('data')], { labels: { 'shoal.run-once': 'true' } }),
+    cluster.deploy('job', [mount('data')], {
+      mode: { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 },
+    }),
+  ];
+  move(cluster, 'data', 'b');
+  cluster.advance(MINUTE_MS);
+  t.is(cluster.describe('data'), 'b 2 ready');
+  const query = new URLSearchParams({ volume: 'data' });
+  for (const id of ids)
+    t.like(rolloutView(cluster.view, cluster.get(id), query, cluster.nowMs), {
+      Result: 'succeeded',
+      Slots: 0,
+    });
+});
+
+test('move: waits for a one-off task that writes beside the service, and stops it before the last copy', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.deploy('db', [mount('data')], { labels: { 'shoal.names': 'compose' } });
+  const { spec } = oneOffOf(cluster.view, cluster.get(db), { args: ['dump'] }, 'x');
+  const id = cluster.service(spec.name, spec);
+  const stateOfCommand = (): unknown => cluster.tasks(id)[0]?.status.state;
+  cluster.settle();
+  cluster.stall('finish');
+  move(cluster, 'data');
+  cluster.advance(9 * MINUTE_MS);
+  t.deepEqual([stateOfCommand(), cluster.running(db).length], [TaskState.Running, 1]);
+  cluster.advance(MINUTE_MS);
+  t.deepEqual([stateOfCommand(), cluster.volume('data').operation?.step], [TaskState.Shutdown, 'finish']);
+});
+
+test('reboot: does not wait for a finished step that has a volume of its own', (t) => {
+  const cluster = new OperatedCluster();
+  const step = cluster.deploy('step', [mount('own-{{.Task.Slot}}')], {
+    labels: { 'shoal.run-once': 'true' },
+  });
+  cluster.advance(MINUTE_MS);
+  for (const task of cluster.running(step)) cluster.report(task, { state: TaskState.Complete });
+  cluster.advance(MINUTE_MS);
+  for (const node of cluster.view.nodes.all()) t.is(whyNotBack(cluster.view, node, cluster.nowMs), undefined);
 });
