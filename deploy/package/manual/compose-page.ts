@@ -125,7 +125,8 @@ a loopback address is refused. Services of the same network need no published po
 
 ## Keys
 
-A key with the result *warning* has no effect. So has a key that is newer than this table; it gets a warning, too. Keys that start with \`x-\` are
+A key with the result *warning* has no effect. So has a key that is newer than this table; it gets a warning, too. Those that no application misses are named
+only with \`--verbose\`. Keys that start with \`x-\` are
 left to other programs. Networks, volumes, secrets and configs that no service uses are not created.
 `;
 

@@ -59,7 +59,7 @@ export function comparableName(name: string): string {
   return name.split('/').map(composed).join('/');
 }
 
-const DESKTOP_FILES = new Set([
+const DESKTOP_FILES: ReadonlySet<string> = new Set([
   ...['.ds_store', '.appledouble', '.lsoverride', '.localized', 'icon\r', '__macosx'],
   ...['.spotlight-v100', '.trashes', '.fseventsd', '.temporaryitems'],
   ...['thumbs.db', 'thumbs.db:encryptable', 'ehthumbs.db', 'desktop.ini', '$recycle.bin', '.directory'],

@@ -148,7 +148,12 @@ class PlaceFinder {
     const isChanged = !hasSameFiles(last, upload.image);
     const mayRemove = volumes.has(volume.name) && (isChanged || upload.manifest.owned.length > 0);
     const answer = mayRemove ? await sentFilesOf?.(volume.name) : undefined;
-    const fewer = countOf(last) - countOf(upload.image);
+    // The last number may include files of desktops, whose loss is none.
+    const desktopFiles =
+      answer && 'upgrade' in answer
+        ? entriesBelow(split.formerEntries(), name).filter((each) => isDesktopFile(each.name))
+        : [];
+    const fewer = countOf(last) - countOf(upload.image) - fileCountOf(desktopFiles);
     const { notes = [], deletes = false } = answer ? removalsOf(mounted, { ...upload, fewer }, answer) : {};
     return { image: this.#send({ ...upload, isForced: deletes }), notes };
   }

@@ -1,6 +1,7 @@
 import { countsAsManager, mayUseManagers } from '#proto/types/access/confinement.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
@@ -111,8 +112,15 @@ class Ties {
     for (const group of groupsOf(this.#specs, keysOf)) {
       this.#tieGroup(group);
       this.#maybeGather(group);
+      if (group.every((spec) => this.#runsUntied(spec))) for (const spec of group) this.#ties.delete(spec);
     }
     return this.#ties;
+  }
+
+  /** Whether a service is as 0.5.0 has left it, which tied none to a volume. A new constraint would run a job again. */
+  #runsUntied(spec: ServiceSpec): boolean {
+    const hasHostFolder = this.#foldersOf(spec).some((path) => path.startsWith('/'));
+    return !hasHostFolder && !this.#pastOf(spec).isTied && !isChanged(this.#view, spec);
   }
 
   /** Brings the users of a volume in memory together, which leave no data behind. Unchanged files move no task. */
@@ -279,7 +287,10 @@ function sharedMemoryOf(view: StoreView, specs: readonly ServiceSpec[]): string[
 
 function isChanged(view: StoreView, spec: ServiceSpec): boolean {
   const present = view.services.byName(spec.name);
-  return present === undefined || changesTasks(present, spec) || changesPlace(view, spec);
+  if (present === undefined) return true;
+  // Autoscaling changes the number of replicas by itself.
+  const isScaled = settingsOf(spec).replicasMax === undefined && !sameValue(present.spec.mode, spec.mode);
+  return isScaled || changesTasks(present, spec) || changesPlace(view, spec);
 }
 
 /** Returns the nodes of the tasks of a stored service; if none runs, the node on which one has last written to a host folder. */

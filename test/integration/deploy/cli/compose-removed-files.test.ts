@@ -7,7 +7,7 @@ import { type SyncResult, syncFolder } from '#agent/core/files/folders/sync-job.
 import type { JobContext } from '#agent/core/files/helpers/container-view.ts';
 import { NEW_STACK } from '#deploy/cli/compose/folders/places.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
-import { checkout, deployed, stateOf } from '#test/unit/deploy/cli/compose/checkout.ts';
+import { checkout, deployed, stateOf } from '../../../unit/deploy/cli/compose/checkout.ts';
 
 /* What a volume loses when the project's folder `up` lacks a file: the client's archives, merged as a node does. */
 

@@ -371,3 +371,16 @@ test('places: the users of a split tmpfs volume keep their tasks, and follow the
     t.deepEqual(nodesOf(lab), [on, on, on, on]);
   }
 });
+
+test('places: the users of a tmpfs volume that run together without a tie get none until one changes', async (t) => {
+  await using lab = await openLab();
+  const users = (more = {}) => ({
+    Services: ['web', 'php'].map((name) => user(name, withOptions(TMPFS), { on: 'w1', ...more })),
+  });
+  await lab.deploy(users({ Labels: { 'shoal.host-folder.follow': 'false' } }));
+  const ties = () => [...lab.view.services.all()].map(({ spec }) => tiedNodeOf(spec));
+  await lab.deploy(users());
+  t.deepEqual(ties(), [undefined, undefined]);
+  await lab.deploy(users(THREE));
+  t.deepEqual(ties(), ['w1', 'w1']);
+});
