@@ -65,6 +65,12 @@ export function isInFirstStart(view: StoreView, task: Task): boolean {
   return task.status.state === TaskState.Starting && isActive(task) && isFirstWithData(view, task);
 }
 
+export function hasFirstStart(view: StoreView, service: Service): boolean {
+  return (
+    keepsData(view, service) && view.tasks.byService(service.id).some((task) => isInFirstStart(view, task))
+  );
+}
+
 /** Whether a task continues with the data of one that was healthy. */
 export function replacesHealthy(view: StoreView, task: Task): boolean {
   return predecessorsOf(view, task).some((other) => hasDataOf(view, task, other));

@@ -201,7 +201,10 @@ export class ContainerController implements TaskController {
   async #failAfterHook(id: string, reason: string, explain: Explain, signal: AbortSignal): Promise<Error> {
     const { containers } = this.#modules;
     // The hook may have failed only because the program still initialises its data.
-    if (this.#lifecycle?.isFirstStart) await this.#healthy(id, explain, signal);
+    if (this.#lifecycle?.isFirstStart) {
+      await this.#health.outlast(id, reason, () => explain(this.#health.failure), signal);
+      await this.#healthy(id, explain, signal);
+    }
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0)
       return new Error(`${failure(await this.#exit(id, signal)).message}; ${reason}`);

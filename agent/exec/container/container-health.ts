@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
+import { FAULT_WORDS } from '#proto/types/states.ts';
 import type { Containers } from '../../core/engine.ts';
 import { unhealthyReason } from './exit-reason.ts';
 
@@ -42,6 +43,16 @@ export class ContainerHealth {
       await containers.waitUntilUnhealthy(id, signal);
       if (!(await this.#recovers(id, () => this.#limitMs(), changed, signal))) return;
       // An ended container is unhealthy for good.
+      await clock.sleep(POLL_MS, signal);
+    }
+  }
+
+  /** Reports a container as unhealthy for another reason than its check, until its time is over or it has exited. */
+  async outlast(id: string, reason: string, changed: () => void, signal: AbortSignal): Promise<void> {
+    const { clock, containers } = this.#modules;
+    const sinceMs = clock.monotonicMs();
+    while (containers.summary(id).state.Running && clock.monotonicMs() - sinceMs < this.#limitMs()) {
+      this.#note(`${FAULT_WORDS.unhealthy}: ${reason}`, changed);
       await clock.sleep(POLL_MS, signal);
     }
   }

@@ -110,10 +110,13 @@ a loopback address is refused. Services of the same network need no published po
 
 ## Starts and updates
 
-- A service without \`restart\` and \`deploy\` is done if it exits with 0 during its deployment, and runs again only when it changes. One that fails,
-  or ends later, is restarted as in Docker Swarm. So give a step that takes longer than the deployment \`restart: "no"\`.
 - A replica keeps its host name through crashes, moves and updates. Compose changes it in an update.
 - A failed deployment rolls changed services back, and removes new ones, except those that write to a volume.
+  [Other exceptions](../concepts/lifecycle.md#failed-deployments) protect data, too.
+- A service without \`restart\` and \`deploy\` [is done when it exits with 0](../concepts/lifecycle.md#exit-code-0), and runs again only when it changes. One
+  that fails is restarted as in Docker Swarm. So is one with a published port or a route that ends after its deployment.
+- An unhealthy task is replaced, [after 5 minutes](../concepts/lifecycle.md#unhealthy-tasks) if it writes to a volume, and never in its
+  [first start](../concepts/lifecycle.md#first-starts).
 - An image's \`VOLUME\` and an anonymous volume [outlive updates](../guides/updates.md#volumes-without-a-name).
 - A service that another one needs \`service_completed_successfully\` is a [job](../concepts/services.md#jobs). A step that gains or loses such a
   dependent later keeps the mode that it has.

@@ -4,7 +4,7 @@ import { parseImageName } from '#proto/types/image-name.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { currentPinWithPlatforms } from '../../control/image-pin.ts';
-import { isInFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
+import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
 import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
@@ -31,8 +31,8 @@ export function dangersOf(
       ...hidden,
       ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
       ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
-      ...at('volumes', cutFirstStarts(view, before, spec)),
       ...at('image', deployment.spec.restores === undefined ? movedTags(before.spec, spec) : []),
+      ...at('volumes', cutFirstStarts(view, stack, before, spec)),
       ...at('ports', lostPorts(before.spec, spec)),
     ];
   });
@@ -40,11 +40,16 @@ export function dangersOf(
   return [...ofChanged, ...ofRemoved];
 }
 
-function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
-  if (!keepsData(view, before) || !changesTasks(before, spec)) return [];
-  if (!view.tasks.byService(before.id).some((task) => isInFirstStart(view, task))) return [];
+/** Without a health check, only a failed deployment that has just spared the service tells of a first start. */
+function cutFirstStarts(view: StoreView, stack: string, before: Service, spec: ServiceSpec): string[] {
+  const last = view.deployments
+    .byStack(stack)
+    .at(-1)
+    ?.status.changed.find(({ name }) => name === spec.name);
+  const wasSpared = last?.isKept && !last.hasRun && keepsData(view, before);
+  if (!(wasSpared || hasFirstStart(view, before)) || !changesTasks(before, spec)) return [];
   return [
-    `its task has not finished its first start, and this change stops it. An import that is cut short is not repeated: if "shoal logs ${spec.name}" shows one, wait for its end`,
+    `this change stops a task that may not have finished its first start. An import that is cut short is not repeated: if "shoal logs ${spec.name}" shows one, wait for its end`,
   ];
 }
 

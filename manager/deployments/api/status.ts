@@ -4,13 +4,10 @@ import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import type { Deployment, DeploymentFailure } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
-import type { LazyTask } from '#proto/types/lazy-task.ts';
-import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
-import type { Task } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import { progressOf } from '../plan/progress.ts';
+import { taskWarningsOf } from './task-warnings.ts';
 
 /** Short enough that a client soon notices a manager that has lost its leader. */
 const WAIT_MS_MAX = 10_000;
@@ -63,30 +60,6 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     ...(warnings.length > 0 && { Warnings: warnings }),
   };
   return { ...shown, Tag: deriveId(JSON.stringify(shown)) };
-}
-
-/** A task that runs or has succeeded has only warnings in its `error`. One task stands for each service. */
-function taskWarningsOf(view: StoreView, { status }: Deployment): string[] {
-  return status.changed.flatMap(({ name }) => {
-    const service = view.services.byName(name);
-    const isWell = ({ state, specVersion }: LazyTask): boolean =>
-      specVersion === service?.specVersion && (state === TaskState.Running || state === TaskState.Complete);
-    const task = service && view.tasks.lazyByService(service.id).find(isWell)?.task;
-    const warnings = task
-      ? [task.status.error?.replace(/^WARNING: /, ''), closedPortsWarning(view, task)]
-      : [];
-    return warnings.flatMap((warning) => (warning ? `${name}: ${warning}` : []));
-  });
-}
-
-function closedPortsWarning(view: StoreView, { serviceId, specVersion, status }: Task): string | undefined {
-  const revision = view.revision(serviceId, specVersion);
-  if (revision === undefined || status.openPorts === undefined || status.state !== TaskState.Running)
-    return undefined;
-  const closed = new Set(watchedPortsOf(revision).map(portNameOf)).difference(new Set(status.openPorts));
-  return closed.size === 0
-    ? undefined
-    : `nothing listens on port ${[...closed].join(', ')} yet. If that lasts, compare "ports" with "shoal logs ${revision.serviceName}"`;
 }
 
 function failureView({ message, service, task }: DeploymentFailure): FailureView {

@@ -16,6 +16,7 @@ import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
 import { withBackgroundOrder } from './background.ts';
 import { prepareExpiry } from './expiry.ts';
+import { withFirstStartSpared } from './lifecycle.ts';
 import { prepareNetworks } from './networks.ts';
 import { withPlaces } from './places/prepare.ts';
 import { asPreview } from './preview.ts';
@@ -57,7 +58,9 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   const { services: storable, dangers } = prepareStarts(draft, request, wanted);
   const staying = stayingServices(view, request);
   const placed = withPlaces(draft, asPreview(draft, request, storable), staying, request);
-  const services = placed.map((each) => withBackgroundOrder(draft, request, each));
+  const services = placed.map((each) =>
+    withFirstStartSpared(draft, withBackgroundOrder(draft, request, each)),
+  );
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);

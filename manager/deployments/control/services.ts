@@ -10,8 +10,8 @@ import { withNetworkId } from '../../control/service-networks.ts';
 import { refuseCycle } from '../../orchestrator/dependencies/cycles.ts';
 import type { SecretOrConfigKind } from '../../orchestrator/secret-versions.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
+import { withRunOnce } from './lifecycle.ts';
 import { ownerOf, ownerText, type StackRequest } from './request.ts';
-import { withRunOnce } from './run-once.ts';
 import type { Versions } from './secrets-and-configs.ts';
 import type { StackDraft } from './stack-draft.ts';
 

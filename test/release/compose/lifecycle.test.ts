@@ -1,0 +1,99 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* When `shoal deploy` stops a task, and when it does not. */
+
+const TEST_MS_MAX = 600_000;
+const BASE = 'image: "web:1", init: true, environment: [V]';
+/** Imports only into an empty volume, and finishes when the test says so. */
+const IMPORT =
+  '[ -e /data/rows ] || { echo 1 >/data/rows; until [ -e /go ]; do sleep 0.1; done; echo 2 >>/data/rows; }; touch /ready; exec sleep 999';
+const DB = `${BASE}, restart: always, volumes: ["data:/data"], command: [sh, -c, '${IMPORT}']`;
+
+async function projectOn(cluster: E2eCluster) {
+  const folder = join(cluster.folder, 'shop');
+  mkdirSync(folder);
+  await buildWebImage(cluster, 'm1', '1');
+  const shoal = async (args: string[], V = '1'): Promise<string> => {
+    const { code, out, err } = await cluster.tryShoal('m1', args, { V }, folder);
+    return `${err}${out}exit ${code}`;
+  };
+  return {
+    shoal,
+    inDb: (script: string) => shoal(['service', 'exec', 'shop_db', '--', 'sh', '-c', script]),
+    deploy(services: string, version?: string, ...args: string[]) {
+      writeFileSync(join(folder, 'compose.yaml'), `services: {${services}}\nvolumes: {data: {}}`);
+      return shoal(['deploy', '--observe=2s', ...args], version);
+    },
+  };
+}
+
+test.serial(
+  'lifecycle: an import outlasts its health check and more retries, and a busy database runs on',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, inDb, shoal } = await projectOn(cluster);
+      const db = (retries: number) =>
+        `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: ${retries}}}`;
+      t.regex(await deploy(db(1)), /unhealthy in its first start.*Still running.*shop_db.*exit 1$/s);
+      t.regex(await deploy(db(1), '2', '--dry-run'), /DANGER.*first start/);
+      t.regex(await deploy(db(99), '1', '--detach'), /keeps the timing of its health check.*exit 0$/s);
+      await inDb('touch /go');
+      t.regex(await shoal(['stack', 'wait', 'shop']), /exit 0$/);
+      t.is(await inDb('cat /data/rows; rm /ready'), '1\n2\nexit 0');
+      await waitFor('status has the problem', async () =>
+        /shop_db is unhealthy/.test(await shoal(['status'])),
+      );
+      t.is(await inDb('test -e /go && touch /ready'), 'exit 0');
+      await waitFor('the problem has ended', async () => !/is unhealthy/.test(await shoal(['status'])));
+    });
+  },
+);
+
+for (const [cause, services] of Object.entries({
+  "a neighbour's failure": `db: {${DB}}, typo: {${BASE}, restart: "no", depends_on: [db], command: "false"}`,
+  'its failed hook': `db: {${DB}, post_start: [{command: test -e /ready}]}`,
+}))
+  test.serial(`lifecycle: an import without a health check outlasts ${cause}`, async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, inDb } = await projectOn(cluster);
+      t.regex(await deploy(services), /Still running.*shop_db.*exit 1$/s);
+      t.is(await inDb('touch /go; until [ -e /ready ]; do sleep 0.1; done; cat /data/rows'), '1\n2\nexit 0');
+    });
+  });
+
+test.serial(
+  'lifecycle: a crashed first start and a closed port end their deployment with warnings',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy } = await projectOn(cluster);
+      const command = `[sh, -c, 'mkdir /data/half && exit 3; exec sleep 999']`;
+      const output = await deploy(
+        `db: {${BASE}, ports: ["8080:80"], volumes: ["data:/data"], command: ${command}}`,
+      );
+      t.regex(output, /crashed in its first start/);
+      t.regex(output, /nothing listens on port 80\/tcp yet.*exit 0$/s);
+    });
+  },
+);
+
+test.serial('lifecycle: a version that listens only at loopback fails, and the old one serves', async (t) => {
+  t.timeout(TEST_MS_MAX);
+  await withSharedPair(t, async (cluster) => {
+    const { deploy } = await projectOn(cluster);
+    const web = `${BASE}, ports: ["8080:80"], deploy: {labels: {shoal.update.deadline: 20s}}`;
+    t.regex(await deploy(`web: {${web}}`), /exit 0$/);
+    const before = await cluster.ask('m1', 8080);
+    const broken = `web: {${web}, command: "httpd -f -p 127.0.0.1:80"}`;
+    t.regex(await deploy(broken), /nothing listens on port 80.*exit 1$/s);
+    t.is(await cluster.ask('m1', 8080), before);
+  });
+});
