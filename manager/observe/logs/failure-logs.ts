@@ -50,7 +50,7 @@ export class FailureLogs implements LeaderInput {
     this.#lines.set(task, undefined);
     const lines = await lastLinesOf(task, this.#modules, signal).catch((err: unknown) => {
       this.#modules.log.warn('cannot read the log of a failed task', { task, err });
-      return [];
+      return [UNREAD];
     });
     if (this.#lines.has(task)) this.#lines.set(task, lines);
   }
@@ -62,6 +62,8 @@ function tasksWithoutLines({ deployments }: StoreView): TaskId[] {
   );
 }
 
+/** Stands in place of the lines, so that the task does not seem to have printed none. */
+const UNREAD = '(the log could not be read: try "shoal logs")';
 const LINES_MAX = 20;
 const LINE_CHARS_MAX = 500;
 /** A deployment that goes back waits for the lines. */
@@ -97,7 +99,7 @@ async function lastLinesOf(
   } finally {
     cancel();
   }
-  return lines;
+  return lines.length === 0 && late.signal.aborted ? [UNREAD] : lines;
 }
 
 function secretsOf(view: StoreView, taskId: TaskId): string[] {

@@ -81,9 +81,9 @@ test('failure logs: a node that stalls gives the lines that have arrived', async
   t.deepEqual(lines(), ['first']);
 });
 
-test('failure logs: output that cannot be read gives no lines', async (t) => {
+test('failure logs: output that cannot be read is not reported as empty', async (t) => {
   const { lines } = await fail(t, () => {
     throw new Error('broken');
   });
-  t.deepEqual(lines(), []);
+  t.deepEqual(lines(), ['(the log could not be read: try "shoal logs")']);
 });
