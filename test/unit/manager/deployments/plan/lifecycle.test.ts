@@ -3,9 +3,12 @@ import { volumeReports } from '#manager/deployments/forecast/volumes.ts';
 import { lifecycleOf } from '#manager/dispatcher/plan/lifecycle.ts';
 import { balancedAs } from '#manager/dispatcher/plan/rows.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { FAULT_WORDS, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
+import { pick } from '#test/support/sim/cluster/random-specs.ts';
+import { sized } from '#test/support/suite.ts';
 import { JOB, type Parts, SimulatedStack, spec } from './simulated-stack.ts';
 
 /* Services that live by the rules of Compose. */
@@ -215,4 +218,37 @@ test('a service that runs once is not started again if it exits with 0 after its
   for (const name of ['seed', 'worker']) sim.report(sim.task(name), { state: TaskState.Complete });
   sim.advance(MINUTE_MS);
   t.is(sim.images(), 'worker:1');
+});
+
+test('first start: random failures, aborts, drains and new leaders never stop it, and all deployments end', (t) => {
+  for (let seed = 1; seed <= sized({ short: 4, full: 150 }); seed++) {
+    const random = seededRandom(seed);
+    const sim = seed % 2 ? new Stack() : running(db(0, { volume: 'old' }), app('web:1'));
+    const other = (name: string, parts?: Parts) =>
+      app(`${name}:${pick(random, ['1', '2', 'bad', 'crash'])}`, {
+        ...parts,
+        ...pick(random, [{}, { after: 'db' }]),
+      });
+    const submit = () =>
+      sim.submit([db(1), other('web'), other('job', JOB)], { replaces: random.next() < 0.4 });
+    const events = [
+      () => sim.view.deployments.unfinished.size < 3 && submit(),
+      () => sim.status().result ?? sim.abort(),
+      () => sim.turnUnhealthy('db'),
+      () => sim.changeLeader(),
+      () => sim.node(pick(random, ['a', 'b']), { availability: pick(random, ['drain', 'active'] as const) }),
+      () => sim.advance(randomInt(random, pick(random, [5_000, 15 * MINUTE_MS]))),
+    ];
+    sim.actsAs.set('db:1', 'stuck');
+    sim.submit([db(1), app('web:1')]);
+    sim.settle();
+    const { id } = sim.task('db');
+    for (let count = 0; count < 15; count++) {
+      pick(random, events)();
+      sim.settle();
+      t.is(sim.view.tasks.get(id)?.desired, TaskState.Running, `seed ${seed}, event ${count}`);
+    }
+    sim.advance(120 * MINUTE_MS);
+    t.deepEqual([sim.view.deployments.unfinished.size, sim.task('db').id], [0, id], `seed ${seed}`);
+  }
 });
