@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
 import { startComposeEngine } from './engines/compose-engine.ts';
-import type { Clients, ProjectEngine } from './engines/engine.ts';
+import { type Clients, type ProjectEngine, textOf } from './engines/engine.ts';
 import type { Facts } from './facts.ts';
 import { filesOf } from './generator/compose-file.ts';
 import type { History } from './generator/project.ts';
@@ -16,7 +16,7 @@ const RECORDED = join(REPO, 'test/data/compose-oracle/dockerd.jsonl.br');
 const COLLECTED = join(REPO, 'node_modules/.peers/compose-answers.jsonl');
 
 /** The seeds from 1 to this one have recorded answers. */
-export const RECORDED_COUNT = 200;
+export const RECORDED_COUNT = 100;
 
 /** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */
 export class ComposeAnswers implements AsyncDisposable {
@@ -55,8 +55,8 @@ export class ComposeAnswers implements AsyncDisposable {
     await using run = new ProjectRun(history, await this.#engine);
     const answer: Facts[] = [];
     for (const step of history.steps) {
-      const { facts, failure, report } = await run.take(step);
-      if (failure !== undefined) throw new Error(`on dockerd, ${step.title}: ${failure}\n${report.text}`);
+      const { facts, failure, reports } = await run.take(step);
+      if (failure !== undefined) throw new Error(`on dockerd, ${step.title}: ${failure}\n${textOf(reports)}`);
       answer.push(facts);
     }
     this.#known.set(keyOf(history), answer);
@@ -67,7 +67,7 @@ export class ComposeAnswers implements AsyncDisposable {
 }
 
 function keyOf(history: History): string {
-  const steps = history.steps.map((step) => [filesOf(history, step), step.crashed]);
+  const steps = history.steps.map((step) => [filesOf(history, step), step.crashed, step.broken]);
   return hash('sha256', JSON.stringify([steps, readFileSync(PROGRAM, 'utf8')])).slice(0, 16);
 }
 

@@ -1,6 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { ComposeAnswers } from './answers.ts';
-import type { ProjectEngine, Report } from './engines/engine.ts';
+import { type ProjectEngine, type Report, textOf } from './engines/engine.ts';
 import { differencesOf, printDifference } from './facts.ts';
 import { generateHistory } from './generator/generate.ts';
 import type { History } from './generator/project.ts';
@@ -67,23 +67,23 @@ async function firstProblemOf(
 ): Promise<string | undefined> {
   const expected = await answers.factsOf(history);
   await using run = new ProjectRun(history, engine);
-  const reports: Report[] = [];
+  const earlier: Report[] = [];
   for (const [index, step] of history.steps.entries()) {
-    const { facts, failure, report } = await run.take(step);
-    reports.push(report);
-    const past = { steps: history.steps.slice(0, index + 1), reports };
+    const { facts, failure, reports } = await run.take(step);
+    const past = { steps: history.steps.slice(0, index + 1), reports, earlier, isTracked: history.isTracked };
     const lines = failure === undefined ? [] : [failure];
     for (const difference of failure === undefined ? differencesOf(expected[index] ?? {}, facts) : []) {
       const explanation = explanationOf(difference, past);
       if (explanation === undefined) lines.push(printDifference(difference));
       else known.add(explanation);
     }
-    if (lines.length > 0) return printProblem(`step ${index} (${step.title})`, lines, report);
+    if (lines.length > 0) return printProblem(`step ${index} (${step.title})`, lines, textOf(reports));
+    earlier.push(...reports);
   }
   return undefined;
 }
 
-function printProblem(step: string, lines: readonly string[], { text }: Report): string {
+function printProblem(step: string, lines: readonly string[], text: string): string {
   const more = lines.length > DIFFERENCES_SHOWN ? [`and ${lines.length - DIFFERENCES_SHOWN} more`] : [];
   const output = text.trimEnd().replace(/^/gm, '    | ');
   return [

@@ -15,13 +15,20 @@ export interface Difference {
   readonly found: string | undefined;
 }
 
+const SEPARATOR = ' & ';
+
+/** Returns the value of each replica. */
+export function valuesOf(fact: string | undefined): string[] {
+  return fact?.split(SEPARATOR) ?? [];
+}
+
 /** Returns the facts in the reports of a service's programs. Replicas have no order, so their values are sorted. */
 export function factsOf(service: string, moment: string, reports: readonly string[]): Facts {
   const lines = reports.flatMap((report) => report.split('\n')).filter((line) => line !== '');
   const byKey = Map.groupBy(lines, (line) => line.split('|', 2).join('|'));
   const joined = [...byKey].map(([key, group]): [string, string] => {
     const values = group.map((line) => line.slice(key.length + 1)).sort();
-    return [`${service}|${moment}|${key}`, values.join(' & ')];
+    return [`${service}|${moment}|${key}`, values.join(SEPARATOR)];
   });
   return Object.fromEntries(joined);
 }

@@ -1,41 +1,75 @@
-/* The only differences from `docker compose up` that pass. Each needs its evidence in Shoal's plan. */
+/* The only differences from `docker compose up` that pass. Each needs a sentence of the reference, or evidence in Shoal's plan. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Report } from './engines/engine.ts';
-import type { Difference } from './facts.ts';
-import { isWithin, projectPathOf, type Service, type Step } from './generator/project.ts';
+import { type Difference, valuesOf } from './facts.ts';
+import { firstStepOf, isWithin, projectPathOf, type Service, type Step } from './generator/project.ts';
 
-/** The steps up to the one with the difference, and what Shoal has reported in each. */
 export interface Past {
+  /** The steps up to the one with the difference. */
   readonly steps: readonly Step[];
+  /** What Shoal has reported in that step, and before it. */
   readonly reports: readonly Report[];
+  readonly earlier: readonly Report[];
+  readonly isTracked: boolean;
 }
 
 type Rule = (difference: Difference, service: Service, past: Past) => boolean;
 
-const KNOWN: Readonly<Record<string, Rule>> = {
-  'a one-shot service that has not changed does not run again, and the plan lists no run': (
-    { moment, kind, found },
-    service,
-    { steps, reports },
-  ) =>
-    moment === 'start' &&
-    kind === 'count' &&
-    found === undefined &&
-    service.isOneShot &&
-    steps.at(-2)?.services.some((before) => isDeepStrictEqual(before, service)) === true &&
-    !reports.at(-1)?.started.includes(service.name),
+/** By their words in docs/reference/compose.md. */
+export const NAMED_BY_REFERENCE: Readonly<Record<string, Rule>> = {
+  'runs again only when it changes': ({ moment, kind, expected, found = '0' }, service, past) => {
+    const isUnchanged = past.steps.at(-2)?.services.some((before) => isDeepStrictEqual(before, service));
+    const runsMin = isUnchanged && plansWith(service, past) === 0 ? 0 : 1;
+    const isFewer = Number(found) >= runsMin && Number(found) < Number(expected);
+    return (
+      moment === 'start' &&
+      kind === 'count' &&
+      service.isOneShot &&
+      isFewer &&
+      Number(found) <= plannedRunsOf(service, past)
+    );
+  },
 
-  'a changed file replaces the tasks that mount its folder, and the plan lists them': (
-    { kind, expected, found },
-    service,
-    past,
-  ) =>
+  'A changed file updates the services that mount it': ({ kind, expected, found }, service, past) =>
     kind === 'count' &&
     expected === undefined &&
     found === String(service.replicas) &&
-    isPlanned(service, past) &&
+    plansWith(service, past) > 0 &&
     mountsChangedFile(service, past),
 
+  'Files outside volumes end with their task': ({ kind, expected, found }) =>
+    kind === 'own' && endWith(expected, found),
+
+  'A replica keeps its host name through crashes, moves and updates': ({ kind, expected, found }) =>
+    kind === 'messages' && endWith(found, expected),
+
+  // Each rollback adds two replacements. It must leave a new database alone, and run no one-shot service.
+  'A failed deployment rolls changed services back, and removes new ones': (
+    { kind, expected = '0', found = '0' },
+    service,
+    past,
+  ) => {
+    const { name, networkOf = name, replicas, database } = service;
+    const rollbacks = past.reports.filter(
+      ({ rolledBack }) => rolledBack.includes(name) || rolledBack.includes(networkOf),
+    ).length;
+    const isNewDatabase = database !== undefined && firstStepOf(past, service) === past.steps.at(-1);
+    const more = Number(found) - Number(expected);
+    if (service.isOneShot && Number(found) > plannedRunsOf(service, past)) return false;
+    return (
+      kind === 'count' &&
+      rollbacks > 0 &&
+      !isNewDatabase &&
+      more > 0 &&
+      more <= (2 * rollbacks + 1) * replicas
+    );
+  },
+
+  'Its changes are not shared, and end with the task': ({ kind, subject }, service) =>
+    kind === 'file' && projectPathOf(service, subject) === 'app.conf',
+};
+
+const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
   'a file that both a task and the project have changed stays as the task left it, with a warning': (
     { kind, subject },
     service,
@@ -54,8 +88,8 @@ const KNOWN: Readonly<Record<string, Rule>> = {
     { reports },
   ) => {
     const warning = reports
-      .at(-1)
-      ?.warnings.find((each) => each.startsWith(`service ${name}: its tasks are replaced`));
+      .flatMap(({ warnings }) => warnings)
+      .find((each) => each.startsWith(`service ${name}: its tasks are replaced`));
     return (
       kind === 'count' &&
       warning !== undefined &&
@@ -81,11 +115,20 @@ const KNOWN: Readonly<Record<string, Rule>> = {
         kind === 'name' &&
         actionsOf(subject.split(':')[0] ?? '', past).includes('move'),
 
-  'a single file cannot be written to, with a warning': ({ kind, subject }, service, past) =>
-    (kind === 'file' || kind === 'writable') &&
-    projectPathOf(service, subject) === 'app.conf' &&
-    warnsOf('app.conf', past),
+  'a removed file that Git did not track stays, and the plan says so': (
+    { kind, subject, expected },
+    service,
+    past,
+  ) => {
+    const path = projectPathOf(service, subject) ?? '';
+    const isRemoved =
+      past.steps.some(({ files }) => path in files) && past.steps.at(-1)?.files[path] === undefined;
+    const isNamed = warnsOf(`${path}: no longer sent. Such files stay`, past);
+    return kind === 'file' && expected === undefined && isRemoved && !past.isTracked && isNamed;
+  },
 };
+
+const KNOWN = { ...NAMED_BY_REFERENCE, ...NAMED_BY_PLAN };
 
 /** Returns the description of a known difference; undefined for all others. */
 export function explanationOf(difference: Difference, past: Past): string | undefined {
@@ -95,16 +138,35 @@ export function explanationOf(difference: Difference, past: Past): string | unde
   return service && Object.entries(KNOWN).find(([, applies]) => applies(difference, service, past))?.[0];
 }
 
-function isPlanned({ name }: Service, { reports }: Past): boolean {
-  return reports.at(-1)?.started.includes(name) === true;
+/** Whether the value of each replica in `whole` ends with that of one in `part`. */
+function endWith(whole: string | undefined, part: string | undefined): boolean {
+  const [wholes = [], parts = []] = [whole, part].map((fact) =>
+    valuesOf(fact).sort((a, b) => a.length - b.length),
+  );
+  return (
+    wholes.length === parts.length && parts.every((each, at) => each !== '' && wholes[at]?.endsWith(each))
+  );
+}
+
+/** Counts the step's plans that start a task of the service. */
+function plansWith({ name }: Service, { reports }: Past): number {
+  return reports.filter(({ started }) => started.includes(name)).length;
+}
+
+/** Counts the starts that the plans allow a one-shot service. A broken program reports none. */
+function plannedRunsOf(service: Service, past: Past): number {
+  const step = past.steps.at(-1);
+  const reports = past.reports.slice(step?.broken?.name === service.name ? step.broken.times : 0);
+  const isRetried = service.failsFirst && firstStepOf(past, service) === step;
+  return plansWith(service, { ...past, reports }) + Number(isRetried);
 }
 
 function actionsOf(service: string, { reports }: Past): readonly string[] {
-  return reports.at(-1)?.actions.get(service) ?? [];
+  return reports.flatMap(({ actions }) => actions.get(service) ?? []);
 }
 
-function warnsOf(text: string, { reports }: Past): boolean {
-  return reports.some(({ warnings }) => warnings.some((warning) => warning.includes(text)));
+function warnsOf(text: string, { earlier, reports }: Past): boolean {
+  return [...earlier, ...reports].some(({ warnings }) => warnings.some((warning) => warning.includes(text)));
 }
 
 /** The tasks of a shared network namespace are replaced together. */

@@ -15,12 +15,14 @@ import {
   type Service,
   type Step,
   serversOf,
+  slowServicesOf,
 } from './generator/project.ts';
 
 const SETTLE_MS_MAX = 90_000;
 
 export interface Outcome {
-  readonly report: Report;
+  /** One for each of the step's deployments. */
+  readonly reports: readonly Report[];
   readonly facts: Facts;
   /** Why the step has no facts. */
   readonly failure?: string;
@@ -33,6 +35,7 @@ export class ProjectRun implements AsyncDisposable {
   readonly #checkout: Checkout;
   #written: Readonly<Record<string, string>> = {};
   #eventsSeen = 0;
+  #reports: Report[] = [];
 
   constructor(history: History, engine: ProjectEngine) {
     this.#history = history;
@@ -49,20 +52,67 @@ export class ProjectRun implements AsyncDisposable {
 
   /** Brings a version up, lets each server write to its mounts, and returns what all programs have seen. */
   async take(step: Step): Promise<Outcome> {
-    let report: Report = { succeeded: false, text: '', warnings: [], started: [], actions: new Map() };
+    this.#reports = [];
+    const reports = this.#reports;
     try {
       if (step.crashed !== undefined) await this.#crash(step, step.crashed);
-      this.#writeFiles(filesOf(this.#history, step));
-      report = await this.#engine.up(this.#checkout);
-      if (!report.succeeded) return { report, facts: {}, failure: 'the command has failed' };
-      return { report, facts: await this.#observe(step, await this.#settled(step)) };
+      if (step.broken !== undefined) await this.#deployBroken(step, step.broken);
+      await this.#deploy(step);
+      return { reports, facts: await this.#observe(step, await this.#settled(step)) };
     } catch (error) {
-      return { report, facts: {}, failure: messageOf(error) };
+      return { reports, facts: {}, failure: messageOf(error) };
     }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#engine.down(this.#checkout);
+  }
+
+  async #deployBroken(step: Step, { name, times }: NonNullable<Step['broken']>): Promise<void> {
+    await this.#checkOut(filesOf(this.#history, step, name));
+    const hasFailed = (): boolean => this.#events(name, 'fail', this.#eventsSeen).length > 0;
+    for (let left = times; left > 0; left--) {
+      if (!(await this.#up(true))) continue;
+      if (this.#engine.observesServices) throw new Error(`the command has succeeded, although ${name} fails`);
+      await waitFor(`${name} fails`, hasFailed, SETTLE_MS_MAX);
+    }
+  }
+
+  /** Only an impatient health check may fail the command. It is then repeated at once, and again after the slow starts. */
+  async #deploy(step: Step): Promise<void> {
+    await this.#checkOut(filesOf(this.#history, step));
+    const slow = slowServicesOf(this.#history, step);
+    const impatient = slow.filter(({ slowStart }) => slowStart === 'impatient').map(({ name }) => name);
+    const mayFail = impatient.length > 0;
+    const hasSucceeded = (await this.#up()) || (mayFail && (await this.#up()));
+    for (const { name: service } of slow)
+      this.#engine.witness.record(this.#checkout.name, { service, name: 'release', facts: '' });
+    if (hasSucceeded) return;
+    await this.#awaitHealth(impatient);
+    if (!(mayFail && (await this.#up()))) throw new Error('the command has failed');
+  }
+
+  async #up(isBroken = false): Promise<boolean> {
+    const report = await this.#engine.up(this.#checkout, isBroken);
+    this.#reports.push(report);
+    return report.succeeded;
+  }
+
+  async #awaitHealth(names: readonly string[]): Promise<void> {
+    const areHealthy = async (): Promise<boolean> => {
+      const containers = await containersOf(this.#engine.machines, this.#checkout.name);
+      return containers.every(({ service, isUp }) => isUp || !names.includes(service));
+    };
+    await waitFor(`${names.join(', ')} are healthy`, areHealthy, SETTLE_MS_MAX);
+  }
+
+  async #checkOut(files: Readonly<Record<string, string>>): Promise<void> {
+    const paths = Object.keys({ ...this.#written, ...files }).filter((path) => !path.endsWith('/'));
+    this.#writeFiles(files);
+    if (!this.#history.isTracked) return;
+    const git = ['git', '-C', this.#checkout.folder] as const;
+    await runCommand([...git, 'init', '--quiet']);
+    await runCommand([...git, 'update-index', '--add', '--remove', '--', ...paths]);
   }
 
   /** Touches only what has changed, because on one machine the containers write to this folder, too. */
@@ -83,9 +133,9 @@ export class ProjectRun implements AsyncDisposable {
     return events.filter((event) => event.service === service && event.name === name);
   }
 
-  async #crash(step: Step, name: string): Promise<void> {
+  async #crash(step: Step, { name, signal }: NonNullable<Step['crashed']>): Promise<void> {
     const crashing = (await this.#settled(step)).filter(({ service }) => service === name);
-    for (const container of crashing) process.kill(await pidOf(container), 'SIGUSR1');
+    for (const container of crashing) process.kill(await pidOf(container), signal);
     const haveStarted = (): boolean =>
       this.#events(name, 'start', this.#eventsSeen).length >= crashing.length;
     await waitFor(`${name} starts again`, haveStarted, SETTLE_MS_MAX);

@@ -50,11 +50,19 @@ export async function startComposeEngine(
   return {
     machines: [dockerd],
     witness: stack.use(await Witness.start(dockerd.gateway)),
+    observesServices: false,
     projectsFolder: join(dockerd.folder, 'projects'),
     hostFolder: join(dockerd.folder, 'host'),
     async up(checkout) {
       const { code, out, err } = await compose(checkout, 'up', '--detach', '--remove-orphans');
-      return { succeeded: code === 0, text: out + err, warnings: [], started: [], actions: new Map() };
+      return {
+        succeeded: code === 0,
+        text: out + err,
+        warnings: [],
+        started: [],
+        actions: new Map(),
+        rolledBack: [],
+      };
     },
     down: async (checkout) => void (await compose(checkout, 'down', '--volumes', '--remove-orphans')),
   };

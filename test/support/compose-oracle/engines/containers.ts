@@ -40,13 +40,14 @@ export async function pidOf({ id, machine }: Container): Promise<number> {
 }
 
 /**
- * Runs image/program with the files, network, user and variables of the container's first process, and returns its
+ * Runs image/program with the files, network, host name, user and variables of the container's first process, and returns its
  * output. By `docker exec`, these calls would need half of a project's processor time.
  */
 export async function runProgram(container: Container, args: readonly string[]): Promise<string> {
   const pid = await pidOf(container);
   const { uid, gid } = statSync(`/proc/${pid}`);
   const variables = readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').slice(0, -1);
-  const enter = [`--target=${pid}`, '--mount', '--net', '--root', `--setuid=${uid}`, `--setgid=${gid}`];
+  const user = [`--setuid=${uid}`, `--setgid=${gid}`];
+  const enter = [`--target=${pid}`, '--mount', '--net', '--uts', '--root', ...user];
   return runCommand(['nsenter', ...enter, '/bin/env', '-i', ...variables, '/bin/program', ...args]);
 }

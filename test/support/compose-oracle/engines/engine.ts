@@ -31,17 +31,26 @@ export interface Report {
   readonly started: readonly string[];
   /** What it does with the tasks of each service. */
   readonly actions: ReadonlyMap<string, readonly string[]>;
+  /** The services that Shoal has rolled back, or removed again. */
+  readonly rolledBack: readonly string[];
+}
+
+export function textOf(reports: readonly Report[]): string {
+  return reports.map(({ text }) => text).join('\n');
 }
 
 /** Runs Compose projects. It has the images, and its containers reach the witness. */
 export interface ProjectEngine {
   readonly machines: readonly Machine[];
   readonly witness: Witness;
+  /** Whether up() must fail if a service does. */
+  readonly observesServices: boolean;
   /** The parent of the projects' folders. */
   readonly projectsFolder: string;
   /** A folder that each machine has for binds. */
   readonly hostFolder: string;
-  up(checkout: Checkout): Promise<Report>;
+  /** With `isBroken`, a service is going to fail, and an engine that observes services waits for that. */
+  up(checkout: Checkout, isBroken: boolean): Promise<Report>;
   down(checkout: Checkout): Promise<void>;
 }
 

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { clientOf, type LocalCluster } from '#deploy/local/cluster.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { hostAddress, namespaceOf } from '#deploy/local/lan.ts';
-import type { StackPlanView } from '#proto/api/stacks.ts';
+import type { DeploymentStatusView, StackPlanView } from '#proto/api/stacks.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import { type DockerAnswer, DockerCli } from '../../docker-cli.ts';
@@ -14,6 +14,8 @@ import { Witness } from './witness.ts';
 
 /** A one-shot service without `restart` must end within this time, also on a busy machine. */
 const OBSERVE = '2s';
+/** The failure ends this time. */
+const OBSERVE_BROKEN = '90s';
 
 /** Returns an engine that runs projects by `shoal deploy` on three new nodes with separate disks, until `stack` ends. */
 export async function startShoalEngine(
@@ -34,10 +36,11 @@ export async function startShoalEngine(
   return {
     machines,
     witness: stack.use(await Witness.start(hostAddress(cluster.local.lan))),
+    observesServices: true,
     projectsFolder,
     hostFolder,
-    async up({ name, folder, env }) {
-      const args = ['deploy', '--yes', '--json', '--observe', OBSERVE];
+    async up({ name, folder, env }, isBroken) {
+      const args = ['deploy', '--yes', '--json', '--observe', isBroken ? OBSERVE_BROKEN : OBSERVE];
       return reportOf(
         name,
         await docker.runShoal(socket, args, { cwd: folder, env: { ...env, ...clients } }),
@@ -57,7 +60,7 @@ export function machinesOf({ nodes }: Pick<LocalCluster, 'nodes'>): Machine[] {
 }
 
 function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
-  const plan = JSON.parse(out || '{}') as Partial<StackPlanView>;
+  const plan = JSON.parse(out || '{}') as Partial<StackPlanView & { Status: DeploymentStatusView }>;
   const { Services = [], Jobs = [], Warnings = [], Dangers = [] } = plan;
   const starting = Services.filter(({ Tasks }) => Tasks.some(({ Action }) => Action !== 'remove'));
   return {
@@ -66,6 +69,7 @@ function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
     // Nodes find conflicts of files during the deployment, so the plan lacks these warnings.
     warnings: [...Warnings, ...Dangers.map(formatProblem), ...(err.match(/^Warning: .*/gm) ?? [])],
     started: [...starting.map(({ Name }) => Name), ...Jobs].map((name) => shortName(stack, name)),
+    rolledBack: (plan.Status?.WentBack ?? []).map((name) => shortName(stack, name)),
     actions: new Map(
       Services.map(({ Name, Tasks }) => [shortName(stack, Name), Tasks.map(({ Action }) => Action)]),
     ),

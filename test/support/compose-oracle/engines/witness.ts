@@ -1,26 +1,33 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 
 export interface ProgramEvent {
   readonly service: string;
-  /** `begin`, `start`, `end` or `stop`: see image/program. */
+  /** Such as `start`, `end` or `stop`: see image/program. */
   readonly name: string;
   readonly facts: string;
 }
 
-/** A server that programs tell of their starts and ends. Unlike logs, its records outlast the containers. */
+/**
+ * A server that programs tell of their starts and ends. Unlike logs, its records outlast the containers.
+ * POST /PROJECT/SERVICE/NAME records an event and returns the earlier ones; GET waits for that event.
+ */
 export class Witness implements Disposable {
   readonly #events = new Map<string, ProgramEvent[]>();
+  readonly #arrivals = new EventEmitter().setMaxListeners(0);
   readonly #server: Server = createServer((request, response) => {
     const [, project = '', service = '', name = ''] = request.url?.split('/') ?? [];
     const record = (facts: string): void => {
       const earlier = this.eventsOf(project);
-      this.#events.set(project, [...earlier, { service, name, facts }]);
+      this.record(project, { service, name, facts });
       response.end(earlier.map((event) => `${event.service} ${event.name}\n`).join(''));
     };
-    text(request).then(record, () => response.destroy());
+    if (request.method === 'POST') text(request).then(record, () => response.destroy());
+    else if (this.eventsOf(project).some((each) => each.service === service && each.name === name))
+      response.end();
+    else this.#arrivals.once(`${project}/${service}/${name}`, () => response.end());
   });
 
   static async start(address: string): Promise<Witness> {
@@ -32,6 +39,11 @@ export class Witness implements Disposable {
   urlOf(project: string): string {
     const { address, port } = this.#server.address() as AddressInfo;
     return `http://${address}:${port}/${project}`;
+  }
+
+  record(project: string, event: ProgramEvent): void {
+    this.#events.set(project, [...this.eventsOf(project), event]);
+    this.#arrivals.emit(`${project}/${event.service}/${event.name}`);
   }
 
   eventsOf(project: string): readonly ProgramEvent[] {

@@ -1,6 +1,6 @@
 /* The changes between two versions of a project. Each returns undefined if the project has nothing that it applies to. */
 import { withMount } from './mounts.ts';
-import { isWithin, type Project, type Service, type Step, serversOf } from './project.ts';
+import { isWithin, type Project, type Service, type Step, serversOf, sharesNetwork } from './project.ts';
 import { chooseService, type Draft } from './services.ts';
 
 interface ChangeContext extends Draft {
@@ -22,9 +22,9 @@ const CHANGES: readonly (readonly [weight: number, Change])[] = [
   [2, removeFile],
   [2, addMount],
   [1, removeMount],
-  [2, addService],
+  [3, addService],
   [1, removeService],
-  [2, crash],
+  [6, crash],
 ];
 
 export function chooseChange(context: ChangeContext): Step {
@@ -137,10 +137,9 @@ function removeService({ project, choices }: ChangeContext): Step | undefined {
 function crash({ project, choices }: ChangeContext): Step | undefined {
   const isJoined = (name: string): boolean => project.services.some(({ networkOf }) => networkOf === name);
   const restarting = serversOf(project).filter(({ restart, name }) => restart && !isJoined(name));
-  const [crashed] = choices.shuffled(restarting);
-  return crashed && { ...project, crashed: crashed.name, title: `${crashed.name} crashes` };
-}
-
-function sharesNetwork({ services }: Project, { name, networkOf }: Service): boolean {
-  return networkOf !== undefined || services.some((other) => other.networkOf === name);
+  const databases = restarting.filter(({ database }) => database);
+  const [{ name } = {}] = choices.shuffled([...restarting, ...databases, ...databases]);
+  if (name === undefined) return undefined;
+  const signal = choices.oneOf(['SIGUSR1', 'SIGKILL'] as const);
+  return { ...project, crashed: { name, signal }, title: `${name} crashes` };
 }

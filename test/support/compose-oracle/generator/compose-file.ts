@@ -3,27 +3,45 @@
 import { stringify } from 'yaml';
 import { IMAGE_VOLUME } from './mounts.ts';
 import {
+  firstStepOf,
   type History,
   type Mount,
   type Project,
   projectNameOf,
   publishedPortOf,
   type Service,
+  type Step,
+  slowServicesOf,
+  startsAfter,
 } from './project.ts';
 
-/** Returns all files of a version by their paths, with the Compose file. */
-export function filesOf(history: History, project: Project): Record<string, string> {
-  const { services } = project;
-  const volumes = services.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind === 'named'));
+/** Returns all files of a version by their paths, with the Compose file. The service `broken` gets a wrong command. */
+export function filesOf(history: History, step: Step, broken?: string): Record<string, string> {
+  const { services } = step;
+  const volumes = services.flatMap(mountsOf).filter(({ kind }) => kind === 'named');
+  const keysOf = (service: Service): object => ({
+    ...serviceOf(history, step, service),
+    ...(service.name === broken && { command: brokenCommandOf(history, step, broken) }),
+  });
   const file = {
-    services: Object.fromEntries(services.map((each) => [each.name, serviceOf(history, project, each)])),
+    services: Object.fromEntries(services.map((each) => [each.name, keysOf(each)])),
     volumes: maybeObject(volumes.map(({ source }) => [source, {}])),
     networks: services.some(({ networks }) => networks.includes('back')) ? { back: {} } : undefined,
   };
   return {
-    ...project.files,
+    ...step.files,
     'compose.yaml': stringify(file, { version: '1.1', aliasDuplicateObjects: false }),
   };
+}
+
+/** The program fails in the middle of all slow starts that do not wait for it. */
+function brokenCommandOf(history: History, step: Step, broken: string): string[] {
+  const slow = slowServicesOf(history, step).filter((service) => !startsAfter(step, service, broken));
+  return ['program', 'broken', ...slow.map(({ name }) => name)];
+}
+
+function mountsOf({ mounts, database }: Service): readonly Mount[] {
+  return database === undefined ? mounts : [...mounts, database];
 }
 
 /** Returns the paths at which a service's program looks for files. */
@@ -37,8 +55,8 @@ export function containerNameOf(history: History, { containerName }: Service): s
 }
 
 function serviceOf(history: History, project: Project, service: Service): object {
-  const { name, image, tag, restart, user, replicas, needs, mounts, checkedAt, port } = service;
-  const check = { interval: '30s', start_period: '60s', start_interval: '1s' };
+  const { name, image, tag, restart, user, replicas, needs } = service;
+  const mounts = mountsOf(service);
   return {
     image: `${image}:${tag}`,
     command: ['program', service.isOneShot ? 'once' : 'serve'],
@@ -48,7 +66,7 @@ function serviceOf(history: History, project: Project, service: Service): object
     user,
     deploy: everHasReplicas(history, name) ? { replicas } : undefined,
     depends_on: maybeObject(Object.entries(needs).map(([other, condition]) => [other, { condition }])),
-    healthcheck: checkedAt && { test: `wget -q -O /dev/null http://${checkedAt}:${port}/`, ...check },
+    healthcheck: healthCheckOf(history, service),
     env_file: service.hasEnvFile ? 'service.env' : undefined,
     environment: { ...settingsOf(project, service), ...service.variables },
     volumes: maybeList(mounts.filter(({ kind }) => kind !== 'tmpfs').map(volumeOf)),
@@ -59,6 +77,19 @@ function serviceOf(history: History, project: Project, service: Service): object
       pre_stop: [{ command: ['sh', '-c', 'echo ran >>/tmp/pre_stop'] }],
     }),
   };
+}
+
+function healthCheckOf(history: History, service: Service): object | undefined {
+  const { checkedAt, port, slowStart = 'unchecked' } = service;
+  const patient = { interval: '30s', start_period: '60s', start_interval: '1s' };
+  if (checkedAt !== undefined)
+    return { test: `wget -q -O /dev/null http://${checkedAt}:${port}/`, ...patient };
+  if (slowStart === 'unchecked') return undefined;
+  // The import outlasts the time in which a deployment forgives the crashes of a neighbour.
+  const test = `CHECKS_HELD=${firstStepOf(history, service)?.broken ? 10 : 3} program check`;
+  return slowStart === 'patient'
+    ? { test, ...patient, start_interval: '2s' }
+    : { test, interval: '2s', retries: 1 };
 }
 
 /** Compose replaces all containers of a service that gains or loses `deploy`, but none if only the number changes. */
@@ -76,6 +107,8 @@ function settingsOf({ services }: Project, service: Service): object {
     SERVICE: service.name,
     PORT: service.port,
     TARGETS: words(targetsOf(service)),
+    DATABASE: service.database?.target,
+    IS_SLOW: service.slowStart && 1,
     FAILS_FIRST: service.failsFirst ? 1 : undefined,
     STARTS_SLOWLY: service.checkedAt === undefined ? undefined : 1,
     NEEDS_ANSWER: words(needed('service_healthy').map(({ name, port }) => `${name}:${port}`)),

@@ -1,5 +1,6 @@
 import { Choices } from '../../builds/generator/choices.ts';
 import { chooseChange, variableFiles } from './changes.ts';
+import { maybeBroken } from './failures.ts';
 import { chooseSources, PROJECT_FILES } from './mounts.ts';
 import type { History, Service, Step } from './project.ts';
 import { chooseService } from './services.ts';
@@ -19,12 +20,13 @@ export function generateHistory(seed: number): History {
   const services: Service[] = [];
   for (let left = choices.between(2, SERVICES_MAX); left > 0; left--)
     services.push(chooseService(draft, services, services.length));
-  const steps: Step[] = [
-    { title: 'first version', services, files: { ...PROJECT_FILES, ...variableFiles(1) } },
-  ];
+  const first = { title: 'first version', services, files: { ...PROJECT_FILES, ...variableFiles(1) } };
+  const steps = [maybeBroken(draft, first, [], 1)];
   for (let index = 0; index < CHANGE_COUNT; index++) {
     const { services, files } = steps[index] as Step;
-    steps.push(chooseChange({ ...draft, project: { services, files }, number: SERVICES_MAX + index }));
+    const number = SERVICES_MAX + index;
+    const step = chooseChange({ ...draft, project: { services, files }, number });
+    steps.push(step.crashed ? step : maybeBroken(draft, step, services, number));
   }
-  return { seed, steps };
+  return { seed, steps, isTracked: choices.chance(0.5) };
 }

@@ -59,6 +59,13 @@ export function withMount(choices: Choices, sources: readonly Source[], mounts: 
   return [...mounts, mount];
 }
 
+/** Returns a mount that no other service has. */
+export function chooseDatabase(choices: Choices, service: string): Mount {
+  const kind = choices.oneOf(['named', 'named', 'project', 'host', 'anonymous'] as const);
+  const source = kind === 'anonymous' ? '' : `${service}-database`;
+  return { kind, source, target: '/database', isReadOnly: false, prefix: './' };
+}
+
 function targetOf(choices: Choices, { kind, source }: Source, mounts: readonly Mount[]): string {
   if (source === 'seeded') return SEEDED;
   // As `/app/node_modules` hides a part of `./app`.

@@ -28,6 +28,13 @@ export interface Service {
   readonly failsFirst: boolean;
   /** The host that the health check asks. */
   readonly checkedAt: string | undefined;
+  /** A mount of its own, which the program initialises if it is empty. It has rows, and messages under the host name. */
+  readonly database: Mount | undefined;
+  /**
+   * The import into the database, or the first run of a one-shot service, outlasts the deployment or several health checks.
+   * An `impatient` check calls the container unhealthy meanwhile.
+   */
+  readonly slowStart: 'unchecked' | 'patient' | 'impatient' | undefined;
   readonly needs: Readonly<Record<string, Condition>>;
   readonly mounts: readonly Mount[];
   readonly variables: Readonly<Record<string, string | null>>;
@@ -51,13 +58,17 @@ export interface Project {
 /** A version of a project that is brought up. */
 export interface Step extends Project {
   readonly title: string;
-  /** A service whose programs end with 1 before this version is brought up. */
-  readonly crashed?: string;
+  /** A service whose programs end before this version is brought up. SIGUSR1 makes them exit with 1. */
+  readonly crashed?: { readonly name: string; readonly signal: 'SIGUSR1' | 'SIGKILL' };
+  /** Before this version, one in which this service has a wrong command is brought up, `times` times. */
+  readonly broken?: { readonly name: string; readonly times: number };
 }
 
 /** A project and its changes. */
 export interface History {
   readonly seed: number;
+  /** Git tracks the project's files. */
+  readonly isTracked: boolean;
   readonly steps: readonly Step[];
 }
 
@@ -72,6 +83,27 @@ export function publishedPortOf({ seed }: History, { port }: Service): number {
 
 export function serversOf({ services }: Project): Service[] {
   return services.filter(({ isOneShot }) => !isOneShot);
+}
+
+export function firstStepOf({ steps }: Pick<History, 'steps'>, { name }: Service): Step | undefined {
+  return steps.find(({ services }) => services.some((each) => each.name === name));
+}
+
+/** Returns the services whose slow first start is in this step. */
+export function slowServicesOf(history: History, step: Step): Service[] {
+  return step.services.filter((service) => service.slowStart && firstStepOf(history, service) === step);
+}
+
+/** Whether a service is the named one, or starts only after it. */
+export function startsAfter(project: Project, service: Service, name: string): boolean {
+  const needed = project.services.filter(
+    (each) => each.name in service.needs || each.name === service.networkOf,
+  );
+  return service.name === name || needed.some((each) => startsAfter(project, each, name));
+}
+
+export function sharesNetwork({ services }: Project, { name, networkOf }: Service): boolean {
+  return networkOf !== undefined || services.some((other) => other.networkOf === name);
 }
 
 /** Returns the path in the project of what a service sees at `path`; undefined if it is not the project's. */

@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose files have placeholders of their own
 import type { Choices } from '../../builds/generator/choices.ts';
-import { type Source, withMount } from './mounts.ts';
+import { chooseDatabase, type Source, withMount } from './mounts.ts';
 import type { Condition, Mount, Service } from './project.ts';
 
 const NAMES = ['db', 'api', 'web', 'worker', 'cron', 'mail', 'search'];
@@ -33,7 +33,7 @@ export function chooseService(draft: Draft, earlier: readonly Service[], number:
   const hasServer = earlier.some(({ isOneShot }) => !isOneShot);
   const owners = earlier.filter(canShareNetwork);
   return choices.weighted(
-    [7, () => asServer(draft, base)],
+    [7, () => maybeWithDatabase(draft, asServer(draft, base))],
     [hasServer || number === 0 ? 2.5 : 0, () => asOneShot(choices, base)],
     [owners.length > 0 ? 1.5 : 0, () => asSidecar(choices, base, choices.oneOf(owners))],
   );
@@ -55,6 +55,8 @@ function baseService(draft: Draft, earlier: readonly Service[], number: number):
     restart: choices.oneOf([undefined, undefined, 'always', 'unless-stopped', 'on-failure']),
     failsFirst: false,
     checkedAt: undefined,
+    database: undefined,
+    slowStart: undefined,
     needs: Object.fromEntries(needed.map((other) => [other.name, conditionFor(other)])),
     mounts,
     variables: { V_VERSION: '1', ...Object.fromEntries(variables) },
@@ -70,7 +72,8 @@ function baseService(draft: Draft, earlier: readonly Service[], number: number):
 }
 
 /** Compose gives up on a dependency that it finds ended with 1, so nothing waits for the end of one that fails first. */
-function conditionFor({ isOneShot, failsFirst, checkedAt }: Service): Condition {
+function conditionFor({ isOneShot, failsFirst, checkedAt, slowStart }: Service): Condition {
+  if (slowStart !== undefined) return slowStart === 'unchecked' ? 'service_started' : 'service_healthy';
   if (isOneShot && !failsFirst) return 'service_completed_successfully';
   return checkedAt === undefined ? 'service_started' : 'service_healthy';
 }
@@ -97,9 +100,20 @@ function asServer({ choices, hasHooks }: Draft, base: Service): Service {
   };
 }
 
+/** Only root can write to a new volume. A failing `docker compose up` may leave hooks out, so they meet no impatient check. */
+function maybeWithDatabase({ choices, hasHooks }: Draft, server: Service): Service {
+  if (server.user !== undefined || !choices.chance(0.4)) return server;
+  const database = chooseDatabase(choices, server.name);
+  if (server.replicas > 1 || server.failsFirst || choices.chance(0.3)) return { ...server, database };
+  const check = hasHooks || choices.chance(0.3) ? 'patient' : 'impatient';
+  return { ...server, database, checkedAt: undefined, slowStart: choices.chance(0.4) ? 'unchecked' : check };
+}
+
 function asOneShot(choices: Choices, base: Service): Service {
   const restart = choices.oneOf([undefined, undefined, 'no', 'on-failure']);
-  return { ...base, isOneShot: true, restart, failsFirst: restart === 'on-failure' && choices.chance(0.4) };
+  const failsFirst = restart === 'on-failure' && choices.chance(0.4);
+  const slowStart = restart === undefined && choices.chance(0.3) ? 'unchecked' : undefined;
+  return { ...base, isOneShot: true, restart, failsFirst, slowStart };
 }
 
 function asSidecar(choices: Choices, base: Service, owner: Service): Service {
