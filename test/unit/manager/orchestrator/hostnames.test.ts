@@ -9,8 +9,8 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { ENGINE_VERSION, SHOAL_VERSION } from '#proto/types/version.ts';
-import { clusterRow, networkRow, nodeRow } from '#test/unit/manager/leader/rows.ts';
-import { SimulatedCluster } from '#test/unit/manager/leader/simulated-cluster.ts';
+import { clusterRow, networkRow, nodeRow } from '../leader/rows.ts';
+import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 const LABELS = { [STACK_LABEL]: 'shop', 'shoal.names': 'compose' };
 const OLD_NAME = 'a'.repeat(12);
