@@ -40,13 +40,14 @@ test.serial(
       await cluster.shoal('m1', ['secret', 'create', 'restic', '-'], 'opensesame');
       await deploy('one');
       await cluster.shoal('m1', ['secret', 'rotate', 'second_key', '-'], 'fresh');
-      const hostname = await read('/etc/hostname');
+      const taskIds = (): Promise<string> => cluster.docker('m1', 'service', 'ps', '-q', 'second_db');
+      const before = await taskIds();
 
       t.regex(await deploy('two'), /\+ volumes\.data\.labels\.shoal\.backup\.command: echo two/);
       await shoal('volume', 'backup', 'second_data');
       t.deepEqual(
-        [await read('/etc/hostname'), await read('/data/dump'), await read('/run/secrets/key')],
-        [hostname, 'two', 'fresh'],
+        [await taskIds(), await read('/data/dump'), await read('/run/secrets/key')],
+        [before, 'two', 'fresh'],
       );
 
       writeFileSync(join(folder, 'key'), 'changed');
