@@ -86,7 +86,7 @@ test('manual: each written page begins with an example', (t) => {
 
 test('manual: only the page of upgrades speaks of earlier releases', (t) => {
   t.deepEqual(
-    WRITTEN.filter((page) => /(?<![\d.])0\.[1-4]\.0\b/.test(read(page))),
+    WRITTEN.filter((page) => /(?<![\d.])0\.[1-5]\.0\b/.test(read(page))),
     ['docs/guides/upgrades.md'],
   );
 });

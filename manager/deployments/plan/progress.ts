@@ -130,7 +130,7 @@ function progressBack(
       detail: `first finishes its work on data; "shoal stack abort ${stack}" stops it now`,
     };
   if (entry.isKept && status.failure?.service !== name)
-    return { ...counts, step: 'done', detail: 'not rolled back' };
+    return { ...counts, step: 'done', detail: 'left running' };
   if (!goesBack(entry)) {
     const isFailed = entry.isLeft === true || status.failure?.service === name;
     return { ...counts, step: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };
