@@ -5,7 +5,7 @@ import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
-import type { ContainerSpec, PortConfig, RegistryAuth } from '#proto/types/specs.ts';
+import type { ContainerSpec, RegistryAuth } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
@@ -23,11 +23,11 @@ import {
   type TaskTraffic,
   TemporaryError,
 } from '../executor.ts';
+import { drainBalanced } from './container-drain.ts';
 import { ContainerHealth } from './container-health.ts';
 import { ContainerHooks } from './container-hooks.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { trafficOf } from './container-traffic.ts';
-import { DrainWait } from './drain-wait.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import { OpenPorts } from './open-ports.ts';
@@ -37,8 +37,7 @@ import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { awaitsClient, containerOf, originOf } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
 
-/** Time for the task to answer UDP requests that arrived before its traffic was redirected. */
-const UDP_ANSWERS_MS = 150;
+/** The pause before a first start is checked again for its ports. */
 const RETRY_MS = 5_000;
 
 type Explain = (reason: string | undefined) => void;
@@ -84,7 +83,7 @@ export class ContainerController implements TaskController {
     this.#hooks = new ContainerHooks(context, modules);
     this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
     this.#openPorts = new OpenPorts(context.revision, modules);
-    this.#delivery = new PortDelivery(this.#ports(), modules);
+    this.#delivery = new PortDelivery(servedPortsOf(context.revision), modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
     this.routes = new ContainerRoutes(context, { ...modules, container: () => this.#container() });
   }
@@ -264,41 +263,12 @@ export class ContainerController implements TaskController {
     if (container === undefined || !container.state.Running) return;
     await Promise.all([
       this.routes.drained(container, drainMs, signal),
-      this.#drainBalanced(container, drainMs, signal),
+      drainBalanced({ ...this.#context, container, drainMs }, this.#modules, signal),
     ]);
-  }
-
-  /** Waits for the clients of published ports and virtual IPs. */
-  async #drainBalanced(
-    container: ContainerSummary,
-    drainMs: () => number | undefined,
-    signal: AbortSignal,
-  ): Promise<void> {
-    if (this.#ports().length === 0 && (drainMs() === undefined || !this.#isOnOverlay())) return;
-    await this.#connectionsGone(container, drainMs, signal);
-    await this.#modules.network.forgetFlows(container.id, 'udp');
-    if (this.#ports().some(({ protocol }) => protocol === 'udp'))
-      await this.#modules.clock.sleep(UDP_ANSWERS_MS, signal);
-  }
-
-  async #connectionsGone(
-    { id, state }: ContainerSummary,
-    drainMs: () => number | undefined,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { clock, network } = this.#modules;
-    const wait = new DrainWait(clock.monotonicMs());
-    const connections = () => network.inboundConnections(id, state.Pid, this.#ports());
-    while (wait.goesOn(connections(), clock.monotonicMs(), drainMs()))
-      await clock.sleep(wait.pauseMs(clock.monotonicMs()), signal);
   }
 
   #needsInstances(): boolean {
     return this.#context.networks.some(({ perNode }) => perNode !== undefined);
-  }
-
-  #isOnOverlay(): boolean {
-    return this.#context.networks.some(({ driver }) => driver === 'overlay');
   }
 
   async shutdown(signal: AbortSignal): Promise<void> {
@@ -380,10 +350,6 @@ export class ContainerController implements TaskController {
         publishMode: 'host',
       })),
     };
-  }
-
-  #ports(): readonly PortConfig[] {
-    return servedPortsOf(this.#context.revision);
   }
 
   #graceMs(): number {
