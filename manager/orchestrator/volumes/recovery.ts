@@ -2,7 +2,7 @@ import { MINUTE_MS } from '#proto/base/duration.ts';
 import { humanAge } from '#proto/text/age.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
-import { hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import { hasLastingNodeFolder, hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
 import { replacesData, settingsOfVolume, type VolumeRow } from './operations/operation.ts';
@@ -83,6 +83,6 @@ export function lacksBackup(view: StoreView, volume: VolumeRow): boolean {
 /** Names the host folders that keep these services on a node. No backup has such folders. */
 export function unsavedHostFolders(services: Iterable<Pick<Service, 'spec'>>): string[] {
   return [...services].flatMap(({ spec }) =>
-    tiedNodeOf(spec) ? `${hostFoldersText(spec)} of ${spec.name}` : [],
+    tiedNodeOf(spec) && hasLastingNodeFolder(spec) ? `${hostFoldersText(spec)} of ${spec.name}` : [],
   );
 }

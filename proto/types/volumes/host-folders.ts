@@ -100,10 +100,12 @@ export function hostFoldersText(spec: Pick<ServiceSpec, 'task'>): string {
   return `host folder ${[...new Set(named.map(({ path }) => path))].join(', ')}`;
 }
 
+export function hasLastingNodeFolder(spec: Pick<ServiceSpec, 'task'>): boolean {
+  return hostFoldersOf(spec).length > 0 || nodeVolumesOf(spec).some(({ isInMemory }) => !isInMemory);
+}
+
 export function wayOffOf(spec: ServiceSpec): string {
-  const hasFiles =
-    hostFoldersOf(spec).length > 0 || nodeVolumesOf(spec).some(({ isInMemory }) => !isInMemory);
-  return `${hasFiles ? 'copy the folder, and ' : ''}deploy with a constraint for the other node`;
+  return `${hasLastingNodeFolder(spec) ? 'copy the folder, and ' : ''}deploy with a constraint for the other node`;
 }
 
 export function cannotLeaveText(spec: ServiceSpec, node: string): string {
