@@ -6,6 +6,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
+import { isStarting } from './slots.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 
 /*
@@ -62,7 +63,7 @@ export function isFirstWithData(view: StoreView, task: Task): boolean {
 
 /** Whether the process of a task may be initialising its data, and has not become healthy yet. */
 export function isInFirstStart(view: StoreView, task: Task): boolean {
-  return task.status.state === TaskState.Starting && isActive(task) && isFirstWithData(view, task);
+  return isStarting(task) && isFirstWithData(view, task);
 }
 
 export function hasFirstStart(view: StoreView, service: Service): boolean {

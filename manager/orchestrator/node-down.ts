@@ -6,8 +6,9 @@ import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { nodesInScope } from './in-scope.ts';
+import { keepsData } from './lifecycle.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { isRunning } from './slots.ts';
+import { isRunning, isStarting } from './slots.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
 /**
@@ -52,7 +53,9 @@ function planDown(view: StoreView, node: Node, nowMs: number): Plan {
 /** Whether a task may keep running if its node returns before a successor runs. */
 function mayContinue(view: StoreView, task: Task): boolean {
   const service = view.services.get(task.serviceId);
-  return isRunning(task) && service !== undefined && !isJob(service.spec.mode);
+  if (service === undefined || isJob(service.spec.mode)) return false;
+  // Only the daemon may be away, while a database initialises or converts its data.
+  return isRunning(task) || (isStarting(task) && keepsData(view, service));
 }
 
 function planRemoved(view: StoreView, { scope, nowMs }: ReconcileContext): Change[] {

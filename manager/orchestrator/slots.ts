@@ -16,7 +16,7 @@ export interface Slot {
   /** The tasks of the slot, oldest first. Includes ended tasks, but not tasks marked for removal. Never empty. */
   readonly tasks: readonly Task[];
   /**
-   * Running tasks on nodes that are down. In `tasks` they appear with desired state Shutdown, so that they get successors.
+   * Started tasks on nodes that are down. In `tasks` they appear with desired state Shutdown, so that they get successors.
    * The stored desired state changes only when a successor runs, so they keep running if their node returns before that.
    */
   readonly lost?: readonly Task[];
@@ -43,7 +43,7 @@ export function groupBySlot(tasks: readonly LazyTask[]): LazyTask[][] {
 export function decodeSlot(group: readonly LazyTask[], nodes: NodeLookup): Slot {
   const tasks = group.map(({ task }) => task).sort(compareAge);
   const key = slotKeyOf(tasks[0] as Task);
-  const lost = tasks.filter((task) => isRunning(task) && isLost(task, nodes));
+  const lost = tasks.filter((task) => (isRunning(task) || isStarting(task)) && isLost(task, nodes));
   if (lost.length === 0) return { key, tasks };
   const asStopped = (task: Task): Task =>
     lost.includes(task) ? { ...task, desired: TaskState.Shutdown } : task;
@@ -53,6 +53,11 @@ export function decodeSlot(group: readonly LazyTask[], nodes: NodeLookup): Slot 
 /** Whether a task runs and was not asked to stop. */
 export function isRunning(task: Task): boolean {
   return task.status.state === TaskState.Running && !isAskedToStop(task);
+}
+
+/** Whether the process of a task has begun but is not ready, and the task was not asked to stop. */
+export function isStarting(task: Task): boolean {
+  return task.status.state === TaskState.Starting && !isAskedToStop(task);
 }
 
 /** Returns the name of a task in messages, such as `web.3`. */

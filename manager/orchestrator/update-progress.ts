@@ -13,6 +13,7 @@ import {
   hasSucceeded,
   isAccepting,
   isRunning,
+  isStarting,
   isUnplaced,
   isVacant,
   newestOf,
@@ -33,13 +34,13 @@ export interface Progress {
 }
 
 /**
- * Returns the newest active task of a slot that need not be replaced. Prefers a running task, because a lost node may return
+ * Returns the newest active task of a slot that need not be replaced. Prefers a started task, because a lost node may return
  * before the successor of its task runs. Rebalancing is the exception: there the running task is the one to be moved.
  */
 export function taskToKeep(state: ServiceState, slot: Slot): Task | undefined {
   const fit = activeOf(slot).filter((task) => state.misfitOf(task) === undefined);
   const running = isRebalanced(state.service) ? undefined : fit.findLast(isRunning);
-  return running ?? fit.at(-1);
+  return running ?? fit.findLast(isStarting) ?? fit.at(-1);
 }
 
 /**

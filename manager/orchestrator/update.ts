@@ -206,8 +206,8 @@ function stop(
   ];
   if (isRollback(status)) return pause('rollback_paused', `rollback paused ${reason}`);
   if (config.failureAction !== 'rollback') return pause('paused', `update paused ${reason}`);
-  const first = state.slots
-    .flatMap(activeOf)
+  const first = state.view.tasks
+    .byService(service.id)
     .find((task) => !state.isOutdated(task) && isInFirstStart(state.view, task));
   const target = first
     ? { refusal: `task ${taskNameOf(service, first)} may still be initialising a new volume` }

@@ -73,7 +73,7 @@ function workingTasksOf({ view, deployment }: StepInput, service: Service): Task
       ? status.state >= TaskState.Starting && (!attempt || id === failure.task?.id)
       : status.state >= TaskState.Assigned;
   return state.slots
-    .flatMap(activeOf)
+    .flatMap((slot) => [...activeOf(slot), ...(slot.lost ?? [])])
     .filter((task) => task.desired > TaskState.Ready && isCurrent(state, task) && works(task));
 }
 

@@ -1,6 +1,7 @@
 import type { Node, Task } from '#proto/types/objects.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isInFirstStart } from '../lifecycle.ts';
 import { ServiceState, updateConfigOf } from '../service-state.ts';
 import { activeOf, isUnplaced, nodeNameOf, type Slot } from '../slots.ts';
 import { downText, downUntilMs, inMoveUntilMs, taskToKeep } from '../update-progress.ts';
@@ -17,6 +18,8 @@ export function whyNotSpared(view: StoreView, node: Node, nowMs: number): string
     .find(({ operation }) => operation !== undefined && operation.kind !== 'standby');
   if (busy !== undefined) return `a ${busy.operation?.kind} of volume ${busy.id} is running`;
   return firstOf(servicesOn(view, node), (state) => {
+    if (state.tasks.some(({ nodeId, task }) => nodeId === node.id && isInFirstStart(view, task)))
+      return `service ${state.service.spec.name} is in its first start, and may still be initialising its data`;
     const [own, others] = partition(state, node);
     const down = others.filter((slot) => downUntilMs(state, slot) > nowMs);
     const { parallelism } = updateConfigOf(state.service);

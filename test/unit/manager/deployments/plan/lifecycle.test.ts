@@ -100,6 +100,18 @@ test('first start: a changed service that listens has finished it, and is rolled
   t.is(sim.images(), 'db:1 web:1');
 });
 
+test('first start: goes on if its node was down for so long that the deployment has failed', (t) => {
+  const sim = new Stack();
+  sim.submit([db('stuck')]);
+  sim.settle();
+  const { id, nodeId = '' } = sim.task('db');
+  sim.nodeState(nodeId, 'down');
+  t.is(sim.finish(), 'rolled-back');
+  sim.nodeState(nodeId, 'ready');
+  sim.settle();
+  t.like(sim.tasksOf('db').filter(isActive), [{ id }]);
+});
+
 test('first start: a drain waits for its end', (t) => {
   const sim = new Stack();
   sim.actsAs.set('db:1', 'stuck');
@@ -220,7 +232,7 @@ test('a service that runs once is not started again if it exits with 0 after its
   t.is(sim.images(), 'worker:1');
 });
 
-test('first start: random failures, aborts, drains and new leaders never stop it, and all deployments end', (t) => {
+test('first start: random failures, aborts, drains, absent nodes and new leaders never stop it, and all deployments end', (t) => {
   for (let seed = 1; seed <= sized({ short: 4, full: 150 }); seed++) {
     const random = seededRandom(seed);
     const sim = seed % 2 ? new Stack() : running(db(0, { volume: 'old' }), app('web:1'));
@@ -234,7 +246,8 @@ test('first start: random failures, aborts, drains and new leaders never stop it
     const events = [
       () => sim.view.deployments.unfinished.size < 3 && submit(),
       () => sim.status().result ?? sim.abort(),
-      () => sim.turnUnhealthy('db'),
+      () => sim.task('db')?.id === id && sim.turnUnhealthy('db'),
+      () => sim.nodeState(nodeId, pick(random, ['down', 'ready'] as const)),
       () => sim.changeLeader(),
       () => sim.node(pick(random, ['a', 'b']), { availability: pick(random, ['drain', 'active'] as const) }),
       () => sim.advance(randomInt(random, pick(random, [5_000, 15 * MINUTE_MS]))),
@@ -242,12 +255,13 @@ test('first start: random failures, aborts, drains and new leaders never stop it
     sim.actsAs.set('db:1', 'stuck');
     sim.submit([db(1), app('web:1')]);
     sim.settle();
-    const { id } = sim.task('db');
+    const { id, nodeId = '' } = sim.task('db');
     for (let count = 0; count < 15; count++) {
       pick(random, events)();
       sim.settle();
       t.is(sim.view.tasks.get(id)?.desired, TaskState.Running, `seed ${seed}, event ${count}`);
     }
+    sim.nodeState(nodeId, 'ready');
     sim.advance(120 * MINUTE_MS);
     t.deepEqual([sim.view.deployments.unfinished.size, sim.task('db').id], [0, id], `seed ${seed}`);
   }
