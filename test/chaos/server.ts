@@ -8,22 +8,23 @@ import { waitFor } from '#test/support/wait-for.ts';
 import type { Disk } from './disks.ts';
 import { fence, inNode, numberOf } from './links.ts';
 
-export interface ServerModules {
-  readonly disk: Disk;
+export interface ServerModules<D> {
+  /** Without a disk of its own, the node keeps unsynced data. */
+  readonly disk: D;
   readonly lan: Lan;
   /** For the files of this run. */
   readonly folder: string;
 }
 
 /** The machine of one node: its daemon, clock and power. */
-export class Server {
+export class Server<D extends Disk | undefined = Disk> {
   readonly node: LocalNode;
-  readonly disk: Disk;
-  readonly #modules: ServerModules;
+  readonly disk: D;
+  readonly #modules: ServerModules<D>;
   /** The MAC address, kept while the power is off. */
   #mac = '';
 
-  constructor(node: LocalNode, modules: ServerModules) {
+  constructor(node: LocalNode, modules: ServerModules<D>) {
     this.node = node;
     this.disk = modules.disk;
     this.#modules = modules;
@@ -70,14 +71,14 @@ export class Server {
     this.#mac = (await inNode(this.node, ['ip', '-brief', 'link', 'show', 'eth0'])).split(/\s+/)[2] ?? '';
     await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'down']);
     signalAll(await this.#processes(), 'SIGSTOP');
-    this.disk.cutPower();
+    this.disk?.cutPower();
     await waitFor(`the processes of ${name} have ended`, async () => {
       const pids = await this.#processes();
       signalAll(pids, 'SIGKILL');
       return pids.length === 0;
     });
     for (const folder of [execRoot, dataRoot]) unmountUnder(folder);
-    await this.disk[Symbol.asyncDispose]();
+    await this.disk?.[Symbol.asyncDispose]();
     for (const path of [execRoot, socket, pidFile]) rmSync(path, { recursive: true, force: true });
     await removeNode(this.#modules.lan, cluster, name, numberOf(this.node));
   }
@@ -85,7 +86,7 @@ export class Server {
   /** Starts the machine after `powerOff`, with what its disk kept or with an empty one. */
   async powerOn(disk: 'kept' | 'empty' = 'kept'): Promise<void> {
     const { lan } = this.#modules;
-    await (disk === 'kept' ? this.disk.restorePower() : this.disk.format());
+    await (disk === 'kept' ? this.disk?.restorePower() : this.disk?.format());
     await addNode(lan, this.node.cluster, this.node.name, numberOf(this.node));
     await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'address', this.#mac]);
     await fence(this.node, lan);

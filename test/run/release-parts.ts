@@ -1,5 +1,6 @@
 /* The parts of `npm run test:release`. Each should end within PART_MS_MAX on 2 cores. */
 import { matchesGlob } from 'node:path/posix';
+import { fetchGalleryPackages } from '../support/gallery/recipes.ts';
 import type { SourceFile } from './files.ts';
 import { isReleaseFile, type Job, jobsOf } from './jobs.ts';
 
@@ -15,6 +16,8 @@ export interface Part extends Pick<Job, 'isOnline' | 'env' | 'titles'> {
   readonly atOnce?: number;
   /** Uses conda-forge's docker, Compose and buildx. */
   readonly usesNewestClients?: true;
+  /** Runs before the jobs, with the machine's network. */
+  readonly prepare?: () => Promise<void>;
 }
 
 const KILLS = { SHOAL_TEST_KILLS: '50' };
@@ -45,7 +48,7 @@ export const PARTS: readonly Part[] = [
   { name: 'clients', files: ['release/{clients/*,compose-projects,image-tags,kept-images}'], atOnce: 2 },
   { name: 'compose', files: ['release/compose/*'], atOnce: 2 },
   { name: 'projects', files: ['release/generated-projects'], usesNewestClients: true },
-  { name: 'wordpress', files: ['release/wordpress'], isOnline: true },
+  { name: 'gallery', files: ['release/gallery/*'], atOnce: 3, prepare: fetchGalleryPackages },
   { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
   { name: 'databases', files: ['release/databases'] },
   { name: 'copies', files: ['release/data/copies'], isOnline: true },

@@ -35,6 +35,7 @@ async function runPart(part: Part): Promise<JobResult[]> {
     ? mkdtempDisposableSync(join(tmpdir(), 'shoal-clients-'))
     : undefined;
   const env = clients && (await installNewestClients(clients.path));
+  await part.prepare?.();
   const startedMs = performance.now();
   const results = await runJobs(jobsOfPart(part, files, env).filter(isDue), {
     isolates: true,

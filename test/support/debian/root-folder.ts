@@ -54,6 +54,30 @@ export function debianArchive(packages: readonly string[]): Promise<string> {
   ]);
 }
 
+export interface Recipe {
+  readonly packages: readonly string[];
+  /** Commands that this machine's shell runs after the installation, with the root folder as `$1`. */
+  readonly steps?: readonly string[];
+  /** Patterns of paths that are deleted at the end. */
+  readonly without?: readonly string[];
+}
+
+/** Like debianArchive(), but without apt and what else no test runs: each node must fetch and unpack the image. */
+export function leanArchive(name: string, { packages, steps = [], without = [] }: Recipe): Promise<string> {
+  const unused = [
+    '/usr/share/{doc,man,locale,info,i18n,perl}',
+    '/usr/lib/*/{gconv,perl,libperl*}',
+    ...without,
+  ];
+  const hooks = [...steps, `chroot "$1" bash -c 'rm -rf ${unused.join(' ')}'`];
+  const options = [
+    '--variant=essential',
+    `--include=${packages.join()}`,
+    ...hooks.map((hook) => `--customize-hook=${hook}`),
+  ];
+  return bootstrap(`${name}-${hash('sha256', options.join()).slice(0, 8)}.tar`, 'bookworm', options);
+}
+
 /** Returns the path of a cached folder or archive. The first call with a name fetches it from Debian's mirror. */
 async function bootstrap(name: string, release: DebianRelease, options: readonly string[]): Promise<string> {
   const path = join(CACHE, name);

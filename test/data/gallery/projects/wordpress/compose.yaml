@@ -9,9 +9,9 @@ services:
     volumes:
       - ./db:/var/lib/mysql
     healthcheck:
-      test: mariadb-admin ping
+      test: mariadb-admin ping -h 127.0.0.1
       interval: 2s
-      retries: 60
+      retries: 90
 
   wordpress:
     image: wordpress:${TAG}

@@ -1,17 +1,25 @@
 import { join } from 'node:path';
-import { runCommand } from '#deploy/local/lan.ts';
-import type { E2eCluster } from './e2e-cluster.ts';
+import { type Application, type Driver, numbersIn } from '../records.ts';
+import type { Stack } from '../stack.ts';
 
-const SITE = 'http://127.0.0.1:8080';
 const PASSWORD = 'a password for tests';
 
+export const WORDPRESS: Application = {
+  name: 'wordpress',
+  images: ['mariadb', 'wordpress'],
+  services: ['db', 'wordpress'],
+  emptyFolders: ['uploads'],
+  imported: 0,
+  driver: (stack) => new WordpressSite(stack),
+};
+
 /** The administrator of a WordPress, who reaches it at the loopback address of m1. */
-export class WordpressSite {
-  readonly #cluster: E2eCluster;
+class WordpressSite implements Driver {
+  readonly #stack: Stack;
   #nonce = '';
 
-  constructor(cluster: E2eCluster) {
-    this.#cluster = cluster;
+  constructor(stack: Stack) {
+    this.#stack = stack;
   }
 
   /** Fills in the installer's form, and logs in. */
@@ -31,20 +39,24 @@ export class WordpressSite {
     this.#nonce = await this.#request('/wp-admin/admin-ajax.php?action=rest-nonce');
   }
 
-  /** Publishes a post with this title, and uploads a file with the title as its name and content. */
-  async publish(title: string): Promise<void> {
+  /** Publishes a post with the number in its title, and uploads a file with that title as name and content. */
+  async write(number: number): Promise<void> {
+    const title = `record-${number}`;
     await this.#api('posts', '-d', `title=${title}&status=publish`);
     const headers = ['Content-Type: text/plain', `Content-Disposition: attachment; filename=${title}.txt`];
     await this.#api('media', ...headers.flatMap((header) => ['-H', header]), '--data-binary', title);
   }
 
-  /** Returns the slugs of all posts, and the contents of all uploads as Apache serves them; the oldest first. */
-  async contents(): Promise<{ posts: string[]; uploads: string[] }> {
-    const all = '&orderby=id&order=asc&per_page=100';
-    const posts = await this.#api<{ slug: string }[]>(`posts${all}`);
+  /** Returns the titles of all posts but the installer's, and the contents of all uploads as Apache serves them. */
+  async read(): Promise<Record<string, number[]>> {
+    const all = '&exclude=1&per_page=100';
+    const posts = await this.#api<{ title: { rendered: string } }[]>(`posts${all}`);
     const media = await this.#api<{ source_url: string }[]>(`media${all}`);
     const uploads = await Promise.all(media.map((each) => this.#request(new URL(each.source_url).pathname)));
-    return { posts: posts.map(({ slug }) => slug), uploads };
+    return {
+      posts: posts.flatMap(({ title }) => numbersIn(title.rendered)),
+      uploads: uploads.flatMap(numbersIn),
+    };
   }
 
   async #api<T>(route: string, ...options: string[]): Promise<T> {
@@ -58,10 +70,8 @@ export class WordpressSite {
   }
 
   #request(path: string, ...options: string[]): Promise<string> {
-    const cookies = join(this.#cluster.folder, 'cookies');
-    const curl = ['curl', '-sS', '--fail', '--noproxy', '*', '--max-time', '60', '-b', cookies];
+    const cookies = join(this.#stack.cluster.folder, 'cookies');
     const keepsCookies = path === '/wp-login.php' ? ['-c', cookies] : [];
-    const inside = `--net=/run/netns/${this.#cluster.namespace('m1')}`;
-    return runCommand(['nsenter', inside, ...curl, ...keepsCookies, ...options, `${SITE}${path}`]);
+    return this.#stack.request(8080, path, '-b', cookies, ...keepsCookies, ...options);
   }
 }

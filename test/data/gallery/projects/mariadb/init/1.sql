@@ -1,0 +1,2 @@
+CREATE TABLE records (number int);
+INSERT INTO records SELECT seq FROM seq_1_to_20;

@@ -1,0 +1,1 @@
+for (let number = 21; number <= 40; number++) db.records.insertOne({ number });

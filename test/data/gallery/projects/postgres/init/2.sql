@@ -1,0 +1,1 @@
+INSERT INTO imported SELECT generate_series(21, 40);

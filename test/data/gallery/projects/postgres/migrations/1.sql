@@ -1,0 +1,1 @@
+CREATE TABLE IF NOT EXISTS records AS SELECT number FROM imported;
