@@ -115,6 +115,34 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
         kind === 'name' &&
         actionsOf(subject.split(':')[0] ?? '', past).includes('move'),
 
+  'the readers of a folder are replaced when it gets a writer, and the plan lists their new mount': (
+    { kind, expected, found },
+    service,
+    past,
+  ) =>
+    kind === 'count' &&
+    expected === undefined &&
+    found === String(service.replicas) &&
+    plansWith(service, past) > 0 &&
+    service.mounts.some(
+      ({ source, target }) =>
+        !isWritten(source, past.steps.at(-2)) &&
+        isWritten(source, past.steps.at(-1)) &&
+        past.reports.some(({ text }) => text.includes(`+ volumes: ./${source}:${target}:ro`)),
+    ),
+
+  'a new one-shot service runs again in each repeated deployment, and each plan lists it': (
+    { moment, kind, found },
+    service,
+    past,
+  ) =>
+    moment === 'start' &&
+    kind === 'count' &&
+    service.isOneShot &&
+    firstStepOf(past, service) === past.steps.at(-1) &&
+    past.reports.length > 1 &&
+    Number(found) <= plannedRunsOf(service, past),
+
   'a removed file that Git did not track stays, and the plan says so': (
     { kind, subject, expected },
     service,
@@ -159,6 +187,11 @@ function plannedRunsOf(service: Service, past: Past): number {
   const reports = past.reports.slice(step?.broken?.name === service.name ? step.broken.times : 0);
   const isRetried = service.failsFirst && firstStepOf(past, service) === step;
   return plansWith(service, { ...past, reports }) + Number(isRetried);
+}
+
+function isWritten(folder: string, step: Step | undefined): boolean {
+  const mounts = step?.services.flatMap((service) => service.mounts) ?? [];
+  return mounts.some(({ source, isReadOnly }) => !isReadOnly && isWithin(folder, source));
 }
 
 function actionsOf(service: string, { reports }: Past): readonly string[] {
