@@ -12,6 +12,7 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
 import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
+import { removalsOfLaterRuns } from './finished-steps.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { busyUntilMs, mayFillData, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
@@ -55,8 +56,12 @@ export function restore(given: StepInput): Step {
     .flatMap(({ entry }) => newService(input, entry) ?? [])
     .filter((service) => specs.some((spec) => mustMakeWay(view, service, spec)));
   const logsUntilMs = logsDueAtMs(input);
-  if (logsUntilMs > nowMs && inTheWay.some(({ spec }) => spec.name === status.failure?.service))
-    return { status, requeueAtMs: logsUntilMs };
+  const removesFailedTask =
+    inTheWay.some(({ spec }) => spec.name === status.failure?.service) ||
+    status.changed.some(
+      (entry) => entry.name === status.failure?.service && removalsOfLaterRuns(input, entry).length > 0,
+    );
+  if (logsUntilMs > nowMs && removesFailedTask) return { status, requeueAtMs: logsUntilMs };
   const removed = removedService(view, deployment);
   const error = removed && { goingBackError: interferenceMessage(removed, 'removed') };
   const changed = outcomes.flatMap(({ entry }) =>
@@ -129,7 +134,8 @@ function restorePresent(
     !hasCrashed &&
     readinessOf(state).isUp &&
     changesTasks(service, before);
-  return { entry: { ...entry, ...(hasRun && { hasRun }) }, changes: changesToRestore(input, state, before) };
+  const changes = [...removalsOfLaterRuns(input, entry), ...changesToRestore(input, state, before)];
+  return { entry: { ...entry, ...(hasRun && { hasRun }) }, changes };
 }
 
 function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | undefined {

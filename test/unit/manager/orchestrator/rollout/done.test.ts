@@ -21,15 +21,30 @@ test('a service that may end and exits with 0 during its deployment runs once, a
   t.is(sim.tasksOf('setup').length, 1);
 });
 
-test('a done service runs once more for each change, and for going back', (t) => {
+test('a done service runs once more for each change, but not for a rollback', (t) => {
   const sim = withDoneSetup();
   sim.actsAs.set('setup:2', 'ends');
   t.is(sim.deploy([spec('setup:2', START_FIRST)], MAY_END), 'succeeded');
   t.is(sim.deploy([spec('setup:bad', START_FIRST)]), 'rolled-back');
   sim.advance(600_000);
   const completed = sim.tasksOf('setup').filter(({ status }) => status.state === TaskState.Complete);
-  t.deepEqual(completed.map((task) => sim.imageOf(task)).sort(), ['setup:2', 'setup:2', 'setup:ends']);
+  t.deepEqual(completed.map((task) => sim.imageOf(task)).sort(), ['setup:2', 'setup:ends']);
 });
+
+for (const parts of [{}, { volume: 'data' }, { task: { restart: { condition: 'none' } } }] as const)
+  test(`repeated failures of a neighbour do not run the old version of a step again: ${JSON.stringify(parts)}`, (t) => {
+    const sim = new SimulatedStack();
+    const stack = (setup: string, web: string) => [spec(setup, parts), spec(web, { after: 'setup:started' })];
+    sim.actsAs.set('setup:2', 'ends');
+    sim.deploy(stack('setup:ends', 'web:1'), MAY_END);
+    const runs = () => sim.tasksOf('setup').filter((task) => sim.imageOf(task) === 'setup:ends').length;
+    for (const web of ['web:bad', 'web:crash'])
+      t.is(sim.deploy(stack('setup:2', web), MAY_END), 'rolled-back');
+    sim.advance(20_000);
+    t.is(runs(), 1);
+    t.is(sim.deploy(stack('setup:2', 'web:2'), MAY_END), 'succeeded');
+    t.true(sim.tasksOf('setup').some((task) => sim.imageOf(task) === 'setup:2'));
+  });
 
 test('a task that exits with 0 after its deployment is restarted', (t) => {
   const sim = new SimulatedStack();
