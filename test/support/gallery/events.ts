@@ -8,6 +8,9 @@ import { type Container, kill, Stack, type Version } from './stack.ts';
 
 type Event = (t: ExecutionContext, stack: Stack) => Promise<void>;
 
+/** On a busy machine, the starts of RabbitMQ add up to ava's usual limit. */
+const TEST_MS_MAX = 30 * 60_000;
+
 /** In this order. The drain lies between the restarts, so one meets the manager and one the worker. */
 const EVENTS = [
   deployUnchanged,
@@ -23,6 +26,7 @@ const EVENTS = [
 
 /** Takes the application through all events. After each, it must have every record and accept a new one. */
 export function meetEvents(t: ExecutionContext, application: Application, ...own: Event[]): Promise<void> {
+  t.timeout(TEST_MS_MAX);
   return withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
     const stack = new Stack(application, cluster);
     await stack.buildImages();
