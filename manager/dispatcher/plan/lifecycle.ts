@@ -5,6 +5,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
+import { isJoinedWhenHealthy } from '../../orchestrator/dependencies/joins.ts';
 import {
   hasComposeLifecycle,
   isFirstWithData,
@@ -31,7 +32,8 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   const { runsOnce, loopbackPorts } = settingsOf(service.spec);
   if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
   const starts = task.status.state < TaskState.Running;
-  const requiredPorts = starts && followsCompose(service.spec) ? requiredPortsOf(view, task) : [];
+  const mustListen = starts && followsCompose(service.spec) && !isJoinedWhenHealthy(view, service);
+  const requiredPorts = mustListen ? requiredPortsOf(view, task) : [];
   return {
     lifecycle: {
       ...(unhealthyMsMax !== false && { unhealthyMsMax }),

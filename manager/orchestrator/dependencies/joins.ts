@@ -44,10 +44,7 @@ export function wantedHostOf(view: StoreView, task: Joiner): Task | undefined {
   if (service === undefined) return undefined;
   const slots = tasksBySlot(view.tasks.lazyByService(service.id));
   const tasks = task.slot === 0 ? slots.get(slotKeyOf(task)) : slots.get(firstSlotOf(view, service));
-  const needsHealth = settings.dependsOn?.some(
-    ({ fullNames, condition }) => condition === 'healthy' && fullNames.includes(service.spec.name),
-  );
-  const least = needsHealth ? TaskState.Running : TaskState.Starting;
+  const least = needsHealth(settings, service) ? TaskState.Running : TaskState.Starting;
   return (tasks ?? [])
     .filter(
       (each) =>
@@ -56,6 +53,19 @@ export function wantedHostOf(view: StoreView, task: Joiner): Task | undefined {
     .map((each) => each.task)
     .sort(compareAge)
     .at(-1);
+}
+
+function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): boolean {
+  return dependsOn.some(
+    ({ fullNames, condition }) => condition === 'healthy' && fullNames.includes(spec.name),
+  );
+}
+
+/** Whether another service joins this one's tasks only once they run. They cannot wait for a port that it may serve. */
+export function isJoinedWhenHealthy(view: StoreView, host: Service): boolean {
+  return [...view.services.joining.all()]
+    .map(({ spec }) => settingsOf(spec))
+    .some((settings) => hostServiceOf(view, settings)?.id === host.id && needsHealth(settings, host));
 }
 
 /** Returns the lowest slot of a replicated service. Scaling down can remove slot 1. */

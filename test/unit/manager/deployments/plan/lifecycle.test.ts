@@ -206,6 +206,18 @@ test('ports: a new version must open those that its predecessor had open, also u
   t.deepEqual(sim.rulesOf('web')?.requiredPorts, ['8080/tcp']);
 });
 
+test('ports: none is required of a task whose sidecar waits for its health', (t) => {
+  const required = ['vpn:healthy', 'vpn:started'].map((after) => {
+    const sidecar = app('web:1', { after, labels: { 'shoal.join.service': 'shop_vpn' } });
+    const sim = running(app('vpn:1', { port: 80 }), sidecar);
+    sim.report(sim.task('vpn'), { state: TaskState.Running, openPorts: ['80/tcp'] });
+    sim.submit([app('vpn:stuck', { port: 80 }), sidecar]);
+    sim.settle();
+    return sim.rulesOf('vpn')?.requiredPorts;
+  });
+  t.deepEqual(required, [undefined, ['80/tcp']]);
+});
+
 test('a proxy may crash until its upstream has started, and then starts at once', (t) => {
   const sim = new Stack();
   sim.actsAs.set('db:1', 'stuck').set('proxy:1', 'bad');
