@@ -75,7 +75,9 @@ function nearestSetting(name: string): (typeof SETTINGS)[number] {
   const ranked = SETTINGS.map((setting) => {
     const endings = setting.label.split('.').map((_word, at, words) => words.slice(at).join('.'));
     const forms = [...endings.slice(1), ...setting.label.split(/[.-]/)];
-    return { setting, distance: Math.min(...forms.map(distanceTo)) };
+    // A whole name wins a tie with a part of another: `fonder` means `founder`, not `host-folder.follow`.
+    const ofWhole = distanceTo(setting.label.slice('shoal.'.length)) - 0.1;
+    return { setting, distance: Math.min(ofWhole, ...forms.map(distanceTo)) };
   });
   return ranked.reduce((best, next) => (next.distance < best.distance ? next : best)).setting;
 }
