@@ -102,7 +102,10 @@ test('an image without its former volume is a danger, and one inside a mount is 
   lab.api.images.known.set('nginx:1', SECOND_DIGEST);
   lab.declared.paths = [];
   const { Dangers, Warnings = [] } = await lab.plan(request);
-  t.regex(Dangers.map(formatProblem).join('\n'), /^[^\n]*is no longer used at \/data; its data stays$/);
+  t.regex(
+    Dangers.map(formatProblem).join('\n'),
+    /^[^\n]*is no longer used at \/data; its data stays\n[^\n]*tag nginx:1 has moved[^\n]*$/,
+  );
   t.regex(Warnings.join(), /\/app\/node_modules keeps its files, which hide those of the new image/);
 });
 
