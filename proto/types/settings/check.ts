@@ -11,10 +11,11 @@ const COMPARED_CHARS_MAX = 64;
 
 /** Throws INVALID_ARGUMENT for a setting with an invalid value, unless the object has that value already (`stored`). */
 export function checkSettings(kind: LabelledKind, labels: LabelMap = {}, stored: LabelMap = {}): void {
-  for (const [name, value] of Object.entries(labels)) {
-    const problem = value === stored[name] ? undefined : valueProblem(kind, name, value);
-    if (problem !== undefined) throw new ShoalError('INVALID_ARGUMENT', problem);
-  }
+  const problems = Object.entries(labels)
+    .filter(([name, value]) => value !== stored[name])
+    .flatMap(([name, value]) => valueProblem(kind, name, value) ?? []);
+  if (problems.length > 0)
+    throw new ShoalError('INVALID_ARGUMENT', problems.slice(0, LABEL_WARNINGS_MAX).join('; '));
 }
 
 /** Returns a message for each `shoal.*` label that has no effect: it is unknown, on the wrong kind of object, or invalid. */

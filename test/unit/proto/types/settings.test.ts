@@ -5,7 +5,7 @@ import { scheduleOf } from '#manager/orchestrator/schedules/settings.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { editDistance } from '#proto/base/text.ts';
 import { serviceSpec } from '#proto/convert/service.ts';
-import { LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
+import { checkSettings, LABEL_WARNINGS_MAX, labelWarnings } from '#proto/types/settings/check.ts';
 import {
   nodeSettingsOf,
   routeSettingsOf,
@@ -186,4 +186,9 @@ test('any labels of a service: controllers can read them, and accepted ones take
     }),
     { numRuns: sized({ short: 200, full: 1_000 }) },
   );
+});
+
+test('one error names all invalid labels of an object', (t) => {
+  const labels = { 'shoal.lifecycle': 'docker', 'shoal.health.replace-after': 'soon' };
+  t.throws(() => checkSettings('service', labels), { message: /lifecycle.*docker.*; .*replace-after.*soon/ });
 });
