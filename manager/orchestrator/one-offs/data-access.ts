@@ -1,12 +1,11 @@
 import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { type ContainerSpec, isJob, type Mount, type TaskSpec } from '#proto/types/specs.ts';
-import { stackOf } from '#proto/types/stacks.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { namedMountsOf } from '#proto/types/volumes/rules.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
+import { hasComposeLifecycle } from '../lifecycle.ts';
 import { hasSucceeded } from '../slots.ts';
 import { hasWriter } from '../volumes/writers.ts';
 
@@ -24,7 +23,7 @@ export function dataAccessOf(view: StoreView, service: Service, container: Conta
   const { spec } = service;
   const mounts = (container.mounts ?? []).filter(({ readOnly }) => !readOnly);
   const volumes = mounts.flatMap((mount) => busyVolumeOf(view, service, mount));
-  const isOfCompose = isDeployed(view, service);
+  const isOfCompose = hasComposeLifecycle(view, service);
   if (isOfCompose && (isStep(view, service) || runsOtherCommand(container, spec.task.container)))
     return { readOnly: new Map(), overlaps: volumes.length > 0 };
   const stop = `stop that task first, as with "shoal service scale ${spec.name}=0"`;
@@ -35,13 +34,6 @@ export function dataAccessOf(view: StoreView, service: Service, container: Conta
   const warningOf = (what: string): string =>
     `${what} is read-only for this command, because a task writes to it. To write, ${remedy}`;
   return { readOnly: new Map(busy.map(({ mount, what }) => [mount, warningOf(what)])), overlaps: false };
-}
-
-/** The jobs of `shoal deploy` have no label that says so. */
-function isDeployed({ deployments }: StoreView, { spec }: Service): boolean {
-  const stack = stackOf(spec.labels);
-  if (!isJob(spec.mode) || settingsOf(spec).lifecycle || stack === undefined) return followsCompose(spec);
-  return deployments.byStack(stack).length > 0;
 }
 
 /** Whether the service's own command is no server: it is a job, or has finished. */
