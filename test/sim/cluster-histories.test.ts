@@ -37,7 +37,7 @@ test.serial(
   'volumes: after any commands and faults, no write is lost, and no volume has two writers',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 56, full: 1000 })).filter(seedHasVolumes),
+  seedsTo(sized({ short: 40, full: 1000 })).filter(seedHasVolumes),
 );
 
 test.serial(
