@@ -76,7 +76,7 @@ export class Leases implements AsyncDisposable {
     return held.length === 0 ? undefined : () => Math.max(0, untilMs - this.#modules.clock.monotonicMs());
   }
 
-  /** Returns `finish` of a standby copy with a check: the copy permits a failover only once the tasks have their fences. */
+  /** Returns the step `pause` with a check: a standby copy permits a failover only once the tasks have their fences. */
   confirming(finish: StepRunner): StepRunner {
     return async (job) => {
       const result = await finish(job);
@@ -92,7 +92,7 @@ export class Leases implements AsyncDisposable {
     };
   }
 
-  /** Performs the step `copy` of a failover. After a restart of the daemon it waits anew. */
+  /** Performs the step `await-lease`. After a restart of the daemon it waits anew. */
   readonly waitOut: StepRunner = async ({ operation, signal }) => {
     if (!operation.standby?.isFenced) return {};
     this.#requireStored();

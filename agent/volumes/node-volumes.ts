@@ -5,6 +5,7 @@ import { unlessLate } from '#proto/base/wake.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedVolume, ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import { readableData } from './access.ts';
 import type { VolumeContainer } from './disk.ts';
 import { type Objection, objectionTo } from './plan/admission.ts';
@@ -149,9 +150,7 @@ export class NodeVolumes implements AsyncDisposable {
     const volume = this.#assigned?.volumes.get(name);
     const { operation, data } = volume ?? {};
     const isSending =
-      operation?.kind === 'move'
-        ? operation.step === step
-        : operation?.kind === 'standby' && operation.step === 'upload';
+      operation?.kind === 'move' ? STEPS[operation.step].stored === step : operation?.step === 'replicate';
     return isSending &&
       operation?.id === operationId &&
       operation.nodeId === peer &&

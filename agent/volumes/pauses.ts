@@ -42,7 +42,7 @@ const ATTEMPTS_MAX = 3;
 const CHECK_EVERY_MS = 1_000;
 
 /**
- * Performs the step `finish` without a stop: freezes all containers that write to the volumes of `pausesWith`, and copies the rest
+ * Performs the step `pause`: freezes all containers that write to the volumes of `pausesWith`, and copies the rest
  * to their staging folders. The network is no part of the pause, and without a change there is none.
  */
 export class Pauses {

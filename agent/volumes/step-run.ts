@@ -1,17 +1,19 @@
+import { assert } from '#proto/base/assert.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
-import type { OperationKind, OperationStatus, OperationStep } from '#proto/types/volumes/volume.ts';
+import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
+import type { OperationStatus } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
 import type { StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle } from './plan/admission.ts';
-import { isStagedFor } from './plan/next-change.ts';
+import { isOlder, isStagedFor } from './plan/next-change.ts';
 import type { StepJob, StepRunner } from './step-runner.ts';
 
-export type StepRunners = {
-  readonly [Kind in OperationKind]?: { readonly [Step in OperationStep]?: StepRunner };
-};
+export type StepRunners = Readonly<
+  Record<Exclude<OperationStep, 'stop' | 'delete' | 'delete-copies'>, StepRunner>
+>;
 
 export interface StepModules {
   readonly disk: VolumeDisk;
@@ -41,7 +43,7 @@ export class StepRun implements AsyncDisposable {
     this.#volume = volume;
     this.#operation = operation;
     this.#modules = modules;
-    const { id: operationId, step } = operation;
+    const { id: operationId, step } = withStoredStep(operation);
     this.#status = { operationId, step, isDone: false, copiedBytes: 0, totalBytes: 0 };
     this.#ended = this.#run();
   }
@@ -80,32 +82,40 @@ export class StepRun implements AsyncDisposable {
   }
 
   async #perform(signal: AbortSignal): Promise<StepResult> {
-    const { kind, step } = this.#operation;
-    if (kind === 'move' || kind === 'restore' || (kind === 'standby' && step === 'upload'))
-      return await this.#receive(signal);
-    if (kind === 'failover') return await this.#awaitTakeover(signal);
-    if (kind !== 'remove') return await this.#copyData(signal);
-    await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
-    return {};
+    const { work } = STEPS[this.#operation.step];
+    assert(work !== undefined, 'a node performs no step of the leader');
+    switch (work) {
+      case 'fetch':
+        return await this.#receive(signal);
+      case 'read':
+        return await this.#copyData(signal);
+      case 'take-over':
+        return await this.#awaitTakeover(signal);
+      case 'delete':
+        await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
+        return {};
+    }
   }
 
-  /** Performs a step that reads this node's data. After `finish`, the staging folder shows one moment of it. */
+  /** Performs a step that reads this node's data. */
   async #copyData(signal: AbortSignal): Promise<StepResult> {
     const { disk } = this.#modules;
-    const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
+    const name = this.#volume.id;
+    const { id, kind, step, stamp } = this.#operation;
     await readableData(this.#volume, this.#operation, disk);
     if (step === 'upload' && isStagedFor(await disk.read(name), this.#operation))
       return await this.#callRunner({ ...disk.stagingPaths(name), isStaged: true }, signal);
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
-    if (step === 'finish') await disk.completeStaging(name, { id, kind, stamp });
+    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp });
     return result;
   }
 
   /** Changes nothing, because the lost node may return. Managers that were restored may know only of an earlier copy. */
   async #awaitTakeover(signal: AbortSignal): Promise<StepResult> {
     const { disk } = this.#modules;
-    const [name, { standby: wanted, stamp }] = [this.#volume.id, this.#operation];
+    const name = this.#volume.id;
+    const { standby: wanted, stamp } = this.#operation;
     const local = await disk.read(name);
     if (local.standby?.stamp.uid !== stamp.uid || local.standby.id < (wanted?.id ?? 0))
       throw refused(
@@ -123,17 +133,17 @@ export class StepRun implements AsyncDisposable {
   /** Fills the staging folder with the next generation, or the next standby copy. */
   async #receive(signal: AbortSignal): Promise<StepResult> {
     const { disk } = this.#modules;
-    const [name, { id, kind, step, stamp }] = [this.#volume.id, this.#operation];
+    const name = this.#volume.id;
+    const { id, kind, step, stamp } = this.#operation;
     const local = await disk.read(name);
     // A complete folder never changes again: the managers may have committed it already.
     if (isStagedFor(local, this.#operation)) return local.staging ?? {};
     const obstacle = replacementObstacle(name, local);
     if (obstacle !== undefined) throw refused(obstacle);
-    if (step !== 'finish') await this.#fetchImages(signal);
+    if (!STEPS[step].holdsTasks) await this.#fetchImages(signal);
     const result = await this.#callRunner(await disk.openStaging(name, { id, kind, stamp }), signal);
     signal.throwIfAborted();
-    if (kind !== 'move' || step === 'finish')
-      await disk.completeStaging(name, { id, kind, stamp, ...result });
+    if (STEPS[step].completesStaging) await disk.completeStaging(name, { id, kind, stamp, ...result });
     return result;
   }
 
@@ -154,14 +164,9 @@ export class StepRun implements AsyncDisposable {
     signal: AbortSignal,
   ): Promise<StepResult> {
     const { disk, runners, onProgress } = this.#modules;
-    const [volume, operation] = [this.#volume, this.#operation];
-    const { kind, step } = operation;
-    const runner = runners[kind]?.[step];
-    if (runner === undefined)
-      throw new ShoalError(
-        'NOT_IMPLEMENTED',
-        `the step ${step} of a ${kind} is not implemented on this node`,
-      );
+    const volume = this.#volume;
+    const operation = this.#operation;
+    const runner = runners[operation.step as keyof StepRunners];
     const note: StepJob['onProgress'] = ({ copiedBytes, totalBytes }) => {
       this.#status = { ...this.#status, copiedBytes, totalBytes };
       onProgress();
@@ -191,12 +196,16 @@ interface Modules {
 /** Performs the operation `remove`: deletes the asides, and the folder unless it has data that the operation spares. */
 async function removeFolders(
   { id: name, data }: AssignedVolume,
-  { sparesData, nodeId }: AssignedOperation,
+  { sparesData, nodeId, stamp }: AssignedOperation,
   modules: Modules,
 ): Promise<void> {
   const { disk, signal } = modules;
-  const { asides, hasDriver } = await disk.read(name);
+  const { asides, hasDriver, folder } = await disk.read(name);
   const isSpared = hasDriver === true || (sparesData === true && data?.nodeId === nodeId);
+  if (!isSpared && isOlder(stamp, folder?.stamp))
+    throw refused(
+      `volume ${name}: expected generation ${stamp.generation} or an older one, found ${folder?.stamp?.generation}. Nothing was deleted: see "shoal volume inspect ${name}"`,
+    );
   if (!isSpared) await untilUnused(name, modules);
   signal.throwIfAborted();
   for (const aside of asides) await disk.removeAside(name, aside);

@@ -21,7 +21,7 @@ export interface StepJob {
 }
 
 /**
- * Performs a step. A step may be repeated after a restart. When `copy` of a restore or `finish` of a move resolves, the
- * staging folder is complete and synced. A rejection fails the operation, and users read its message.
+ * Performs a step. A step may be repeated after a restart. When one with `completesStaging` resolves, the
+ * staging folder is synced. A rejection fails the operation, and users read its message.
  */
 export type StepRunner = (job: StepJob) => Promise<Pick<OperationStatus, 'backup' | 'pauseMs'>>;

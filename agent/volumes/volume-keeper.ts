@@ -13,6 +13,7 @@ import {
   type VolumeFacts,
 } from './plan/next-change.ts';
 import { reportOf } from './plan/report.ts';
+import { assertSafe } from './plan/safety.ts';
 import { type StepModules, StepRun } from './step-run.ts';
 
 export interface KeeperModules extends StepModules {
@@ -127,6 +128,7 @@ export class VolumeKeeper implements AsyncDisposable {
         continue;
       }
       const change = nextChange(facts) ?? this.#overdueStaging(facts);
+      if (change !== undefined) assertSafe(change, facts);
       await this.#maybeStopTasks(facts, change);
       if (change === undefined) return facts;
       await this.#apply(change, facts);

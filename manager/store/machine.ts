@@ -6,6 +6,8 @@ import type { Task } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { withStoredStep } from '#proto/types/volumes/steps.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { CommittedEntry, StateMachine } from '../consensus/consensus.ts';
 import { applyTransaction, type Outcome } from './apply/transaction.ts';
 import { eventOf } from './apply/writer.ts';
@@ -232,10 +234,14 @@ export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PAR
   return hash.digest('hex');
 }
 
-/** Leaves out the fields that managers of older releases drop without harm. */
+/** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
 function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
+  if (table === 'volume') {
+    const { operation } = row as Volume;
+    return { ...row, operation: operation && withStoredStep(operation) };
+  }
   if (table === 'deployment') {
     const { status } = row as Deployment;
     const changed = status.changed.map((entry) => ({

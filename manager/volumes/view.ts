@@ -9,6 +9,7 @@ import type {
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import type {
   AsideFolder,
   Volume,
@@ -120,7 +121,7 @@ function operationView(view: StoreView, operation: VolumeOperation): OperationVi
   return {
     ID: operation.id,
     Kind: operation.kind,
-    Step: operation.step,
+    Step: STEPS[operation.step].stored,
     Node: nodeNameOf(view.nodes, operation.nodeId),
     Reason: operation.reason,
     StartedAt: timestamp(operation.startedAtMs),

@@ -1,4 +1,5 @@
-import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
+import type { StoredStep } from '../types/volumes/steps.ts';
+import type { OperationKind } from '../types/volumes/volume.ts';
 import type { CheckedRepositoryView } from './managers.ts';
 import type { MergeReply, SentFiles } from './node.ts';
 import { operation } from './operation.ts';
@@ -96,7 +97,7 @@ export interface VolumeUserView {
 export interface OperationView {
   readonly ID: number;
   readonly Kind: OperationKind;
-  readonly Step: OperationStep;
+  readonly Step: StoredStep;
   /** The node that does the work: the target of a move. */
   readonly Node: string;
   readonly Reason: string;

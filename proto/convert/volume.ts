@@ -1,11 +1,20 @@
+import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
 import type { NodeId, ServiceId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
 import { PAUSES } from '../types/volumes/rules.ts';
+import {
+  type OperationStep,
+  STEPS,
+  type StoredStep,
+  stepsOf,
+  withStoredStep,
+} from '../types/volumes/steps.ts';
 import type * as types from '../types/volumes/volume.ts';
 import { backup } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
+import type { Converter } from './shape.ts';
 import {
   flag,
   id,
@@ -36,7 +45,7 @@ const kind = since(
   (value) => value === 'standby' || value === 'failover',
 );
 
-const step = word<types.OperationStep>('step of an operation', {
+const step = word<StoredStep>('step of an operation', {
   copy: true,
   stop: true,
   finish: true,
@@ -162,15 +171,53 @@ const copy = messageConverter<types.VolumeCopy, wire.VolumeCopy>('copy of a volu
   ...COPY_FIELDS,
 });
 
-const operation = messageConverter<types.VolumeOperation, wire.VolumeOperation>('operation on a volume', {
-  ...OPERATION_FIELDS,
-  status: optional(status),
-  isAutomatic: optional(flag),
-  isForced: optional(since({ release: '0.5.0', what: 'forced moves and backups' }, flag)),
-  progressAtMs: optional(uint64),
-});
+/** An operation as it is stored and sent: all kinds share their fields and the names of their steps. */
+interface Flat extends types.OperationBase, Partial<types.OperationDetails> {
+  readonly kind: types.OperationKind;
+  readonly step: StoredStep;
+}
 
-const assignedOperation = messageConverter<assigned.AssignedOperation, wire.AssignedOperation>(
+const NEEDED: { readonly [Kind in types.OperationKind]?: readonly (keyof types.OperationDetails)[] } = {
+  standby: ['pausesWith', 'standby'],
+  failover: ['standby'],
+  restore: ['restoreFrom'],
+};
+
+function byKind<More, Wire>(
+  flat: Converter<Flat & More, Wire>,
+): Converter<types.OperationBase & types.OperationWork & More, Wire> {
+  type Operation = types.OperationBase & types.OperationWork & More;
+  const flatten = (operation: Operation) => withStoredStep(operation) as Flat & More;
+  return {
+    toWire: (operation) => flat.toWire(flatten(operation)),
+    needOf: (operation) => flat.needOf?.(flatten(operation)),
+    fromWire(message) {
+      const stored = flat.fromWire(message);
+      return { ...stored, step: checkedStepOf(stored) } as Operation;
+    },
+  };
+}
+
+function checkedStepOf(stored: Flat): OperationStep {
+  const missing = NEEDED[stored.kind]?.find((field) => stored[field] === undefined);
+  if (missing !== undefined) throw invalid(`the ${stored.kind} of a volume lacks its field ${missing}`);
+  const found = stepsOf(stored).find((each) => STEPS[each].stored === stored.step);
+  if (found === undefined) throw invalid(`the ${stored.kind} of a volume has no step ${stored.step}`);
+  return found;
+}
+
+const operation = messageConverter<Flat & types.OperationControl, wire.VolumeOperation>(
+  'operation on a volume',
+  {
+    ...OPERATION_FIELDS,
+    status: optional(status),
+    isAutomatic: optional(flag),
+    isForced: optional(since({ release: '0.5.0', what: 'forced moves and backups' }, flag)),
+    progressAtMs: optional(uint64),
+  },
+);
+
+const assignedOperation = messageConverter<Flat & assigned.OperationImages, wire.AssignedOperation>(
   'operation on a volume',
   { ...OPERATION_FIELDS, images: list(taskImage) },
 );
@@ -178,7 +225,7 @@ const assignedOperation = messageConverter<assigned.AssignedOperation, wire.Assi
 export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   ...VOLUME_FIELDS,
   copies: list(copy),
-  operation: optional(operation),
+  operation: optional(byKind<types.OperationControl, wire.VolumeOperation>(operation)),
   outcomes: list(outcome),
   lastBackup: optional(backup),
   backupSchedule: optional(backupSchedule),
@@ -190,7 +237,7 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
 export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {
   ...VOLUME_FIELDS,
   settings: textMap,
-  operation: optional(assignedOperation),
+  operation: optional(byKind<assigned.OperationImages, wire.AssignedOperation>(assignedOperation)),
 });
 
 export const reportedVolume = messageConverter<assigned.ReportedVolume, wire.ReportedVolume>('volume', {

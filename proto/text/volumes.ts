@@ -1,7 +1,8 @@
 import type { CheckedRepositoryView } from '../api/managers.ts';
 import type { BackupView, OperationView, VolumeView } from '../api/volumes.ts';
 import { humanSize } from '../base/bytes.ts';
-import type { OperationKind, OperationStep } from '../types/volumes/volume.ts';
+import type { StoredStep } from '../types/volumes/steps.ts';
+import type { OperationKind } from '../types/volumes/volume.ts';
 import { humanAge } from './age.ts';
 
 /* What commands and the console say about a volume. Pure. */
@@ -26,7 +27,7 @@ const ACTIVITIES: Readonly<Record<OperationKind, string>> = {
   remove: 'removing from',
 };
 
-const STEPS: Readonly<Record<OperationStep, string>> = {
+const STEPS: Readonly<Record<StoredStep, string>> = {
   copy: 'copying',
   stop: 'stopping its tasks',
   finish: 'copying the last changes',

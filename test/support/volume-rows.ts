@@ -29,12 +29,12 @@ export function operationOn(node: string, more: Partial<VolumeOperation> = {}): 
   return {
     id: 7,
     kind: 'move',
-    step: 'copy',
+    step: 'receive',
     nodeId: node as NodeId,
     stamp: { ...STAMP, generation: 2 },
     reason: 'requested',
     startedAtMs: 1_000,
     stepAtMs: 1_000,
     ...more,
-  };
+  } as VolumeOperation;
 }

@@ -12,10 +12,8 @@ export interface BackupModules {
   readonly repositories: Pick<Repositories, 'prepare' | 'save'>;
   /** Asks the managers for the repository of a volume on whose operation this node works. */
   readonly accessOf: (volume: string, signal: AbortSignal) => Promise<RepositoryAccess>;
-  /** Copies the data to the staging folder, in the steps `copy` and `finish`. */
+  /** Copies the data to the staging folder. */
   readonly localCopy: StepRunner;
-  /** Performs the step `finish` while the tasks run. */
-  readonly pausedCopy: StepRunner;
   /** Returns a running task that is bound to the volume. */
   readonly taskOf: (volume: AssignedVolume) => TaskShell | undefined;
   readonly clock: Clock;
@@ -23,15 +21,14 @@ export interface BackupModules {
 
 /** Each restic takes about 100 MB and all processors, and volumes often share their schedule. */
 const RESTICS_MAX = 2;
-/** Returns the runners of a backup: `copy` and `finish` in the modes pause and stop, and `upload` in all. */
-export function backupRunners(modules: BackupModules): Record<'copy' | 'finish' | 'upload', StepRunner> {
+/** Returns the runners of the steps that only backups have. */
+export function backupRunners(modules: BackupModules): Record<'prepare' | 'upload', StepRunner> {
   const uploads = new Limiter(RESTICS_MAX);
   return {
-    async copy(job) {
+    async prepare(job) {
       await prepare(job, modules);
       return await modules.localCopy(job);
     },
-    finish: (job) => (job.operation.pausesWith ? modules.pausedCopy : modules.localCopy)(job),
     async upload(job) {
       const { volume, operation, onProgress, signal } = job;
       const { access, source } = await sourceOf(job, modules);

@@ -23,7 +23,7 @@ export interface RestoreModules extends Pick<BackupModules, 'accessOf'> {
 
 const MB = 1_000_000;
 
-/** Returns the runner of a restore's step `copy`, which fills the staging folder. */
+/** Returns the runner of the step `download`, which fills the staging folder. */
 export function restoreRunner({ repositories, accessOf, hostname }: RestoreModules): StepRunner {
   return async (job) => {
     const { volume, operation, stagingPath: folder, onProgress, signal } = job;

@@ -20,6 +20,6 @@ function claimOf(volume: AssignedVolume, self: NodeId): VolumeClaim {
     isNamed: users.length > 0,
     ...(isHere && { stamp: data.stamp }),
     ...(isInvolved && { operation: operation.kind }),
-    ...(isHere && operation?.step === 'finish' && holdsTasks(operation) && { isFrozen: true }),
+    ...(isHere && operation?.step !== 'stop' && holdsTasks(operation) && { isFrozen: true }),
   };
 }

@@ -1,4 +1,3 @@
-import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
@@ -32,10 +31,7 @@ export function nextChange(facts: VolumeFacts): FolderChange | undefined {
     const isPending = isSameStamp(local.removed, volume?.data?.stamp);
     return isPending && !hasData(local, local.removed) ? undefined : { kind: 'forgetRemoval' };
   }
-  const change = stagingChange(facts) ?? standbyChange(facts) ?? folderChange(facts);
-  const isClearing = change?.kind === 'remove' || change?.kind === 'setAside';
-  assert(!isClearing || !hasData(local, volume?.data?.stamp), 'the current data is never cleared away');
-  return change;
+  return stagingChange(facts) ?? standbyChange(facts) ?? folderChange(facts);
 }
 
 /** Whether the node has the data of this generation. */

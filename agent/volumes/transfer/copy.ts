@@ -20,9 +20,9 @@ const BROKEN_MAX = 5;
 
 type Modules = Pick<TransferModules, 'clock' | 'log'> & TransferOpts & { readonly runPass: PassRunner };
 
-/** Performs the step `copy` or `finish`: makes the job's staging folder equal to the source, and syncs it. */
+/** Makes the job's staging folder equal to the source, and syncs it. */
 export async function copyVolume(job: StepJob, modules: Modules): Promise<void> {
-  if (job.operation.step === 'finish') await syncedPass({ job, isLast: true }, modules);
+  if (holdsTasks(job.operation)) await syncedPass({ job, isLast: true }, modules);
   else await copyAhead(job, modules);
 }
 

@@ -17,7 +17,7 @@ interface MoveModules extends TransferModules {
   readonly peerAddrOf: (nodeId: NodeId) => string | undefined;
 }
 
-/** Returns the runner of the steps `copy` and `finish` of a move, which reads from the node that has the data. */
+/** Returns the runner of the steps of a move, which reads from the node that has the data. */
 export function moveRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
   return async (job) => {
     await copyVolume(job, { ...opts, ...modules, runPass: passesFromData(job, opts, modules) });
@@ -25,7 +25,7 @@ export function moveRunner(opts: TransferOpts, modules: MoveModules): StepRunner
   };
 }
 
-/** Returns the runner of the step `upload` of a standby copy, which reads the staging folder of the node that has the data. */
+/** Returns the runner of the step `replicate`, which reads the staging folder of the node that has the data. */
 export function standbyRunner(opts: TransferOpts, modules: MoveModules): StepRunner {
   return async (job) => {
     const { standbyPath: dataPath, stagingPath } = job;
@@ -50,7 +50,7 @@ function passesFromData({ volume }: StepJob, opts: TransferOpts, modules: MoveMo
   return remotePasses(source, opts, modules);
 }
 
-/** Returns the runner of the steps `copy` and `finish` for a copy from `dataPath` to `stagingPath` on this node. */
+/** Returns the runner of a copy from `dataPath` to `stagingPath` on this node. */
 export function localCopyRunner(opts: TransferOpts, modules: TransferModules): StepRunner {
   return async (job) => {
     await copyVolume(job, { ...opts, ...modules, runPass: localPasses(opts, modules) });

@@ -1,5 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
+import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { countedUsage } from '../../leader/usage-counters.ts';
 import { knowsVolumes } from '../../orchestrator/volumes/data.ts';
@@ -24,7 +25,7 @@ export function volumeReports(view: StoreView): Change[] {
 
 function stepDone({ operation }: Volume): Pick<Volume, 'operation'> | undefined {
   if (operation === undefined || operation.step === 'stop') return undefined;
-  const { id: operationId, step, status } = operation;
+  const { id: operationId, step, status } = withStoredStep(operation);
   if (status?.step === step && status.isDone) return undefined;
   return {
     operation: { ...operation, status: { operationId, step, isDone: true, copiedBytes: 0, totalBytes: 0 } },

@@ -75,12 +75,13 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
 }
 
 function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {
-  const { startedAtMs, stepAtMs, progressAtMs, standby } = operation;
+  const { startedAtMs, stepAtMs, progressAtMs } = operation;
   return {
-    ...operation,
+    ...(operation.standby
+      ? { ...operation, standby: { ...operation.standby, atMs: shift(operation.standby.atMs) } }
+      : operation),
     startedAtMs: shift(startedAtMs),
     stepAtMs: shift(stepAtMs),
-    ...(standby && { standby: { ...standby, atMs: shift(standby.atMs) } }),
     ...(progressAtMs !== undefined && { progressAtMs: shift(progressAtMs) }),
   };
 }

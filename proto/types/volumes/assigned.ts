@@ -1,5 +1,12 @@
 import type { LabelMap, RegistryAuth } from '../specs.ts';
-import type { OperationStatus, Volume, VolumeCopy, VolumeOperation, VolumeStamp } from './volume.ts';
+import type {
+  OperationBase,
+  OperationStatus,
+  OperationWork,
+  Volume,
+  VolumeCopy,
+  VolumeStamp,
+} from './volume.ts';
 
 /* What managers and nodes tell each other about volumes. */
 
@@ -10,9 +17,10 @@ export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' |
   readonly operation?: AssignedOperation;
 }
 
-export interface AssignedOperation
-  extends Omit<VolumeOperation, 'status' | 'isAutomatic' | 'isForced' | 'progressAtMs'> {
-  /** The images of the bound tasks. The node fetches them during `copy`, so that the stop does not wait for them. */
+export type AssignedOperation = OperationBase & OperationWork & OperationImages;
+
+export interface OperationImages {
+  /** The images of the bound tasks. The node fetches them first, so that the stop does not wait for them. */
   readonly images: readonly TaskImage[];
 }
 

@@ -5,6 +5,7 @@ import { volumeSettingsOf } from '../settings/read.ts';
 import type { LabelMap, Mount } from '../specs.ts';
 import { expandTemplates } from '../task-template.ts';
 import { mountsNothing } from './driver-options.ts';
+import { STEPS } from './steps.ts';
 import type { Volume, VolumeFolder, VolumeOperation, VolumeStamp } from './volume.ts';
 
 /* The rules about volumes that managers and nodes must apply alike. */
@@ -81,14 +82,8 @@ export function nodesOf({
 }
 
 /** Whether an operation needs the volume's tasks stopped. */
-export function holdsTasks(
-  operation: Pick<VolumeOperation, 'step' | 'sparesData' | 'pausesWith'> | undefined,
-): boolean {
-  return (
-    (operation?.step === 'stop' || operation?.step === 'finish') &&
-    !operation.sparesData &&
-    !operation.pausesWith
-  );
+export function holdsTasks(operation: Pick<VolumeOperation, 'step'> | undefined): boolean {
+  return operation !== undefined && STEPS[operation.step].holdsTasks === true;
 }
 
 /** Returns a volume's operation, unless that only renews the standby copy: that is routine, and yields to all others. */

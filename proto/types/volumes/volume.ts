@@ -2,6 +2,7 @@ import type { NodeId, ServiceId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
+import type { COURSES, Course, StoredStep } from './steps.ts';
 
 export type { VolumeBackup };
 
@@ -122,27 +123,49 @@ export interface AsideFolder {
   readonly untilMs?: number;
 }
 
+/** The fields that only some kinds of operations have. */
+export interface OperationDetails {
+  /** Limit while the tasks run. */
+  readonly bytesPerSecondMax: number;
+  readonly restoreFrom: BackupChoice;
+  /** A removal leaves the folder with the volume's data, and deletes the node's other folders. Tasks keep running. */
+  readonly sparesData: boolean;
+  /** The tasks are paused instead of stopped: the volumes that share the pause, including this one. */
+  readonly pausesWith: readonly string[];
+  /** The copy that is being made, or that a failover takes. */
+  readonly standby: StandbyCopy;
+}
+
+type Detail = keyof OperationDetails;
+
+/** A kind of operation in a step of its course, with the details that it needs, those that it may have, and no others. */
+type Work<Kind, Of extends Course, Needs extends Detail = never, May extends Detail = never> = {
+  readonly kind: Kind;
+  readonly step: (typeof COURSES)[Of][number];
+} & Pick<OperationDetails, Needs> &
+  Partial<Pick<OperationDetails, May>> & { readonly [Other in Exclude<Detail, Needs | May>]?: never };
+
 /**
  * `standby` renews the standby copy, and `failover` makes that the data. `reset` replaces the data by an empty folder. `remove`
  * deletes the data, and then the row.
  */
-export type OperationKind = 'move' | 'backup' | 'standby' | 'failover' | 'restore' | 'reset' | 'remove';
+export type OperationWork =
+  | Work<'move', 'move', never, 'bytesPerSecondMax'>
+  | Work<'backup', 'backup'>
+  | Work<'backup', 'pausedBackup', 'pausesWith'>
+  | Work<'standby', 'standby', 'pausesWith' | 'standby', 'bytesPerSecondMax'>
+  | Work<'failover', 'failover', 'standby'>
+  | Work<'restore', 'restore', 'restoreFrom'>
+  | Work<'reset', 'reset'>
+  | Work<'remove', 'remove'>
+  | Work<'remove', 'removeCopies', 'sparesData'>;
 
-/**
- * - copy: while tasks run, the operation's node fills a staging folder. In a failover it waits until their lease has ended.
- * - stop: the leader stops the volume's tasks. From here until `upload` or the operation's end, no bound task starts.
- * - finish: the node sends the rest to the staging folder and syncs it, or deletes the data of a removed volume. With
- *   `pausesWith`, it pauses the tasks for that, and there is no step `stop`.
- * - upload: while tasks run, the staging folder is written to the repository, or fetched by the node of the standby copy.
- */
-export type OperationStep = 'copy' | 'stop' | 'finish' | 'upload';
+export type OperationKind = OperationWork['kind'];
 
-/** The leader sets `step`, and the node reports `status`. The change that ends the operation also sets the new `data`. */
-export interface VolumeOperation {
+/** What the leader and the nodes know of every operation. */
+export interface OperationBase {
   /** Differs from the ids of earlier operations on this name. Volumes that begin an operation together share it. */
   readonly id: number;
-  readonly kind: OperationKind;
-  readonly step: OperationStep;
   /** The node that does the work, and has the data afterwards: the target of a move. */
   readonly nodeId: NodeId;
   /** The stamp of the data afterwards. */
@@ -151,23 +174,21 @@ export interface VolumeOperation {
   readonly reason: string;
   readonly startedAtMs: number;
   readonly stepAtMs: number;
-  /** Limit for the step `copy` of a move. */
-  readonly bytesPerSecondMax?: number;
-  readonly restoreFrom?: BackupChoice;
-  /** A removal leaves the folder with the volume's data, and deletes the node's other folders. Tasks keep running. */
-  readonly sparesData?: boolean;
-  /** Present if the tasks are paused instead of stopped: the volumes that share the pause, including this one. */
-  readonly pausesWith?: readonly string[];
-  /** The copy that is being made, or that a failover takes. */
-  readonly standby?: StandbyCopy;
+}
+
+/** What only the managers know of an operation. */
+export interface OperationControl {
   /** A user lets the operation stop a task although other replicas of its service are down. */
   readonly isForced?: boolean;
-  readonly status?: OperationStatus;
   /** The leader began the operation by itself, and withdraws it when its cause is gone. */
   readonly isAutomatic?: boolean;
+  readonly status?: OperationStatus;
   /** When `status` last changed in this step. */
   readonly progressAtMs?: number;
 }
+
+/** The leader sets `step`, and the node reports `status`. */
+export type VolumeOperation = OperationBase & OperationControl & OperationWork;
 
 export interface BackupChoice {
   /** The name of the volume whose backup is restored. */
@@ -179,7 +200,7 @@ export interface BackupChoice {
 /** How far a node is with a step. */
 export interface OperationStatus {
   readonly operationId: number;
-  readonly step: OperationStep;
+  readonly step: StoredStep;
   readonly isDone: boolean;
   readonly copiedBytes: number;
   /** 0 while unknown. */

@@ -1,5 +1,7 @@
 import type * as assigned from '#proto/types/volumes/assigned.ts';
 import type { BackupFailure, ManagersBackup, RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
+import type { Course } from '#proto/types/volumes/steps.ts';
+import { COURSES } from '#proto/types/volumes/steps.ts';
 import type * as types from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyId, count, flag, object, registryAuth, shortList, text, textMap, uint32 } from './specs.ts';
@@ -36,14 +38,35 @@ const standby = object<types.StandbyCopy>(
   { id: count, nodeId, atMs: count },
   { pauseMs: count, isFenced: flag },
 );
-const operation = { id: count, kind, step, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count };
-const operationOptions = {
-  bytesPerSecondMax: count,
-  sparesData: flag,
-  pausesWith: fc.array(text, { minLength: 1, maxLength: 3 }),
-  standby,
-  restoreFrom: object<types.BackupChoice>({ volume: text }, { backupId: text }),
-};
+const base = object<types.OperationBase>(
+  { id: count, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count },
+  {},
+);
+const pausesWith = fc.array(text, { minLength: 1, maxLength: 3 });
+const restoreFrom = object<types.BackupChoice>({ volume: text }, { backupId: text });
+
+function workOf(of: types.OperationKind, details = {}, course: Course = of) {
+  const fields = { kind: fc.constant(of), step: fc.constantFrom(...COURSES[course]), ...details };
+  return fc.record(fields) as fc.Arbitrary<types.OperationWork>;
+}
+
+const work = fc.oneof(
+  workOf('move'),
+  workOf('move', { bytesPerSecondMax: count }),
+  workOf('backup'),
+  workOf('backup', { pausesWith }, 'pausedBackup'),
+  workOf('standby', { pausesWith, standby }),
+  workOf('failover', { standby }),
+  workOf('restore', { restoreFrom }),
+  workOf('reset'),
+  workOf('remove'),
+  workOf('remove', { sparesData: fc.constant(true) }, 'removeCopies'),
+);
+
+function operationWith<More>(more: fc.Arbitrary<More>) {
+  return fc.tuple(base, work, more).map(([a, b, c]) => ({ ...a, ...b, ...c }));
+}
+
 const outcome = object<types.VolumeOutcome>(
   { id: count, kind, nodeId, startedAtMs: count, endedAtMs: count, failures: uint32 },
   { error: text, isAutomatic: flag, failedNodeIds: shortList(nodeId) },
@@ -62,13 +85,17 @@ export const anyVolume = object<types.Volume>(
   {
     labels: textMap,
     data,
-    operation: object<types.VolumeOperation>(operation, {
-      ...operationOptions,
-      status,
-      isAutomatic: flag,
-      isForced: flag,
-      progressAtMs: count,
-    }),
+    operation: operationWith(
+      object<types.OperationControl>(
+        {},
+        {
+          status,
+          isAutomatic: flag,
+          isForced: flag,
+          progressAtMs: count,
+        },
+      ),
+    ),
     lastBackup: backup,
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
@@ -84,7 +111,7 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
   {
     labels: textMap,
     data,
-    operation: object<assigned.AssignedOperation>({ ...operation, images }, operationOptions),
+    operation: operationWith(fc.record({ images })),
     standby,
   },
 );

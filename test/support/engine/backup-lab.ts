@@ -61,7 +61,6 @@ export class BackupLab implements AsyncDisposable {
       repositories: this.repositories,
       accessOf: () => Promise.resolve(this.access),
       localCopy: () => Promise.resolve({}),
-      pausedCopy: () => Promise.resolve({}),
       taskOf: () => undefined,
       clock: systemClock,
       ...modules,

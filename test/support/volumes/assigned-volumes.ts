@@ -34,7 +34,7 @@ export function operationOf(
     images: [],
     ...times,
     ...overrides,
-  };
+  } as AssignedOperation;
 }
 
 /** By default the service of `assignedTask` is bound to the volume. */

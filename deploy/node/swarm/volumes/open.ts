@@ -67,16 +67,20 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     freeze: freezerOf(machine.engine),
   });
   const backups: BackupModules = {
-    ...{ repositories, clock, localCopy: transfer.localCopy, pausedCopy: pauses.finish },
+    ...{ repositories, clock, localCopy: transfer.localCopy },
     accessOf: (volume, signal) => askForRepository(volume, { callManager, clock }, signal),
     taskOf: (volume) => taskOf(volume, volumes, machine.engine),
   };
   const runners: StepRunners = {
-    move: { copy: transfer.move, finish: transfer.move },
-    backup: backupRunners(backups),
-    standby: { copy: transfer.localCopy, finish: leases.confirming(pauses.finish), upload: transfer.standby },
-    failover: { copy: leases.waitOut },
-    restore: { copy: restoreRunner({ ...backups, repositories, hostname: opts.hostname }) },
+    ...backupRunners(backups),
+    receive: transfer.move,
+    'receive-rest': transfer.move,
+    copy: transfer.localCopy,
+    'copy-rest': transfer.localCopy,
+    pause: leases.confirming(pauses.finish),
+    replicate: transfer.standby,
+    'await-lease': leases.waitOut,
+    download: restoreRunner({ ...backups, repositories, hostname: opts.hostname }),
   };
   stack.use(offerRepositories(modules));
   const volumes: NodeVolumes = stack.use(

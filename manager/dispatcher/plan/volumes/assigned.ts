@@ -2,9 +2,9 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
-import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
+import type { AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { nodesOf, PAUSES } from '#proto/types/volumes/rules.ts';
-import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { OperationBase, OperationWork, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -54,7 +54,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   };
 }
 
-export function withoutProgress(operation: VolumeOperation): Omit<AssignedOperation, 'images'> {
+export function withoutProgress(operation: VolumeOperation): OperationBase & OperationWork {
   const {
     status: _status,
     progressAtMs: _progressAtMs,

@@ -1,7 +1,8 @@
 import { assert } from '#proto/base/assert.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import type { OperationStep, Volume } from '#proto/types/volumes/volume.ts';
+import { nextStepOf } from '#proto/types/volumes/steps.ts';
+import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../../store/changes.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
@@ -11,13 +12,12 @@ import { peersOf } from './begin.ts';
 import { deadlineOf, endingOf } from './endings.ts';
 import { groupOf } from './group.ts';
 import {
-  atStep,
+  atNextStep,
   isDone,
   isOperating,
   type Operating,
   type OperationContext,
   put,
-  replacesData,
   succeeded,
   unfenced,
   type VolumeRow,
@@ -27,14 +27,7 @@ import { assignedTasksOf, mayStopAtMs, writersOf } from './stop.ts';
 
 /**
  * Takes operations on volumes from step to step, and ends them. Every step is stored, so a new leader continues.
- *
- *     move     copy, stop, finish, commit
- *     backup   copy, stop, finish, upload; in mode pause without stop; in mode live only upload
- *     standby  copy, finish, upload
- *     failover copy, stop, commit
- *     restore  copy, stop, commit
- *     reset    stop, commit
- *     remove   stop, finish
+ * proto/types/volumes/steps.ts has the steps of each kind.
  *
  * Until the commit, `data` is untouched, so after any failure the tasks start where they ran before.
  */
@@ -64,20 +57,19 @@ interface Pass extends OperationContext {
 type Peers = readonly Operating[];
 
 function peersInStep(view: StoreView, volume: Operating): Peers {
-  const { kind, step } = volume.operation;
-  if (step === 'upload' && kind === 'backup') return [volume];
+  const { step } = volume.operation;
+  if (step === 'upload') return [volume];
   return peersOf(view, volume).filter(({ operation }) => operation.step === step);
 }
 
 function planOperation(pass: Pass, peers: Peers): Plan {
   const ended = endingOf(pass.view, peers, pass);
   if (ended.length > 0) return indivisible(ended.map(put));
-  const { step, pausesWith } = (peers[0] as Operating).operation;
+  const { operation } = peers[0] as Operating;
   const deadline = waitUntil(Math.min(...peers.map((volume) => deadlineOf(pass.view, volume))));
-  if (step === 'stop') return joinPlans([planStop(pass, peers), deadline]);
+  if (operation.step === 'stop') return joinPlans([planStop(pass, peers), deadline]);
   if (!peers.every(isDone)) return deadline;
-  if (step !== 'copy') return indivisible(afterWork(pass, peers));
-  return pausesWith ? indivisible(toStep(peers, 'finish', pass.nowMs)) : maybeStop(pass, peers);
+  return nextStepOf(operation) === 'stop' ? maybeStop(pass, peers) : indivisible(afterStep(pass, peers));
 }
 
 /** Enters the step `stop` when the services can spare the tasks. */
@@ -89,17 +81,14 @@ function maybeStop(pass: Pass, peers: Peers): Plan {
   const fromMs = mayStopAtMs(view, peers, nowMs);
   if (fromMs > nowMs) return waitUntil(fromMs);
   for (const { serviceId } of tasks) stopped.add(serviceId);
-  return indivisible([...toStep(peers, 'stop', nowMs), ...stopTasks(view, peers)]);
+  return indivisible([...afterStep(pass, peers), ...stopTasks(view, peers)]);
 }
 
 function planStop(pass: Pass, peers: Peers): Plan {
-  const { view, nowMs } = pass;
+  const { view } = pass;
   const stops = stopTasks(view, peers);
   if (writersOf(view, peers).length > 0) return { changes: stops };
-  const { kind } = (peers[0] as Operating).operation;
-  const isLast = replacesData(kind);
-  const next = isLast ? peers.map((volume) => put(committed(volume, nowMs))) : toStep(peers, 'finish', nowMs);
-  return indivisible([...stops, ...next]);
+  return indivisible([...stops, ...afterStep(pass, peers)]);
 }
 
 /** Also asks tasks on nodes that are down, so that they stop if their node returns. */
@@ -109,44 +98,43 @@ function stopTasks(view: StoreView, peers: Peers): Change[] {
     .map(({ task }) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Shutdown }));
 }
 
-function toStep(peers: Peers, step: OperationStep, nowMs: number): Change[] {
-  return peers.map((volume) => {
-    const { kind, status } = volume.operation;
-    // The report of a restore names the backup, which the commit records.
-    const kept = kind === 'restore' && status !== undefined ? { status } : {};
-    return put({ ...volume, operation: { ...atStep(volume.operation, step, nowMs), ...kept } });
-  });
+/** Returns the changes that follow when all peers have done their step. */
+function afterStep(pass: Pass, peers: Peers): Change[] {
+  const { operation } = peers[0] as Operating;
+  if (nextStepOf(operation) !== undefined)
+    return peers.map((volume) => put({ ...volume, operation: continued(volume.operation, pass.nowMs) }));
+  const followers = operation.kind === 'move' ? unusedOf(pass.view, peers) : [];
+  return [...peers.map((volume) => completed(pass, volume)), ...followers].map(put);
 }
 
-/** Returns the changes that follow when nodes have done the step `finish` or `upload`. */
-function afterWork({ view, nowMs }: Pass, peers: Peers): Change[] {
-  const first = peers[0] as Operating;
-  const { kind, step, status } = first.operation;
-  if (kind === 'remove') return peers.map((volume) => put(afterRemoval(view, volume, nowMs)));
-  if (kind === 'move')
-    return [...peers.map((each) => committed(each, nowMs)), ...unusedOf(view, peers)].map(put);
-  if (kind === 'standby')
-    return peers.map((volume) =>
-      put(step === 'finish' ? toStandbyNode(volume, nowMs) : withNewCopy(volume, nowMs)),
-    );
-  if (step === 'finish') return toStep(peers, 'upload', nowMs);
-  return [put(succeeded({ ...first, ...(status?.backup && { lastBackup: status.backup }) }, nowMs))];
+function continued(operation: VolumeOperation, nowMs: number): VolumeOperation {
+  const { status, stepAtMs } = operation;
+  const next = atNextStep(operation, nowMs);
+  // The report of a restore names the backup, which the commit records.
+  if (next.kind === 'restore') return { ...next, ...(status && { status }) };
+  if (next.step !== 'replicate') return next;
+  // The pause has begun after its step, so the copy has all writes from before that step.
+  const standby = { ...next.standby, atMs: stepAtMs, pauseMs: status?.pauseMs ?? 0 };
+  return { ...next, nodeId: standby.nodeId, standby };
 }
 
-/** The pause has begun after the step `finish`, so the copy has all writes from before that step. */
-function toStandbyNode(volume: Operating, nowMs: number): VolumeRow {
-  const { standby, stepAtMs: atMs, status } = volume.operation;
-  assert(standby !== undefined, 'the operation standby names its copy');
-  const copy = { ...standby, atMs, pauseMs: status?.pauseMs ?? 0 };
-  return {
-    ...volume,
-    operation: { ...atStep(volume.operation, 'upload', nowMs), nodeId: copy.nodeId, standby: copy },
-  };
-}
-
-function withNewCopy(volume: Operating, nowMs: number): VolumeRow {
-  const { standby } = volume.operation;
-  return succeeded({ ...volume, ...(standby && { standby }) }, nowMs);
+/** Returns the row after the last step. */
+function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
+  const { operation } = volume;
+  const lastBackup = operation.status?.backup;
+  switch (operation.kind) {
+    case 'backup':
+      return succeeded({ ...volume, ...(lastBackup && { lastBackup }) }, nowMs);
+    case 'standby':
+      return succeeded({ ...volume, standby: operation.standby }, nowMs);
+    case 'remove':
+      return afterRemoval(view, volume, nowMs);
+    case 'move':
+    case 'failover':
+    case 'restore':
+    case 'reset':
+      return committed(volume, nowMs);
+  }
 }
 
 /** Returns the row with the operation's node and stamp as its data. */
@@ -157,7 +145,10 @@ function committed({ wasRemoved: _, standby, ...volume }: Operating, nowMs: numb
     before.uid !== stamp.uid || before.generation <= stamp.generation,
     'a commit never returns to an earlier generation',
   );
-  assert(kind !== 'move' || volume.operation.step === 'finish', 'a move commits only after its last copy');
+  assert(
+    kind !== 'move' || volume.operation.step === 'receive-rest',
+    'a move commits only after its last copy',
+  );
   const data = {
     stamp,
     nodeId,

@@ -105,7 +105,7 @@ export function startMove(
   const common = {
     id: nextOperationId(view, volumes),
     kind: 'move',
-    step: 'copy',
+    step: 'receive',
     nodeId,
     ...origin,
   } as const;
@@ -125,9 +125,10 @@ export function startBackup(
   return volumes.map((volume) => {
     const { nodeId, stamp } = volume.data;
     const mode = backupModeOf(settingLabelsOf(view, volume));
-    const step = mode === 'live' ? 'upload' : 'copy';
-    const pause = mode === 'pause' && { pausesWith: volumes.map((each) => each.id) };
-    return put(begun(volume, { id, kind: 'backup', step, nodeId, stamp, ...pause, ...origin }, nowMs));
+    const step = mode === 'live' ? 'upload' : 'prepare';
+    const backup = { id, kind: 'backup', step, nodeId, stamp, ...origin } as const;
+    const pausesWith = volumes.map((each) => each.id);
+    return put(begun(volume, mode === 'pause' ? { ...backup, pausesWith } : backup, nowMs));
   });
 }
 
@@ -138,12 +139,12 @@ export function startReplacement(
   { kind, nodeId }: { readonly kind: 'restore' | 'reset'; readonly nodeId: NodeId },
   { nowMs, ...origin }: Origin,
 ): PutVolume[] {
-  const common = { id: nextOperationId(view, volumes), kind, nodeId, ...origin };
+  const common = { id: nextOperationId(view, volumes), nodeId, ...origin };
   return volumes.map((volume) => {
     const first =
       kind === 'reset'
-        ? ({ step: 'stop' } as const)
-        : ({ step: 'copy', restoreFrom: { volume: volume.id } } as const);
+        ? ({ kind, step: 'stop' } as const)
+        : ({ kind, step: 'download', restoreFrom: { volume: volume.id } } as const);
     return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
   });
 }
@@ -154,7 +155,12 @@ export function startFailover(
   volumes: readonly Placed[],
   { nowMs, ...origin }: Origin,
 ): PutVolume[] {
-  const common = { id: nextOperationId(view, volumes), kind: 'failover', step: 'copy', ...origin } as const;
+  const common = {
+    id: nextOperationId(view, volumes),
+    kind: 'failover',
+    step: 'await-lease',
+    ...origin,
+  } as const;
   return volumes.map((volume) => {
     const { standby, data } = volume;
     assert(standby !== undefined, 'a failover has a standby copy');

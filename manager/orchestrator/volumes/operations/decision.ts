@@ -45,8 +45,7 @@ export class Transfers {
 
   /** A move that waits for a lost replica must not keep that from being restored. */
   isReceiving(id: NodeId): boolean {
-    const isCopying = (volume: Operating): boolean =>
-      volume.operation.kind !== 'move' || volume.operation.step !== 'copy' || !isDone(volume);
+    const isCopying = (volume: Operating): boolean => volume.operation.step !== 'receive' || !isDone(volume);
     const moves = this.#view.volumes
       .byNode(id)
       .filter(isOperating)

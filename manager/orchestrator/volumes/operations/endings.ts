@@ -2,7 +2,7 @@ import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { holdsTasks, isSameStamp, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
-import type { VolumeOperation } from '#proto/types/volumes/volume.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { hasLiveData } from './begin.ts';
@@ -25,15 +25,6 @@ import { writersOf } from './stop.ts';
 import { whyUnsuitable } from './target.ts';
 
 /* Decides when an operation ends without success. */
-
-/**
- * Returns how long a node may report no progress. Nodes notice most failures themselves, and sooner. Tasks are stopped during
- * `finish`. A backup or restore shows no progress while it waits for its command, for other uploads or for the repository's lock.
- */
-function silenceMsMax({ kind, step }: VolumeOperation): number {
-  if (step === 'finish') return 5 * MINUTE_MS;
-  return (kind === 'move' || kind === 'standby' || kind === 'failover' ? 10 : 240) * MINUTE_MS;
-}
 
 /** How long a task may take to stop, apart from its grace period. */
 const STOP_MS_MAX = LIMITS.releaseWaitMsMax + 2 * MINUTE_MS;
@@ -66,8 +57,7 @@ export function endingOf(
 function whyNeedless(view: StoreView, peers: readonly Operating[]): string | undefined {
   const { kind, step, reason, pausesWith } = (peers[0] as Operating).operation;
   if (kind === 'standby') return whyRoundIsNeedless(view, peers, pausesWith);
-  if (kind === 'move' && step === 'copy' && reasonToMove(view, peers) === undefined)
-    return `its cause is gone (${reason})`;
+  if (step === 'receive' && reasonToMove(view, peers) === undefined) return `its cause is gone (${reason})`;
   const returned = replacesData(kind) ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
   return returned?.data?.nodeId && `node ${nodeNameOf(view.nodes, returned.data.nodeId)} has returned`;
 }
@@ -104,19 +94,14 @@ function whyMoveIsOutdated(
 }
 
 function errorOf(view: StoreView, volume: Operating, nowMs: number): string | undefined {
-  const { status, nodeId } = volume.operation;
+  const { status, nodeId, step } = volume.operation;
   if (status?.error !== undefined) return status.error;
-  if (isDone(volume) && isFinal(volume)) return undefined;
+  if (isDone(volume) && STEPS[step].isFinal) return undefined;
   return (
     lossOf(view, nodeId) ??
     conflictOf(view, volume) ??
     (nowMs >= deadlineOf(view, volume) ? timeoutOf(view, volume) : undefined)
   );
-}
-
-/** Whether the result of the step stands, whatever has happened to its node since. */
-function isFinal({ operation }: Operating): boolean {
-  return operation.kind === 'remove' || operation.step === 'upload';
 }
 
 /** Returns what has changed in the volume's data or users so that the operation would do harm. */
@@ -125,7 +110,8 @@ function conflictOf(view: StoreView, volume: Operating): string | undefined {
   const { kind, step, stamp } = operation;
   if (kind === 'remove')
     return step === 'stop' ? whyNeeded(view, volume, false, volume.operation.nodeId) : undefined;
-  if (step === 'upload') return kind === 'standby' && data?.nodeId ? lossOf(view, data.nodeId) : undefined;
+  if (step === 'upload') return undefined;
+  if (step === 'replicate') return data?.nodeId && lossOf(view, data.nodeId);
   const replaced = 'its data was removed or replaced in the meantime';
   if (replacesData(kind))
     return data?.stamp.uid === stamp.uid && data.stamp.generation >= stamp.generation ? replaced : undefined;
@@ -141,7 +127,7 @@ function conflictOf(view: StoreView, volume: Operating): string | undefined {
 export function deadlineOf(view: StoreView, volume: Operating): number {
   const { step, stepAtMs, progressAtMs = stepAtMs } = volume.operation;
   if (step !== 'stop')
-    return isDone(volume) ? Number.POSITIVE_INFINITY : progressAtMs + silenceMsMax(volume.operation);
+    return isDone(volume) ? Number.POSITIVE_INFINITY : progressAtMs + STEPS[step].silenceMinutes * MINUTE_MS;
   const graces = writersOf(view, [volume]).map(({ serviceId, specVersion }) => {
     const container = view.revision(serviceId, specVersion)?.task.container;
     return (container?.stopGracePeriodNs ?? STOP_GRACE_DEFAULT_NS) / NS_PER_MS;
@@ -152,7 +138,7 @@ export function deadlineOf(view: StoreView, volume: Operating): number {
 function timeoutOf(view: StoreView, volume: Operating): string {
   const { step, nodeId } = volume.operation;
   if (step !== 'stop')
-    return `node ${nodeNameOf(view.nodes, nodeId)} has reported no progress in the step ${step} for ${silenceMsMax(volume.operation) / MINUTE_MS} minutes: see the log of its daemon`;
+    return `node ${nodeNameOf(view.nodes, nodeId)} has reported no progress in the step ${STEPS[step].stored} for ${STEPS[step].silenceMinutes} minutes: see the log of its daemon`;
   const ids = writersOf(view, [volume]).map(({ task }) => task.id);
   return `task ${ids.join(', ')} has not stopped in time: see "docker service ps" and the log of its node's daemon`;
 }

@@ -1,12 +1,16 @@
+import { assert } from '#proto/base/assert.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { nextStepOf, STEPS } from '#proto/types/volumes/steps.ts';
 import type {
+  OperationBase,
+  OperationControl,
   OperationKind,
   OperationStatus,
-  OperationStep,
+  OperationWork,
   StandbyCopy,
   Volume,
   VolumeOperation,
@@ -30,7 +34,9 @@ export interface OperationContext {
 }
 
 /** An operation without the fields that change from step to step. */
-export type NewOperation = Omit<VolumeOperation, 'startedAtMs' | 'stepAtMs' | 'status' | 'progressAtMs'>;
+export type NewOperation = Omit<OperationBase, 'startedAtMs' | 'stepAtMs'> &
+  Pick<OperationControl, 'isAutomatic' | 'isForced'> &
+  OperationWork;
 
 export function isOperating(volume: Volume): volume is Operating {
   return volume.operation !== undefined;
@@ -76,12 +82,14 @@ export function begun(volume: VolumeRow, operation: NewOperation, nowMs: number)
   return { ...volume, operation: { ...operation, startedAtMs: nowMs, stepAtMs: nowMs } };
 }
 
-export function atStep(
-  { status: _, progressAtMs: _progress, ...operation }: VolumeOperation,
-  step: OperationStep,
+export function atNextStep<Operation extends VolumeOperation>(
+  operation: Operation,
   nowMs: number,
-): VolumeOperation {
-  return { ...operation, step, stepAtMs: nowMs };
+): Operation {
+  const { status: _, progressAtMs: _progress, ...kept } = operation;
+  const step = nextStepOf(operation);
+  assert(step !== undefined, 'an operation does not go on after its last step');
+  return { ...kept, step, stepAtMs: nowMs } as Operation;
 }
 
 /** Returns the operation with a node's report. A report that is outdated or repeated returns the same object. */
@@ -90,14 +98,14 @@ export function withStatus(
   status: OperationStatus,
   nowMs: number,
 ): VolumeOperation {
-  const isCurrent = status.operationId === operation.id && status.step === operation.step;
+  const isCurrent = status.operationId === operation.id && status.step === STEPS[operation.step].stored;
   if (!isCurrent || sameValue(status, operation.status)) return operation;
   return { ...operation, status, progressAtMs: nowMs };
 }
 
 /** Whether the operation's node has done the current step. */
 export function isDone({ operation: { id, step, status } }: Operating): boolean {
-  return status?.isDone === true && status.operationId === id && status.step === step;
+  return status?.isDone === true && status.operationId === id && status.step === STEPS[step].stored;
 }
 
 export function outcomeOf({ outcomes }: VolumeRow, kind: OperationKind): VolumeOutcome | undefined {

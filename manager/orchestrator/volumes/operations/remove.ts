@@ -3,7 +3,7 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
-import type { Volume, VolumeCopy, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeCopy } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf, isOnNode, tasksByVolume } from '../bindings.ts';
@@ -11,7 +11,6 @@ import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
 import { lossOf, upgradeNeededBy } from './nodes.ts';
 import {
-  atStep,
   begun,
   type NewOperation,
   nextOperationId,
@@ -32,6 +31,7 @@ export interface RemoveRequest {
   readonly nodeId?: NodeId | undefined;
 }
 
+const OF_COPIES = { step: 'delete-copies', sparesData: true } as const;
 /** Stands in for the stamp of a volume without data. */
 const NO_STAMP = { uid: '', generation: 0 };
 
@@ -53,12 +53,11 @@ export function beginRemove(
   const operation: NewOperation = {
     id: nextOperationId(view, [volume]),
     kind: 'remove',
-    // The tasks of a service that was just removed may still be stopping.
-    step: sparesData || volume.users.length === 0 ? 'finish' : 'stop',
     nodeId: nodeId ?? ('' as NodeId),
     stamp: volume.data?.stamp ?? NO_STAMP,
     reason: REQUESTED,
-    ...(sparesData && { sparesData }),
+    // The tasks of a service that was just removed may still be stopping.
+    ...(sparesData ? OF_COPIES : { step: volume.users.length === 0 ? 'delete' : 'stop' }),
   };
   const row = begun(volume, operation, nowMs);
   const obstacle = nodeId && (lossOf(view, nodeId) ?? upgradeNeededBy(view, nodeId));
@@ -145,8 +144,12 @@ export function afterRemoval(view: StoreView, volume: Operating, nowMs: number):
   const hadData = operation.stamp.generation > NO_STAMP.generation;
   const next = hadData ? copies.find((copy) => isLeftByMove(view, copy)) : undefined;
   if (next === undefined) return succeeded(row, nowMs);
-  const moved: VolumeOperation = { ...operation, nodeId: next.nodeId, sparesData: true };
-  return { ...row, operation: atStep(moved, 'finish', nowMs) };
+  const { id, stamp, reason, startedAtMs } = operation;
+  const kept = { id, stamp, reason, startedAtMs };
+  return {
+    ...row,
+    operation: { ...kept, kind: 'remove', ...OF_COPIES, nodeId: next.nodeId, stepAtMs: nowMs },
+  };
 }
 
 /** Whether a node is ready and has only folders that it would delete by itself within a day. */

@@ -5,6 +5,7 @@ import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
@@ -229,7 +230,7 @@ export function beginRestore(
   const uid = `${uidPrefixOf(view)}restored-${id}`;
   const stamp = volume.data === undefined ? { uid, generation: 1 } : nextGeneration(volume.data.stamp);
   const restoreFrom = { volume: name, ...(request.backupId && { backupId: request.backupId }) };
-  const operation = { id, kind: 'restore', step: 'copy', nodeId, stamp, restoreFrom } as const;
+  const operation = { id, kind: 'restore', step: 'download', nodeId, stamp, restoreFrom } as const;
   return started([put(begun(volume, { ...operation, reason: REQUESTED }, context.nowMs))]);
 }
 
@@ -314,8 +315,8 @@ export function cancelOperation(
 ): Started {
   const volume = findVolume(view, name);
   if (!isOperating(volume)) throw refused(`volume ${name} has no operation in progress`);
-  const { id, kind, step, nodeId } = volume.operation;
-  if (kind === 'remove' && step === 'finish')
+  const { id, step, nodeId } = volume.operation;
+  if (STEPS[step].work === 'delete')
     checkFor('cancel the removal of', name)(`node ${nodeNameOf(view.nodes, nodeId)} is already deleting it`);
   const changes = peersOf(view, volume).map(({ operation: { isAutomatic: _, ...operation }, ...peer }) => {
     // Without `isAutomatic` in its outcome, a scheduled backup is not retried before its next time.

@@ -2,6 +2,7 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isOver } from '#scheduler/slots.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -59,13 +60,7 @@ interface StopWait {
 
 /** Returns why an operation that has made its first copy does not stop the tasks. */
 export function whyStopWaits(view: StoreView, volume: Volume, nowMs: number): StopWait | undefined {
-  if (
-    !isOperating(volume) ||
-    volume.operation.step !== 'copy' ||
-    volume.operation.pausesWith ||
-    !isDone(volume)
-  )
-    return undefined;
+  if (!isOperating(volume) || nextStepOf(volume.operation) !== 'stop' || !isDone(volume)) return undefined;
   const [hold] = holdsOf(view, peersOf(view, volume), nowMs);
   if (hold === undefined) return undefined;
   const { state, down, firstStart } = hold;

@@ -103,7 +103,16 @@ export class TransferLab implements AsyncDisposable {
     const nodeId = this.#target.nodeId;
     return {
       volume: { id: 'db', users: [], settings: {}, data },
-      operation: { id: 7, kind: 'move', step, nodeId, stamp, reason: '', images: [], ...times },
+      operation: {
+        id: 7,
+        kind: 'move',
+        step: step === 'copy' ? 'receive' : 'receive-rest',
+        nodeId,
+        stamp,
+        reason: '',
+        images: [],
+        ...times,
+      },
       dataPath: dataPath ?? this.data,
       stagingPath: this.staging,
       workPath: this.#work,

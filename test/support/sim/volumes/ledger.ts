@@ -74,7 +74,7 @@ export class Ledger {
     const [was, is] = [before?.data?.stamp, after?.data?.stamp];
     const lineage = was && this.#lineages.get(keyOf(name, was));
     const { kind: current, step, id } = after?.operation ?? {};
-    if (current === 'standby' && step === 'finish' && !this.#copied.has(`${name} ${id}`))
+    if (current === 'standby' && step === 'pause' && !this.#copied.has(`${name} ${id}`))
       this.#copied.set(`${name} ${id}`, new Set(lineage?.writes));
     if (isSameStamp(was, is)) return;
     const isSameVolume = is !== undefined && was?.uid === is.uid;

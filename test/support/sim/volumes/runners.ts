@@ -41,13 +41,17 @@ export function simulatedRunners(
       sync: async () => undefined,
     },
   });
-  const finish: StepRunner = (job) => (job.operation.pausesWith ? pauses.finish : steps.stage)(job);
   return {
-    move: { copy: steps.pull, finish: steps.pull },
-    backup: { copy: steps.stage, finish, upload: steps.upload },
-    standby: { copy: steps.stage, finish: leases.confirming(finish), upload: steps.pull },
-    failover: { copy: leases.waitOut },
-    restore: { copy: steps.download },
+    receive: steps.pull,
+    'receive-rest': steps.pull,
+    prepare: steps.stage,
+    copy: steps.stage,
+    'copy-rest': steps.stage,
+    pause: leases.confirming(pauses.finish),
+    upload: steps.upload,
+    replicate: steps.pull,
+    'await-lease': leases.waitOut,
+    download: steps.download,
   };
 }
 
@@ -89,7 +93,7 @@ class Steps {
   /** Returns the folder that the source lets this node read. A source that is killed meanwhile never answers. */
   async #ask(source: SimNode | undefined, { volume, operation, signal }: StepJob): Promise<string> {
     if (source?.volumes === undefined) throw new Error('the source cannot be reached');
-    const step: 'copy' | 'finish' = operation.step === 'copy' ? 'copy' : 'finish';
+    const step: 'copy' | 'finish' = operation.step === 'receive' ? 'copy' : 'finish';
     const request = { volume: volume.id, operationId: operation.id, step, peer: this.#node.id };
     const silent = this.#modules.clock.sleep(SOURCE_MS_MAX, signal).then(() => {
       throw new Error('the source does not answer');

@@ -121,9 +121,9 @@ test('staging: a complete folder survives a manager that is behind', async (t) =
   await lab.restart();
   lab.runner = () => Promise.reject(new Error('the source refuses'));
   await lab.assign(undefined);
-  await lab.assign(volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', 'copy') }));
+  await lab.assign(volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', 'receive') }));
   await lab.assign(volumeOf(dataOf(2)));
-  t.deepEqual([lab.work, await lab.rows()], [['move copy', 'move finish'], ['from operation 1']]);
+  t.deepEqual([lab.work, await lab.rows()], [['move receive', 'move receive-rest'], ['from operation 1']]);
 });
 
 test('staging: a complete folder that no commit claims becomes an aside after ten minutes', async (t) => {
@@ -143,7 +143,7 @@ test('staging: the folder of a failed move is not taken for the next move or a r
 
 test('staging: an incomplete folder is deleted when its operation has ended, but not before assignments arrive', async (t) => {
   await using lab = new NodeLab();
-  await lab.assign(volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', 'copy') }));
+  await lab.assign(volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', 'receive') }));
   await lab.restart();
   await lab.clock.advance(DAY_MS);
   t.truthy((await lab.disk.read('db')).staging);
@@ -153,7 +153,7 @@ test('staging: an incomplete folder is deleted when its operation has ended, but
 
 test('leaving the swarm: keeps the data, sets a complete staging folder aside, and ends all claims', async (t) => {
   await using lab = await new NodeLab().withData();
-  await lab.assign(volumeOf(dataOf(1), { operation: operationOf('restore', 'copy') }));
+  await lab.assign(volumeOf(dataOf(1), { operation: operationOf('restore', 'download') }));
   await lab.restart();
   await leaveVolumes(lab.disk, lab.clock);
   t.deepEqual([await lab.rows(), lab.disk.claims.size], [['orders', 'from operation 1'], 0]);
@@ -166,7 +166,7 @@ test('folders: no sequence of assignments without a removal or a clean move dele
   const operation = fc
     .tuple(
       fc.constantFrom('move', 'restore', 'backup'),
-      fc.constantFrom('copy', 'stop', 'finish'),
+      fc.constantFrom('receive', 'stop', 'receive-rest'),
       fc.record({ id: fc.nat(2), stamp, nodeId }),
     )
     .map((args) => operationOf(...args));

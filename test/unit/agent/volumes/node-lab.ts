@@ -1,5 +1,6 @@
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
+import type { StepRunners } from '#agent/volumes/step-run.ts';
 import type { StepJob, StepRunner } from '#agent/volumes/step-runner.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { type TaskRecord, Worker } from '#agent/worker/worker.ts';
@@ -8,6 +9,7 @@ import { seededRandom } from '#proto/base/random.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskStatus } from '#proto/types/objects.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import { DESCRIPTION } from '#test/support/agent-tasks.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import {
@@ -77,7 +79,7 @@ export class NodeLab implements AsyncDisposable {
 
   /** Takes a move to this node up to its commit. */
   async receive(id = 1): Promise<this> {
-    for (const step of ['copy', 'stop', 'finish'] as const)
+    for (const step of ['receive', 'stop', 'receive-rest'] as const)
       await this.assign(
         volumeOf(dataOf(1, { nodeId: OTHER }), { operation: operationOf('move', step, { id }) }),
       );
@@ -102,10 +104,10 @@ export class NodeLab implements AsyncDisposable {
       this.work.push(`${job.operation.kind} ${job.operation.step}`);
       return this.runner(job);
     };
-    const steps = { copy: run, finish: run, upload: run };
+    const runners = Object.fromEntries(Object.keys(STEPS).map((step) => [step, run])) as StepRunners;
     const volumes: NodeVolumes = new NodeVolumes({
       ...{ disk, clock, random: seededRandom(1), log: nullLog },
-      runners: { move: steps, backup: steps, standby: steps, restore: steps },
+      runners,
       send: async (report) => {
         this.sends++;
         if (this.sendError) throw this.sendError;

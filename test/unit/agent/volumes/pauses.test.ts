@@ -10,7 +10,7 @@ const WRITER = { id: 'c1', name: 'c1', isRunning: true, writes: true };
 /** One container writes to the volumes `data` and `wal`, which share a pause. */
 function scene(lab: NodeLab, passes: Partial<PausedPasses> = {}) {
   const events: string[] = [];
-  const operation = operationOf('standby', 'finish', { pausesWith: ['data', 'wal'] });
+  const operation = operationOf('standby', 'pause', { pausesWith: ['data', 'wal'] });
   const volumes = new Map(['data', 'wal'].map((id) => [id, volumeOf(dataOf(1), { id, operation })]));
   for (const name of volumes.keys())
     lab.disk.setContainers(name, [WRITER, { ...WRITER, id: 'reader', writes: false }]);

@@ -10,7 +10,7 @@ const copyOf = (id: number) => ({ id, nodeId: SELF.nodeId, atMs: 0 });
 
 /** Fetches the copy of round `id`, while the managers know that of the round before. */
 function fetchRound(lab: NodeLab, id: number): Promise<void> {
-  const operation = operationOf('standby', 'upload', { id, stamp: stampOf(1), standby: copyOf(id) });
+  const operation = operationOf('standby', 'replicate', { id, stamp: stampOf(1), standby: copyOf(id) });
   return lab.assign(volumeOf(DATA, { operation, ...(id > 1 && { standby: copyOf(id - 1) }) }));
 }
 

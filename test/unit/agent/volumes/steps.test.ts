@@ -21,9 +21,9 @@ function here(operation: AssignedOperation): AssignedVolume {
 
 test('steps: a move fetches the images first, and runs each step once', async (t) => {
   await using lab = new NodeLab();
-  for (const step of ['copy', 'copy', 'stop', 'finish', 'finish'] as const)
+  for (const step of ['receive', 'receive', 'stop', 'receive-rest', 'receive-rest'] as const)
     await lab.assign(incoming('move', step, { images: [{ image: 'postgres:15' }] }));
-  t.deepEqual(lab.work, ['postgres:15', 'move copy', 'move finish']);
+  t.deepEqual(lab.work, ['postgres:15', 'move receive', 'move receive-rest']);
   t.like(lab.reported?.status, { operationId: 1, step: 'finish', isDone: true });
 });
 
@@ -31,9 +31,9 @@ test('steps: an image that cannot be fetched fails a move, but not a restore', a
   await using lab = new NodeLab();
   lab.imageError = new Error('no such image');
   const images = [{ image: 'postgres:15' }];
-  await lab.assign(incoming('move', 'copy', { images }));
+  await lab.assign(incoming('move', 'receive', { images }));
   t.regex(lab.reported?.status?.error ?? '', /cannot fetch the image postgres:15: no such image/);
-  await lab.assign(incoming('restore', 'copy', { id: 2, images }));
+  await lab.assign(incoming('restore', 'download', { id: 2, images }));
   t.true(lab.reported?.status?.isDone);
 });
 
@@ -46,7 +46,7 @@ test('steps: progress is reported once a second, and the end at once', async (t)
     }
     return {};
   };
-  await lab.assign(incoming('move', 'copy'));
+  await lab.assign(incoming('move', 'receive'));
   const before = lab.reports.length;
   await lab.clock.advance(2_500);
   t.deepEqual(
@@ -62,7 +62,7 @@ test('steps: the staging folder of a cancelled operation is deleted only after i
     started.resolve(job);
     return ended.promise;
   };
-  await lab.assign(incoming('restore', 'copy'));
+  await lab.assign(incoming('restore', 'download'));
   const { signal, stagingPath } = await started.promise;
   await lab.assign(undefined);
   t.deepEqual([signal.aborted, lab.disk.files(stagingPath)?.size], [true, 0]);
@@ -75,16 +75,16 @@ test('steps: a restore that was complete before a restart reports its backup wit
   await using lab = new NodeLab();
   const backup = { id: 'b1', atMs: 5, sizeBytes: 7 };
   lab.runner = async () => ({ backup });
-  await lab.assign(incoming('restore', 'copy'));
+  await lab.assign(incoming('restore', 'download'));
   await lab.restart();
-  await lab.assign(incoming('restore', 'copy'));
-  t.deepEqual([lab.work, lab.reported?.status?.backup], [['restore copy'], backup]);
+  await lab.assign(incoming('restore', 'download'));
+  t.deepEqual([lab.work, lab.reported?.status?.backup], [['restore download'], backup]);
 });
 
 test('steps: a target whose folder is a mount point fails before it copies', async (t) => {
   await using lab = new NodeLab();
   lab.disk.mountAt('db');
-  await lab.assign(incoming('move', 'copy'));
+  await lab.assign(incoming('move', 'receive'));
   t.regex(lab.reported?.status?.error ?? '', /a file system is mounted at .*: unmount it first/);
   t.deepEqual(lab.work, []);
 });
@@ -103,23 +103,23 @@ test('backup: `finish` fails with the names of the containers that write', async
     { ...WRITER, name: 'ended', isRunning: false },
   ];
   lab.disk.setContainers('db', [WRITER, ...others]);
-  await lab.assign(here(operationOf('backup', 'copy')));
-  await lab.assign(here(operationOf('backup', 'finish')));
+  await lab.assign(here(operationOf('backup', 'prepare')));
+  await lab.assign(here(operationOf('backup', 'copy-rest')));
   t.regex(lab.reported?.status?.error ?? '', /write to it: shell: stop them/);
-  t.deepEqual([lab.work, lab.disk.claims.get('db')?.isFrozen], [['backup copy'], true]);
+  t.deepEqual([lab.work, lab.disk.claims.get('db')?.isFrozen], [['backup prepare'], true]);
 });
 
 test('source: the target may read once the assignments have reached the step', async (t) => {
   await using lab = await new NodeLab().withData();
   const source = lab.volumes.source(REQUEST, never);
   await lab.clock.advance(5_000);
-  await lab.assign(here(operationOf('move', 'copy', { nodeId: OTHER })));
+  await lab.assign(here(operationOf('move', 'receive', { nodeId: OTHER })));
   t.is((await source).dataPath, lab.disk.dataPath('db'));
 });
 
 test('source: another node, operation, step or volume is refused', async (t) => {
   await using lab = await new NodeLab().withData();
-  await lab.assign(here(operationOf('move', 'copy', { nodeId: OTHER })));
+  await lab.assign(here(operationOf('move', 'receive', { nodeId: OTHER })));
   const wrongs = [
     { peer: 'node3' as NodeId },
     { operationId: 2 },
@@ -135,7 +135,7 @@ test('source: another node, operation, step or volume is refused', async (t) => 
 
 test('source: `finish` is refused while a container writes, and any step if the data is missing', async (t) => {
   await using lab = await new NodeLab().withData();
-  await lab.assign(here(operationOf('move', 'finish', { nodeId: OTHER })));
+  await lab.assign(here(operationOf('move', 'receive-rest', { nodeId: OTHER })));
   const finish = () => lab.volumes.source({ ...REQUEST, step: 'finish' }, never);
   lab.disk.setContainers('db', [WRITER]);
   await t.throwsAsync(finish, { message: /write to it: shell/ });
@@ -146,10 +146,10 @@ test('source: `finish` is refused while a container writes, and any step if the 
 test('backup: fails if a file system is mounted inside the data, but not if the data is one', async (t) => {
   await using lab = await new NodeLab().withData();
   lab.disk.mountAt('db');
-  await lab.assign(here(operationOf('backup', 'copy')));
+  await lab.assign(here(operationOf('backup', 'prepare')));
   t.true(lab.reported?.status?.isDone);
   lab.disk.mountAt('db', '/wal');
-  await lab.assign(here(operationOf('backup', 'copy', { id: 2 })));
+  await lab.assign(here(operationOf('backup', 'prepare', { id: 2 })));
   t.regex(
     lab.reported?.status?.error ?? '',
     /would lack the files .* mounted at \S+\/_data\/wal: unmount it/,
@@ -158,9 +158,9 @@ test('backup: fails if a file system is mounted inside the data, but not if the 
 
 test('restore: does not take the complete staging folder of an earlier operation for its own', async (t) => {
   await using lab = await new NodeLab().withData();
-  await lab.assign(here(operationOf('restore', 'copy')));
+  await lab.assign(here(operationOf('restore', 'download')));
   lab.disk.mountAt('db');
-  const operation = operationOf('restore', 'copy', { id: 2, stamp: dataOf(3).stamp });
+  const operation = operationOf('restore', 'download', { id: 2, stamp: dataOf(3).stamp });
   await lab.assign(volumeOf(dataOf(2), { operation }));
   t.regex(lab.reported?.status?.error ?? '', /a file system is mounted/);
 });
@@ -168,7 +168,7 @@ test('restore: does not take the complete staging folder of an earlier operation
 test('remove: waits for the task of a removed service, and ignores its ended container', async (t) => {
   await using lab = await new NodeLab().withData();
   lab.disk.setContainers('db', [TASK]);
-  await lab.assign(here(operationOf('remove', 'finish')));
+  await lab.assign(here(operationOf('remove', 'delete')));
   t.deepEqual(await lab.rows(), ['orders']);
   lab.disk.setContainers('db', [{ ...TASK, isRunning: false }]);
   await lab.clock.advance(1_000);
@@ -178,18 +178,18 @@ test('remove: waits for the task of a removed service, and ignores its ended con
 test('remove: fails if a container outside services has the volume', async (t) => {
   await using lab = await new NodeLab().withData();
   lab.disk.setContainers('db', [{ ...WRITER, isRunning: false }]);
-  await lab.assign(here(operationOf('remove', 'finish')));
+  await lab.assign(here(operationOf('remove', 'delete')));
   t.regex(lab.reported?.status?.error ?? '', /in use by these containers: shell/);
   t.deepEqual(await lab.rows(), ['orders']);
 });
 
 test('remove: with `sparesData` deletes only the asides', async (t) => {
   await using lab = await new NodeLab().withData();
-  await lab.assign(here(operationOf('restore', 'copy')));
+  await lab.assign(here(operationOf('restore', 'download')));
   await lab.assign(volumeOf(dataOf(2)));
   t.deepEqual(await lab.rows(), ['from operation 1', 'orders']);
   await lab.assign(
-    volumeOf(dataOf(2), { operation: operationOf('remove', 'finish', { id: 2, sparesData: true }) }),
+    volumeOf(dataOf(2), { operation: operationOf('remove', 'delete-copies', { id: 2, sparesData: true }) }),
   );
   t.deepEqual(await lab.rows(), ['from operation 1']);
 });

@@ -181,7 +181,7 @@ test('volumes: operations reach only those of the project, and no removed one', 
     const operation = {
       id: 1,
       kind: 'restore',
-      step: 'copy',
+      step: 'download',
       nodeId: 'n' as never,
       stamp: { uid: 'u', generation: 1 },
       reason: '',

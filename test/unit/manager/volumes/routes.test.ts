@@ -140,7 +140,7 @@ test("secret for backups: can be removed only after the volume's services", asyn
 });
 
 test('forced new cluster: keeps the data of volumes, and ends their operations', async (t) => {
-  await using lab = await labWith(volumeOn('w1', { operation: operationOn('w2', { step: 'finish' }) }));
+  await using lab = await labWith(volumeOn('w1', { operation: operationOn('w2', { step: 'receive-rest' }) }));
   await lab.write(...forceNewClusterChanges(lab.view, SELF, 2_000));
   const { Node, Operation, Outcomes } = await inspect(lab);
   t.deepEqual([Node, Operation], ['one', undefined]);

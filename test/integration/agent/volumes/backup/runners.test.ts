@@ -23,12 +23,11 @@ test.serial(
   'mode stop: the staging folder is saved, and returns with owners, modes, links and attributes',
   async (t) => {
     await using lab = new BackupLab();
-    const { copy, finish, upload } = lab.runners();
+    const { prepare: copy, upload } = lab.runners();
     const job = lab.job({});
     await copy(job);
     t.true(fs.existsSync(join(lab.access.repository, 'config')), 'created before the stop');
     fill(job.stagingPath);
-    await finish(job);
     const { backup } = await upload({ ...job, isStaged: true });
 
     const restoring = lab.job();

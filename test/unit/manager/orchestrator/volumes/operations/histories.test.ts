@@ -12,6 +12,7 @@ import type { StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import fc from '#test/support/fast-check.ts';
 import { sized } from '#test/support/suite.ts';
@@ -85,8 +86,11 @@ function checkChange(view: StoreView, before: Volume, after: Volume): void {
   const { data, operation } = after;
   const writers = writersOf(view, after.id).filter((nodeId) => nodeId === data?.nodeId);
   assert.ok(writers.length <= 1, 'one writer');
-  const wasFinishing = before.operation?.step === 'finish' && before.operation.id === operation?.id;
-  if (wasFinishing && operation?.step === 'finish')
+  const wasFinishing =
+    before.operation &&
+    STEPS[before.operation.step].stored === 'finish' &&
+    before.operation.id === operation?.id;
+  if (wasFinishing && operation?.step === before.operation?.step)
     assert.equal(writers.length, 0, 'no writer during the last copy');
   if (operation !== undefined)
     assert.ok(
@@ -101,7 +105,7 @@ function checkChange(view: StoreView, before: Volume, after: Volume): void {
   // The scheduler may choose another node for an empty volume.
   if (kind !== 'reset') assert.equal(data?.nodeId, nodeId);
   if (kind === 'move')
-    assert.ok(step === 'finish' && status?.step === step && status.isDone, 'all is copied');
+    assert.ok(step === 'receive-rest' && status?.step === 'finish' && status.isDone, 'all is copied');
   if (kind === 'restore') assert.ok(status?.isDone, 'the backup is read');
   assert.equal(data?.state === 'new', kind === 'reset', 'only a reset empties a volume');
 }

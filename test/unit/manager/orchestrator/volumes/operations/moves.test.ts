@@ -378,7 +378,10 @@ test('move: waits for a one-off task that writes beside the service, and stops i
   cluster.advance(9 * MINUTE_MS);
   t.deepEqual([stateOfCommand(), cluster.running(db).length], [TaskState.Running, 1]);
   cluster.advance(MINUTE_MS);
-  t.deepEqual([stateOfCommand(), cluster.volume('data').operation?.step], [TaskState.Shutdown, 'finish']);
+  t.deepEqual(
+    [stateOfCommand(), cluster.volume('data').operation?.step],
+    [TaskState.Shutdown, 'receive-rest'],
+  );
 });
 
 test('reboot: does not wait for a finished step that has a volume of its own', (t) => {

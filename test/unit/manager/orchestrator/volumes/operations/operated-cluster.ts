@@ -10,12 +10,9 @@ import type { StoreView } from '#manager/store/view.ts';
 import { assert } from '#proto/base/assert.ts';
 import type { SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
-import type {
-  OperationKind,
-  OperationStatus,
-  OperationStep,
-  VolumeOutcome,
-} from '#proto/types/volumes/volume.ts';
+import type { StoredStep } from '#proto/types/volumes/steps.ts';
+import { STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
+import type { OperationKind, OperationStatus, VolumeOutcome } from '#proto/types/volumes/volume.ts';
 import { mount, ReportingCluster } from '../reporting-cluster.ts';
 
 export const MINUTE_MS = 60_000;
@@ -44,14 +41,14 @@ export class OperatedCluster extends ReportingCluster {
   }
 
   /** From now on, nodes work on these steps until `answer` reports for them. */
-  stall(...steps: OperationStep[]): void {
-    this.isStalled = ({ step }) => steps.includes(step);
+  stall(...steps: StoredStep[]): void {
+    this.isStalled = ({ step }) => steps.includes(STEPS[step].stored);
   }
 
   answer(name: string, status: Partial<OperationStatus> = {}): void {
     this.changeVolume(name, ({ operation }) => {
       assert(operation !== undefined, `volume ${name} has an operation`);
-      const { id: operationId, step } = operation;
+      const { id: operationId, step } = withStoredStep(operation);
       const full = { operationId, step, isDone: !status.error, copiedBytes: 0, totalBytes: 0, ...status };
       return { operation: withStatus(operation, full, this.nowMs) };
     });
@@ -89,7 +86,7 @@ export class OperatedCluster extends ReportingCluster {
     const where = data === undefined ? 'no data' : `${data.nodeId} ${data.stamp.generation} ${data.state}`;
     return operation === undefined
       ? where
-      : `${where}, ${operation.kind} ${operation.step} ${operation.nodeId}`;
+      : `${where}, ${operation.kind} ${STEPS[operation.step].stored} ${operation.nodeId}`;
   }
 
   outcomeOf(name: string, kind: OperationKind): VolumeOutcome | undefined {

@@ -144,7 +144,7 @@ test('a backup in the mode pause stops no task', (t) => {
   const { cluster, db } = withCopy({ ...REPOSITORY, 'shoal.backup.mode': 'pause' }, ['data', 'wal']);
   cluster.stall('finish');
   cluster.request((view, context) => beginBackup(view, 'data', context));
-  t.like(cluster.volume('wal').operation, { step: 'finish', pausesWith: ['data', 'wal'] });
+  t.like(cluster.volume('wal').operation, { step: 'pause', pausesWith: ['data', 'wal'] });
   cluster.stall();
   cluster.settle();
   t.is(cluster.outcomeOf('wal', 'backup')?.failures, 0);

@@ -1,0 +1,92 @@
+/* The steps of operations on volumes. The leader and the nodes both follow these tables. */
+
+/** The name of a step in the store, in reports and in the API. Its meaning depends on the operation. */
+export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload';
+
+interface StepRule {
+  readonly stored: StoredStep;
+  /** What the operation's node does; absent in a step of the leader. */
+  readonly work?: 'fetch' | 'read' | 'take-over' | 'delete';
+  /** No bound task starts. */
+  readonly holdsTasks?: true;
+  /** Afterwards the staging folder has all files of one moment, synced. */
+  readonly completesStaging?: true;
+  /** The result stands, whatever happens to the node afterwards. */
+  readonly isFinal?: true;
+  /** How long the node may report no progress. Nodes notice most failures themselves, and sooner. */
+  readonly silenceMinutes: number;
+}
+
+/** Backups and restores show no progress while they wait for a command, for other uploads or for the repository's lock. */
+const PATIENT = { silenceMinutes: 240 };
+const USUAL = { silenceMinutes: 10 };
+const BRIEF = { silenceMinutes: 5 };
+
+const RULES = {
+  /** The leader stops the volume's tasks, and waits for their end. */
+  stop: { stored: 'stop', holdsTasks: true, ...BRIEF },
+  /** The target of a move copies the data while the tasks run. */
+  receive: { stored: 'copy', work: 'fetch', ...USUAL },
+  'receive-rest': { stored: 'finish', work: 'fetch', holdsTasks: true, completesStaging: true, ...BRIEF },
+  /** The data's node checks the repository, runs the backup command, and copies the data while the tasks run. */
+  prepare: { stored: 'copy', work: 'read', ...PATIENT },
+  /** The data's node copies the data while the tasks run. */
+  copy: { stored: 'copy', work: 'read', ...USUAL },
+  'copy-rest': { stored: 'finish', work: 'read', holdsTasks: true, completesStaging: true, ...BRIEF },
+  /** The data's node pauses the tasks, and copies the rest. */
+  pause: { stored: 'finish', work: 'read', completesStaging: true, ...BRIEF },
+  /** The data's node writes its copy to the repository, or in mode `live` the data itself. */
+  upload: { stored: 'upload', work: 'read', isFinal: true, ...PATIENT },
+  /** The node of the standby copy fetches the copy from the data's node. */
+  replicate: { stored: 'upload', work: 'fetch', completesStaging: true, isFinal: true, ...USUAL },
+  /** The node of the standby copy waits until the old tasks can no longer answer. */
+  'await-lease': { stored: 'copy', work: 'take-over', ...USUAL },
+  /** The node fetches a backup while the tasks run. */
+  download: { stored: 'copy', work: 'fetch', completesStaging: true, ...PATIENT },
+  /** The node deletes all its folders of the name. */
+  delete: { stored: 'finish', work: 'delete', holdsTasks: true, isFinal: true, ...BRIEF },
+  /** The same, except for the folder that has the data. */
+  'delete-copies': { stored: 'finish', work: 'delete', isFinal: true, ...BRIEF },
+} as const satisfies Record<string, StepRule>;
+
+export type OperationStep = keyof typeof RULES;
+export const STEPS: Readonly<Record<OperationStep, StepRule>> = RULES;
+
+/** The steps in their order. A backup in mode `live` and the removal of an unused volume begin at the last. */
+export const COURSES = {
+  move: ['receive', 'stop', 'receive-rest'],
+  backup: ['prepare', 'stop', 'copy-rest', 'upload'],
+  pausedBackup: ['prepare', 'pause', 'upload'],
+  standby: ['copy', 'pause', 'replicate'],
+  failover: ['await-lease', 'stop'],
+  restore: ['download', 'stop'],
+  reset: ['stop'],
+  remove: ['stop', 'delete'],
+  removeCopies: ['delete-copies'],
+} as const satisfies Record<string, readonly OperationStep[]>;
+
+export type Course = keyof typeof COURSES;
+
+interface Chooser {
+  readonly kind: Course;
+  readonly pausesWith?: readonly string[];
+  readonly sparesData?: boolean;
+}
+
+export function stepsOf({ kind, pausesWith, sparesData }: Chooser): readonly OperationStep[] {
+  if (kind === 'backup' && pausesWith) return COURSES.pausedBackup;
+  return kind === 'remove' && sparesData ? COURSES.removeCopies : COURSES[kind];
+}
+
+/** Returns undefined in the last step. */
+export function nextStepOf(operation: Chooser & { readonly step: OperationStep }): OperationStep | undefined {
+  const steps = stepsOf(operation);
+  return steps[steps.indexOf(operation.step) + 1];
+}
+
+/** Returns an operation with the name under which its step is stored. */
+export function withStoredStep<Operation extends { readonly step: OperationStep }>(
+  operation: Operation,
+): Omit<Operation, 'step'> & { readonly step: StoredStep } {
+  return { ...operation, step: STEPS[operation.step].stored };
+}
