@@ -32,6 +32,8 @@ export interface MemoryInputs {
   readonly serveSocket?: (folder: string) => Promise<void>;
   /** Called when the container has its network, and no process yet. If it returns a function, packets pass only that many ms. */
   readonly lease?: () => (() => number) | undefined;
+  /** If the container has a network of its own, it refuses connections from outside until `acceptConnections`. */
+  readonly isClosed?: boolean;
 }
 
 export type { RegistryAuth };

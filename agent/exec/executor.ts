@@ -61,6 +61,8 @@ export interface TaskController {
   remove(signal: AbortSignal): Promise<void>;
   /** Replaces the hooks of `shutdown`; see `AssignedTask.preStop`. Absent if the executor runs no commands. */
   setPreStop?(label: string): void;
+  /** Makes the task refuse connections from its start on. */
+  startClosed?(): void;
   /** Replaces the rules of `start` and `wait`, also during these calls. */
   setLifecycle?(lifecycle: AssignedTask['lifecycle']): void;
   /** Absent without the label `shoal.traffic.check`. */

@@ -29,6 +29,8 @@ export interface Staging extends Pick<VolumeOperation, 'id' | 'kind' | 'stamp'> 
   readonly isComplete: boolean;
   /** The backup that was restored into it. */
   readonly backup?: VolumeBackup;
+  /** See `OperationStatus`. */
+  readonly asOfMs?: number;
 }
 
 /** A container that mounts a volume. */

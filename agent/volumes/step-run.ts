@@ -3,13 +3,14 @@ import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
+import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { OperationStatus } from '#proto/types/volumes/volume.ts';
 import { namesOf, readableData } from './access.ts';
 import type { StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle } from './plan/admission.ts';
 import { isOlder, isStagedFor } from './plan/next-change.ts';
-import type { StepJob, StepRunner } from './step-runner.ts';
+import type { StepJob, StepResult, StepRunner } from './step-runner.ts';
 
 export type StepRunners = Readonly<
   Record<Exclude<OperationStep, 'stop' | 'delete' | 'delete-copies'>, StepRunner>
@@ -27,8 +28,6 @@ export interface StepListeners {
   readonly onProgress: () => void;
   readonly onEnd: () => void;
 }
-
-type StepResult = Awaited<ReturnType<StepRunner>>;
 
 /** Performs the current step of an operation once, and keeps its status. Disposing of it aborts the step and waits for it. */
 export class StepRun implements AsyncDisposable {
@@ -53,8 +52,13 @@ export class StepRun implements AsyncDisposable {
   }
 
   performs(operation: AssignedOperation | undefined): boolean {
-    const { id, kind, step } = this.#operation;
-    return operation?.id === id && operation.kind === kind && operation.step === step;
+    const { id, kind, step, stamp } = this.#operation;
+    return (
+      operation?.id === id &&
+      operation.kind === kind &&
+      operation.step === step &&
+      isSameStamp(operation.stamp, stamp)
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -66,12 +70,14 @@ export class StepRun implements AsyncDisposable {
     const { log, onEnd } = this.#modules;
     const { kind, step } = this.#operation;
     try {
-      const { backup, pauseMs } = await this.#perform(this.#aborting.signal);
+      const { backup, pauseMs, asOfMs, isInterrupted } = await this.#perform(this.#aborting.signal);
       this.#status = {
         ...this.#status,
         isDone: true,
         ...(backup && { backup }),
         ...(pauseMs !== undefined && { pauseMs }),
+        ...(asOfMs !== undefined && { asOfMs }),
+        ...(isInterrupted && { isInterrupted }),
       };
     } catch (err) {
       if (this.#aborting.signal.aborted) return;
@@ -91,6 +97,9 @@ export class StepRun implements AsyncDisposable {
         return await this.#copyData(signal);
       case 'take-over':
         return await this.#awaitTakeover(signal);
+      case 'load':
+        await readableData(this.#volume, this.#operation, this.#modules.disk);
+        return await this.#callRunner(this.#modules.disk.stagingPaths(this.#volume.id), signal);
       case 'delete':
         await removeFolders(this.#volume, this.#operation, { ...this.#modules, signal });
         return {};

@@ -24,4 +24,6 @@ export interface StepJob {
  * Performs a step. A step may be repeated after a restart. When one with `completesStaging` resolves, the
  * staging folder is synced. A rejection fails the operation, and users read its message.
  */
-export type StepRunner = (job: StepJob) => Promise<Pick<OperationStatus, 'backup' | 'pauseMs'>>;
+export type StepRunner = (job: StepJob) => Promise<StepResult>;
+
+export type StepResult = Pick<OperationStatus, 'backup' | 'pauseMs' | 'asOfMs' | 'isInterrupted'>;

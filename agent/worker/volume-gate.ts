@@ -5,13 +5,15 @@ import { TaskState } from '#proto/types/states.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isBoundTo, namedMountsOf, overlapsOn } from '#proto/types/volumes/rules.ts';
 import type { TaskContext, TaskController } from '../exec/executor.ts';
+import type { Loads } from '../volumes/backup/loads.ts';
 import type { NodeVolumes } from '../volumes/node-volumes.ts';
 import type { Objection } from '../volumes/plan/admission.ts';
+import { loadObjectionTo } from '../volumes/plan/admission.ts';
 
 export interface VolumeGateModules {
   readonly volumes: Pick<NodeVolumes, 'assigned' | 'changes' | 'objection' | 'containers'>;
-  /** Runs when a task that is bound to the volume is healthy, and before it counts as running. A failure fails the task. */
-  readonly afterStart?: (volume: AssignedVolume, taskId: TaskId, signal: AbortSignal) => Promise<void>;
+  /** Absent where no task has a process. */
+  readonly loads?: Pick<Loads, 'comesSecond' | 'beforeStart' | 'afterStart'>;
 }
 
 /** A task of this node that mounts named volumes. */
@@ -32,11 +34,11 @@ const CHECK_EVERY_MS = 2_000;
 /** Lets a task that is bound to a volume be prepared and started only with the volume's data, and as its only writer. */
 export class VolumeGate {
   readonly #volumes: VolumeGateModules['volumes'];
-  readonly #afterStart: VolumeGateModules['afterStart'];
+  readonly #loads: VolumeGateModules['loads'];
   readonly #tasks = new Map<TaskId, Guarded>();
 
-  constructor({ volumes, afterStart }: VolumeGateModules) {
-    this.#afterStart = afterStart;
+  constructor({ volumes, loads }: VolumeGateModules) {
+    this.#loads = loads;
     this.#volumes = volumes;
   }
 
@@ -74,15 +76,24 @@ export class VolumeGate {
   }
 
   async #prepare(guarded: Guarded, signal: AbortSignal, explain: Explain): Promise<void> {
-    await this.#pass(() => this.#dataObjection(guarded), signal, explain);
+    await this.#pass(
+      async () => (await this.#dataObjection(guarded)) ?? this.#loadObjection(guarded),
+      signal,
+      explain,
+    );
     await guarded.controller.prepare(signal, explain);
   }
 
   async #start(guarded: Guarded, signal: AbortSignal, explain: Explain): Promise<string | undefined> {
     const admit = async (): Promise<Objection | undefined> => {
       // No other task can pass between the check for writers and `isStarting`.
-      const objection = (await this.#dataObjection(guarded)) ?? this.#writerObjection(guarded);
+      const objection =
+        (await this.#dataObjection(guarded)) ??
+        this.#loadObjection(guarded) ??
+        this.#writerObjection(guarded);
       guarded.isStarting = objection === undefined;
+      if (guarded.isStarting && (await this.#loads?.beforeStart(this.#bound(guarded), guarded.task.id)))
+        guarded.controller.startClosed?.();
       return objection;
     };
     try {
@@ -97,11 +108,11 @@ export class VolumeGate {
   }
 
   async #completeStart(guarded: Guarded, signal: AbortSignal): Promise<void> {
-    if (this.#afterStart === undefined) return;
+    if (this.#loads === undefined) return;
     // After a restart of the daemon, only the assignments tell what is due.
     await this.#volumes.changes.until(() => this.#volumes.assigned !== undefined, CHECK_EVERY_MS, signal);
     try {
-      for (const volume of this.#bound(guarded)) await this.#afterStart(volume, guarded.task.id, signal);
+      await this.#loads.afterStart(this.#bound(guarded), guarded.task.id, signal);
     } catch (error) {
       if (!signal.aborted) await guarded.controller.shutdown(signal);
       throw error;
@@ -137,6 +148,14 @@ export class VolumeGate {
       if (objection !== undefined) return objection;
     }
     return undefined;
+  }
+
+  #loadObjection(guarded: Guarded): Objection | undefined {
+    const { id } = guarded.task;
+    const bound = this.#bound(guarded);
+    const spoiled = bound.find((volume) => this.#loads?.comesSecond(volume, id));
+    if (spoiled) return { isFinal: false, reason: `waiting for clean files of volume ${spoiled.id}` };
+    return bound.map((volume) => loadObjectionTo(volume, id)).find(Boolean);
   }
 
   /** Managers stop the earlier task first. This holds even if they take a task for ended that still runs. */

@@ -33,17 +33,21 @@ import { logRoutes } from '../observe/logs/routes.ts';
 import { statusRoutes } from '../observe/status/routes.ts';
 import { managersBackupRoutes } from '../volumes/backups/routes.ts';
 import { volumeCallRoutes } from '../volumes/node-calls.ts';
+import type { CatalogModules } from '../volumes/restores/catalog.ts';
+import { restoreRoutes, volumeRestoreRoute } from '../volumes/restores/routes.ts';
 import { volumeRoutes } from '../volumes/routes.ts';
 import type { WholeControl } from './control.ts';
 
 /** A running manager, with what its features need. */
 export type WholeManager = AlertManager & HistoryManager & LogManager & { readonly control: WholeControl };
 
+type FeatureModules = ClusterApiModules<WholeManager> & Partial<CatalogModules>;
+
 /**
  * Returns the cluster routes of the Engine API. Network routes are part of the node's API, which uses
  * `clusterNetworkProvider`.
  */
-export function clusterRoutes(modules: ClusterApiModules<WholeManager>): Route[] {
+export function clusterRoutes(modules: FeatureModules): Route[] {
   return [...routesOf(handlersOf(modules), modules), ...watchRoutes(modules)];
 }
 
@@ -51,7 +55,7 @@ export function clusterRoutes(modules: ClusterApiModules<WholeManager>): Route[]
  * Returns the routes for requests that other managers forward to the leader: the cluster routes, changes of networks and of
  * attachments, and reports of volumes.
  */
-export function leaderRoutes(modules: ClusterApiModules<WholeManager>): Route[] {
+export function leaderRoutes(modules: FeatureModules): Route[] {
   const handlers = handlersOf(modules);
   return [
     ...routesOf(handlers, modules),
@@ -69,11 +73,12 @@ function plannedRoutes(modules: ClusterApiModules<WholeManager>): Route[] {
     ...secretAndConfigRoutes(handlers),
     ...nodeRoutes(handlers),
     ...volumeRoutes(handlers, modules),
+    volumeRestoreRoute(handlers, {}),
     ...networkCallRoutes(handlers, modules),
   ];
 }
 
-function routesOf(handlers: Handlers<WholeManager>, modules: ClusterApiModules<WholeManager>): Route[] {
+function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Route[] {
   return [
     ...swarmRoutes(handlers, modules),
     ...nodeRoutes(handlers),
@@ -94,6 +99,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: ClusterApiModules<W
     ...stackHistoryRoutes(handlers),
     ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
+    ...restoreRoutes(handlers, modules),
     ...managersBackupRoutes(handlers),
     ...fleetRoutes(handlers, modules.clock),
     ...certificateRoutes(handlers, modules.clock),

@@ -26,6 +26,7 @@ import { revisionController } from '../orchestrator/updates/kept-revisions.ts';
 import { volumeOperationController } from '../orchestrator/volumes/operations/advance.ts';
 import { volumeRelocationController } from '../orchestrator/volumes/operations/automatic.ts';
 import { backupScheduleController } from '../orchestrator/volumes/operations/backup-schedule.ts';
+import { loadController } from '../orchestrator/volumes/operations/loads.ts';
 import { standbyController } from '../orchestrator/volumes/operations/standby.ts';
 import { volumeController } from '../orchestrator/volumes/records.ts';
 
@@ -48,6 +49,7 @@ export const CORE_CONTROLLERS: readonly Controller[] = [
   restartController,
   updateController,
   verdictController,
+  loadController,
   volumeRelocationController,
   backupScheduleController,
   standbyController,

@@ -108,6 +108,6 @@ function hasVolumesOf(view: StoreView, task: Task, before: Task): boolean {
       ({ kind, error, endedAtMs }) =>
         (kind === 'reset' || kind === 'restore') && !error && endedAtMs >= (before.status.startedAtMs ?? 0),
     );
-    return volume.data?.state === 'ready' && !volume.data.isUnused && !isReplaced;
+    return volume.data?.state === 'ready' && !volume.data.isUnused && !volume.data.pendingLoad && !isReplaced;
   });
 }

@@ -269,7 +269,9 @@ function judgeVolume(claims: Claims, { row, previous }: RowEvent<'volume'>): voi
       );
     if (source !== project) throw nameIsTaken('volume', volume.id);
     if (
-      from.backupId === undefined ? row.lastBackup === undefined : from.backupId.length < BACKUP_ID_CHARS_MIN
+      from.backupId === undefined
+        ? (from.asidePath ?? row.lastBackup) === undefined
+        : from.backupId.length < BACKUP_ID_CHARS_MIN
     )
       throw new ShoalError(
         'FORBIDDEN',

@@ -239,8 +239,12 @@ function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
   if (table === 'volume') {
-    const { operation } = row as Volume;
-    return { ...row, operation: operation && withStoredStep(operation) };
+    const { data, operation } = row as Volume;
+    return {
+      ...row,
+      data: data && { ...data, replacement: undefined },
+      operation: operation && { ...withStoredStep(operation), group: undefined },
+    };
   }
   if (table === 'deployment') {
     const { status } = row as Deployment;

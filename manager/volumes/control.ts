@@ -9,11 +9,12 @@ import {
   beginFailover,
   beginMove,
   beginReset,
-  beginRestore,
   cancelOperation,
   type ForceRequest,
   type Started,
 } from '../orchestrator/volumes/operations/requests.ts';
+import type { RestoreItem } from '../orchestrator/volumes/operations/restores.ts';
+import { beginRestore } from '../orchestrator/volumes/operations/restores.ts';
 import type { Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -69,10 +70,10 @@ export class Volumes {
     return this.#write((view, nowMs) => beginFailover(view, name, request, { nowMs, usage }));
   }
 
-  async restore(name: string, request: OnNode<{ backupId: string; as: string }> = {}): Promise<Started> {
+  async restore(items: readonly RestoreItem[], request: OnNode<object> = {}): Promise<Started> {
     const usage = await countedUsage(this.#modules.store.view());
     return this.#write((view, nowMs) =>
-      beginRestore(view, name, withNodeId(view, request), { nowMs, usage }),
+      beginRestore(view, { ...withNodeId(view, request), items }, { nowMs, usage }),
     );
   }
 

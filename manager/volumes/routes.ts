@@ -72,7 +72,6 @@ function operationRoutes({ writes }: Handlers<VolumeManager>): Route[] {
       'POST /shoal/volumes/{name}/failover',
       begins((volumes, request) => volumes.failOver(request.ref, forceQuery(request))),
     ),
-    implement('POST /shoal/volumes/{name}/restore', begins(restore)),
     implement(
       'POST /shoal/volumes/{name}/reset',
       begins((volumes, request) => volumes.reset(request.ref, nodeQuery(request))),
@@ -93,18 +92,6 @@ function move(volumes: Volumes, request: ApiRequest): Promise<Started> {
   return volumes.move(request.ref, { ...nodeQuery(request), ...forceQuery(request), bytesPerSecondMax });
 }
 
-/** restic accepts any start of a snapshot's id. */
-const BACKUP_ID = /^[0-9a-f]{4,64}$/;
-
-function restore(volumes: Volumes, request: ApiRequest): Promise<Started> {
-  const backupId = textQuery(request, 'backup');
-  if (backupId !== undefined && !BACKUP_ID.test(backupId))
-    throw invalid(
-      `invalid backup ${JSON.stringify(backupId)}: expected an id that "shoal volume backups ${request.ref}" lists`,
-    );
-  return volumes.restore(request.ref, { ...nodeQuery(request), backupId, as: textQuery(request, 'as') });
-}
-
 function remove(volumes: Volumes, request: ApiRequest): Promise<Started> {
   return volumes.remove(request.ref, { ...nodeQuery(request), ...forceQuery(request) });
 }
@@ -118,13 +105,17 @@ function nodeQuery(request: ApiRequest): { readonly node: string | undefined } {
 }
 
 /** An empty value is refused: an unset variable in a script must not turn `?as=` into a restore over the live data. */
-function textQuery({ query }: ApiRequest, name: string): string | undefined {
+export function textQuery({ query }: ApiRequest, name: string): string | undefined {
   const text = query.get(name) ?? undefined;
   if (text === '') throw invalid(`${name} is empty: give it a value, or leave it out`);
   return text;
 }
 
-function startedView(view: StoreView, { operationId, nodeId, changes }: Started, name: string): StartedView {
+export function startedView(
+  view: StoreView,
+  { operationId, nodeId, changes }: Started,
+  name: string,
+): StartedView {
   const rows = changes.map(({ volume }) => volume);
   // The named volume takes no part in a restore under another name, or in a move of others to its node.
   const own = rows.find(({ id }) => id === name) ?? rows[0];

@@ -25,7 +25,8 @@ import { countedUsage } from '../leader/usage-counters.ts';
 import { nodeNameOf } from '../orchestrator/slots.ts';
 import { awaitsRelocation, obstacleOf } from '../orchestrator/volumes/operations/automatic.ts';
 import { nextBackupAtMs } from '../orchestrator/volumes/operations/backup-schedule.ts';
-import { hasData } from '../orchestrator/volumes/operations/begin.ts';
+import { hasData, whyNotLoaded } from '../orchestrator/volumes/operations/begin.ts';
+import { whyLoadWaits } from '../orchestrator/volumes/operations/load-tasks.ts';
 import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
 import {
   majorOutcomesOf,
@@ -60,7 +61,7 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
   const check = checkOf(wholeOf(view).cluster, settingsOfVolume(view, volume).backupRepository?.location);
   const { id, labels = {}, data, lastBackup, copies } = volume;
   const operation = majorOperationOf(volume);
-  const waits = whyStopWaits(view, volume, nowMs)?.reason;
+  const waits = whyStopWaits(view, volume, nowMs)?.reason ?? whyLoadWaits(view, volume);
   return {
     Name: id,
     ...stateOf(view, volume, nowMs),
@@ -104,11 +105,13 @@ function userViews(view: StoreView, volume: Volume): VolumeUserView[] {
 
 function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<VolumeView> {
   const { nodeId, stamp } = data;
+  const notLoaded = whyNotLoaded(view, volume);
   const recovery = recoveryOf(view, volume);
   const sizeBytes = dataFolderOf(volume)?.sizeBytes;
   return {
     ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId), NodeID: nodeId }),
     Generation: stamp.generation,
+    ...(notLoaded && { NotLoaded: notLoaded }),
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
     ...(recovery && { Recovery: recovery.verb }),
     BackupMode: backupModeOf(withSwarmDefaults(volume.labels, view.cluster?.spec.labels)),

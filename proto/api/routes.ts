@@ -9,6 +9,7 @@ import { NODE_ROUTES } from './node.ts';
 import { OBSERVING_ROUTES } from './observing.ts';
 import { PLAN_ROUTES } from './plans.ts';
 import { PROJECT_ROUTES } from './projects.ts';
+import { RESTORE_ROUTES } from './restores.ts';
 import { SERVICE_ROUTES } from './services.ts';
 import { SINGLE_SIGN_ON_ROUTES } from './single-sign-on.ts';
 import { STACK_ROUTES } from './stacks.ts';
@@ -21,6 +22,7 @@ export const OWN_ROUTES = {
   ...SERVICE_ROUTES,
   ...PLAN_ROUTES,
   ...VOLUME_ROUTES,
+  ...RESTORE_ROUTES,
   ...INGRESS_ROUTES,
   ...OBSERVING_ROUTES,
   ...WATCH_ROUTES,

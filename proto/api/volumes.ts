@@ -39,6 +39,8 @@ export interface VolumeView {
   readonly SizeBytes?: number;
   /** Why the data has not left a node that is drained, unsuitable or lost. */
   readonly CannotMove?: string;
+  /** Present while the dump of a restored backup is not loaded: what happens next, or what to do. */
+  readonly NotLoaded?: string;
   /** What happens if the node is lost; present for followed volumes. */
   readonly OnNodeLoss?: 'wait' | 'standby' | 'restore' | 'empty';
   /** The operation that would continue from the newest copy outside the data's node; absent without such a copy. */
@@ -173,7 +175,7 @@ export interface StartedView {
   readonly OperationID?: number;
   /** The node that does the work. */
   readonly Node?: string;
-  /** Other volumes that move with it, because they share a task. */
+  /** The other volumes that take part. */
   readonly Together: readonly string[];
 }
 
@@ -212,9 +214,9 @@ export const VOLUME_ROUTES = {
   'POST /shoal/volumes/{name}/failover': operation<{ query: { force?: boolean }; reply: StartedView }>(
     'deploy',
   ),
-  /** Begins to restore a backup, by default the newest; with `as`, into a new volume of that name. */
+  /** Begins to restore a backup, by default the newest, with the other volumes of its pause unless `alone`; with `as`, alone into a new volume. */
   'POST /shoal/volumes/{name}/restore': operation<{
-    query: OnNode & { backup?: string; as?: string };
+    query: OnNode & { backup?: string; as?: string; alone?: boolean };
     reply: StartedView;
   }>('deploy'),
   /** Begins to replace a volume's data by an empty folder. */

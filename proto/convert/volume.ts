@@ -1,8 +1,8 @@
 import { invalid } from '../base/errors.ts';
 import type * as wire from '../gen/shoal.ts';
-import type { NodeId, ServiceId } from '../types/ids.ts';
+import type { NodeId, ServiceId, TaskId } from '../types/ids.ts';
 import type * as assigned from '../types/volumes/assigned.ts';
-import { PAUSES } from '../types/volumes/rules.ts';
+import { PAUSES, RESTORES } from '../types/volumes/rules.ts';
 import {
   type OperationStep,
   STEPS,
@@ -50,6 +50,7 @@ const step = word<StoredStep>('step of an operation', {
   stop: true,
   finish: true,
   upload: true,
+  load: true,
 });
 
 const stamp = messageConverter<types.VolumeStamp, wire.VolumeStamp>('stamp of a volume', {
@@ -76,6 +77,43 @@ const user = messageConverter<types.VolumeUser, wire.VolumeUser>('user of a volu
   overlaps: optional(flag),
 });
 
+const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('choice of a backup', {
+  volume: text,
+  backupId: optional(text),
+  asidePath: optional(since(RESTORES, text)),
+});
+
+const former = messageConverter<NonNullable<types.Replacement['former']>, wire.FormerFolder>(
+  'former folder',
+  {
+    nodeId,
+    generation: uint64,
+  },
+);
+
+const replacement = messageConverter<types.Replacement, wire.Replacement>('replacement of data', {
+  kind: word<types.Replacement['kind']>('replacement of data', {
+    restore: true,
+    failover: true,
+    reset: true,
+  }),
+  operationId: uint64,
+  atMs: uint64,
+  asOfMs: uint64,
+  former: optional(former),
+});
+
+const pendingLoad = messageConverter<types.PendingLoad, wire.PendingLoad>('dump to load', {
+  from: backupChoice,
+  interruptions: uint32,
+  triedWith: optional(text),
+});
+
+const loadTasks = messageConverter<types.LoadTasks, wire.LoadTasks>('tasks of a load', {
+  taskId: optional(id<TaskId>()),
+  admitted: list(id<TaskId>()),
+});
+
 const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volume', {
   stamp,
   state: word<types.VolumeState>('state of a volume', { new: true, found: true, ready: true }),
@@ -84,6 +122,9 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   movedFrom: optional(nodeId),
   isUnused: optional(flag),
   standbyId: optional(since(PAUSES, uint64)),
+  // Without `since`, like an operation's `group`: it is set only while all managers know it, and an older one may drop it.
+  replacement: optional(replacement),
+  pendingLoad: optional(since(RESTORES, pendingLoad)),
 });
 
 const folder = messageConverter<types.VolumeFolder, wire.VolumeFolder>('folder of a volume', {
@@ -109,11 +150,8 @@ const status = messageConverter<types.OperationStatus, wire.OperationStatus>('st
   error: optional(text),
   backup: optional(backup),
   pauseMs: optional(uint64),
-});
-
-const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('choice of a backup', {
-  volume: text,
-  backupId: optional(text),
+  asOfMs: optional(uint64),
+  isInterrupted: optional(flag),
 });
 
 const outcome = messageConverter<types.VolumeOutcome, wire.VolumeOutcome>('outcome of an operation', {
@@ -161,6 +199,8 @@ const OPERATION_FIELDS = {
   stepAtMs: uint64,
   bytesPerSecondMax: optional(uint64),
   restoreFrom: optional(backupChoice),
+  group: optional(optionalList(text)),
+  load: optional(since(RESTORES, loadTasks)),
   sparesData: optional(flag),
   pausesWith: optional(since(PAUSES, optionalList(text))),
   standby: optional(standby),

@@ -32,6 +32,7 @@ const STEPS: Readonly<Record<StoredStep, string>> = {
   stop: 'stopping its tasks',
   finish: 'copying the last changes',
   upload: 'writing to the repository',
+  load: 'starting its task, and loading the dump',
 };
 
 /** For example `moving to w2: copying, 120MB of 1.07GB (11%)`. */

@@ -23,6 +23,7 @@ export const PROBLEM_KINDS = [
   'backup-failed',
   'backup-overdue',
   'backup-damaged',
+  'restore-failed',
   'certificate',
   'receiver-failing',
 ] as const;

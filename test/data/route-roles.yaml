@@ -71,6 +71,7 @@ viewer:
   - GET /shoal/stacks/{name}/deployments
   - GET /shoal/stacks/{name}/deployments/{number}
   - GET /shoal/status
+  - GET /shoal/stacks/{name}/backups
   - GET /shoal/volumes
   - GET /shoal/volumes/{name}
   - GET /shoal/volumes/{name}/backups
@@ -125,6 +126,8 @@ deployer:
   - GET /shoal/stacks/{name}/images
   - POST /shoal/stacks/{name}/plan
   - POST /shoal/stacks/{name}/rollback
+  - POST /shoal/restores
+  - POST /shoal/restores/plan
   - DELETE /shoal/volumes/{name}
   - POST /shoal/volumes/{name}/backup
   - POST /shoal/volumes/{name}/cancel

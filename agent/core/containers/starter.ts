@@ -10,6 +10,7 @@ import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
 import { pathsIn, unmountIfMountedAsync } from '../linux/files/mounts.ts';
+import { refuseConnections } from '../linux/net/fence.ts';
 import { isAlive, setOomScore, signalPid } from '../linux/processes/process.ts';
 import type { Supervised } from '../linux/processes/runtime.ts';
 import { RuntimeFailure } from '../linux/processes/runtime-failure.ts';
@@ -127,6 +128,7 @@ export class Starter implements AsyncDisposable {
     );
     const leftMs = inputs.lease?.();
     if (leftMs) await fenceContainer(spec, sandbox?.netnsPath, leftMs, this.#core);
+    if (inputs.isClosed && sandbox?.netnsPath) await refuseConnections(sandbox.netnsPath, this.#core);
     const owned = servingUser(files, spec, join(bundle, 'rootfs'));
     const mounts = [...writeMemoryFiles(bundle, owned, users, dirname(rootfs.logPath(spec.id))), ...socket];
     writeVariables(bundle, variables);

@@ -73,6 +73,7 @@ export class ContainerController implements TaskController {
   readonly #context: TaskContext;
   readonly #modules: ContainerControllerModules;
   #lifecycle: TaskLifecycle | undefined;
+  #startsClosed = false;
   readonly #hasLifecycle = Promise.withResolvers<void>();
   /** The conflicts that were found when the task's volumes were filled. */
   #folderWarnings: readonly string[] = [];
@@ -218,6 +219,7 @@ export class ContainerController implements TaskController {
     return {
       files: files.of(this.#context),
       variables: files.variablesOf(this.#context),
+      isClosed: this.#startsClosed,
       lease: () => leases?.leaseOf(task.id),
       ...(hasSocket && sockets && { serveSocket: (folder: string) => sockets.serve(task.id, folder) }),
     };
@@ -288,6 +290,10 @@ export class ContainerController implements TaskController {
     if (container !== undefined)
       await ignoring('NOT_FOUND', containers.remove(container.id, { force: true, volumes: true }));
     if (this.#needsInstances()) await instances.removeUnused();
+  }
+
+  startClosed(): void {
+    this.#startsClosed = true;
   }
 
   setPreStop(label: string): void {

@@ -2,11 +2,13 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { FILES } from '#proto/types/volumes/folders.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import { runCommand, type TaskShell } from './command.ts';
-import type { Repositories } from './repositories.ts';
+import type { Repositories, SaveRequest } from './repositories.ts';
 
 export interface BackupModules {
   readonly repositories: Pick<Repositories, 'prepare' | 'save'>;
@@ -30,18 +32,38 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
       return await modules.localCopy(job);
     },
     async upload(job) {
-      const { volume, operation, onProgress, signal } = job;
+      const { volume, onProgress, signal } = job;
       const { access, source } = await sourceOf(job, modules);
-      const { backupKeep: keep, backupExcludes: excludes } = volumeSettingsOf({ labels: volume.settings });
-      const of = {
-        volume: { name: volume.id, ...operation.stamp },
-        isLive: source === job.dataPath,
-        isMoved: volume.data?.movedFrom !== undefined,
-      };
-      const request = { of, source, excludes, keep, onProgress, signal };
+      const { backupKeep: keep } = volumeSettingsOf({ labels: volume.settings });
+      const of = { ...subjectOfJob(job), isLive: source === job.dataPath };
+      const request = { of, source, excludes: excludesOf(volume), keep, onProgress, signal };
       return { backup: await uploads.run(() => modules.repositories.save(access, request), signal) };
     },
   };
+}
+
+function subjectOfJob({ volume, operation }: StepJob): SaveRequest['of'] {
+  const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
+  const stack = volume.labels?.[STACK_LABEL];
+  return {
+    volume: { name: volume.id, ...stamp },
+    isMoved: volume.data?.movedFrom !== undefined,
+    hasDump: Boolean(volumeSettingsOf({ labels: volume.settings }).restoreCommand),
+    ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
+    // A comma would begin another tag.
+    ...(stack && /^[\w.-]+$/.test(stack) && { stack }),
+  };
+}
+
+/** The tasks see a directory of a project without the level FILES. Patterns that name that level keep working. */
+function excludesOf({ settings }: AssignedVolume): readonly string[] {
+  const { backupExcludes = [], folder } = volumeSettingsOf({ labels: settings });
+  if (folder === undefined) return backupExcludes;
+  return backupExcludes.map((pattern) =>
+    pattern.startsWith(`/${FILES}/`)
+      ? pattern
+      : `/${FILES}${pattern.startsWith('/') ? '' : '/**/'}${pattern}`,
+  );
 }
 
 /** Checks the repository, so that no task stops in vain, and runs the volume's command. */

@@ -22,8 +22,8 @@ const OUTPUT_BYTES_MAX = 64 * 1024;
 /** The error is stored by the managers. A program's last words name the cause. */
 const SHOWN_CHARS_MAX = 500;
 const CONSEQUENCES = {
-  backupCommand: 'Nothing was backed up: correct the command',
-  restoreCommand: 'It runs again in the next task: correct the command, or remove the label',
+  backupCommand: '. Nothing was backed up: correct the command',
+  restoreCommand: '',
 } as const;
 
 /**
@@ -66,5 +66,5 @@ export async function runCommand(
       .replace(/\p{Cc}+/gu, ' ')
       .trim()
       .slice(-SHOWN_CHARS_MAX) || 'no output';
-  throw refused(`${label} ${how} in task ${task.name} (${lastWords}). ${CONSEQUENCES[setting]}`);
+  throw refused(`${label} ${how} in task ${task.name} (${lastWords})${CONSEQUENCES[setting]}`);
 }

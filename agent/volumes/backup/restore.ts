@@ -1,18 +1,17 @@
-import { existsSync } from 'node:fs';
 import { readdir, rm, statfs, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { ShoalError } from '#proto/base/errors.ts';
-import type { TaskId } from '#proto/types/ids.ts';
+import { join } from 'node:path';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
-import { chooseVolumeBackup } from '#proto/types/volumes/backups.ts';
-import { removeFile } from '../../core/linux/files/durable.ts';
+import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import type { StoredBackup } from '#proto/types/volumes/backups.ts';
+import { chooseVolumeBackup, isOfCluster } from '#proto/types/volumes/backups.ts';
+import { newestSharedOf } from '#proto/types/volumes/moments.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { VolumeDisk } from '../disk.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import type { BackupModules } from './back-up.ts';
-import { runCommand } from './command.ts';
 import { hasFailed } from './failures.ts';
+import { oldMarkBeside } from './load-marks.ts';
 import { type Repositories, repeatAfterPrune } from './repositories.ts';
 
 export interface RestoreModules extends Pick<BackupModules, 'accessOf'> {
@@ -28,12 +27,7 @@ export function restoreRunner({ repositories, accessOf, hostname }: RestoreModul
   return async (job) => {
     const { volume, operation, stagingPath: folder, onProgress, signal } = job;
     const access = await accessOf(volume.id, signal);
-    const choice = operation.restoreFrom ?? { volume: volume.id };
-    const { id, atMs, sizeBytes } = chooseVolumeBackup(
-      await repositories.list(access, signal),
-      choice,
-      access,
-    );
+    const { id, atMs, sizeBytes, moment } = backupFor(job, await repositories.list(access, signal), access);
     const totalBytes = sizeBytes ?? (await repositories.sizeOf(access, id, signal));
     const hasHoles = await repositories.restoresHoles(signal);
     const onWritten = (bytes: number): void =>
@@ -49,27 +43,46 @@ export function restoreRunner({ repositories, accessOf, hostname }: RestoreModul
       await empty(job);
       throw await noRoom(folder, totalBytes, hostname);
     });
-    if (volumeSettingsOf({ labels: volume.settings }).restoreCommand) await writeFile(markBeside(folder), '');
+    const { restoreCommand } = volumeSettingsOf({ labels: volume.settings });
+    if (restoreCommand && !operation.group) await writeFile(oldMarkBeside(folder), '');
     await syncFileSystem(folder);
-    return { backup: { id, atMs, sizeBytes: totalBytes, repository: access.repository } };
+    const backup = { id, atMs, sizeBytes: totalBytes, repository: access.repository };
+    return { backup, ...(operation.group && moment && { asOfMs: moment.beganAtMs }) };
   };
 }
 
-/** The mark stays beside the restored files, through the commit, until the volume's restore command has succeeded. */
-function markBeside(dataPath: string): string {
-  return join(dirname(dataPath), 'restore-command-due');
+/** Without an id, all volumes of the operation come to the same moment, because each applies this rule. */
+function backupFor(
+  { volume, operation }: StepJob,
+  backups: readonly StoredBackup[],
+  access: RepositoryAccess,
+): StoredBackup {
+  const { restoreFrom: choice = { volume: volume.id }, group = [] } = operation;
+  const newest = chooseVolumeBackup(backups, choice, access);
+  if (choice.backupId !== undefined || group.length < 2) return newest;
+  const shared = newestSharedOf(
+    backups.filter((each) => isOfCluster(each, access)),
+    choice.volume,
+    group,
+  );
+  if (shared !== undefined) return shared;
+  throw refused(
+    `the volumes ${group.join(', ')} have no backups of one moment: restore each with "shoal volume restore --alone"`,
+  );
 }
 
-/** Returns the function that runs a volume's restore command in a task that has just started, if that is due there. */
-export function restoreCompleter(
-  modules: Pick<BackupModules, 'taskOf' | 'clock'> & { readonly disk: Pick<VolumeDisk, 'dataPath'> },
-): (volume: AssignedVolume, taskId: TaskId, signal: AbortSignal) => Promise<void> {
-  return async (volume, taskId, signal) => {
-    const mark = markBeside(modules.disk.dataPath(volume.id));
-    const task = existsSync(mark) ? modules.taskOf(volume) : undefined;
-    if (task?.taskId !== taskId) return;
-    await runCommand('restoreCommand', volume, { ...modules, task }, signal);
-    await removeFile(mark);
+/** Returns a runner of the step `download` that also restores folders that were set aside. They stay as they are. */
+export function withAsides(
+  download: StepRunner,
+  { disk, localCopy }: Pick<BackupModules, 'localCopy'> & { readonly disk: Pick<VolumeDisk, 'read'> },
+): StepRunner {
+  return async (job) => {
+    const wanted = job.operation.restoreFrom?.asidePath;
+    if (wanted === undefined) return await download(job);
+    const aside = (await disk.read(job.volume.id)).asides.find(({ path }) => path === wanted);
+    if (aside === undefined) throw refused(`the replaced data is no longer at ${wanted}: restore a backup`);
+    await localCopy({ ...job, dataPath: aside.path });
+    return { asOfMs: Math.floor(aside.sinceMs) };
   };
 }
 

@@ -7,6 +7,7 @@ import {
   type StoredBackup,
   seriesTagsOf,
 } from '#proto/types/volumes/backups.ts';
+import { newestSharedOf } from '#proto/types/volumes/moments.ts';
 import { hasFailed } from './failures.ts';
 import { type LockModules, type LockWait, whenUnlocked } from './locks.ts';
 import { parseForgetting, parseSnapshots } from './output.ts';
@@ -90,13 +91,32 @@ export class Retentions implements AsyncDisposable {
     const { series, expired } = parseForgetting(
       await read(subject, 'forget', '--dry-run', '--group-by=', ...counts),
     );
-    const deletable = deletableOf(series, expired);
+    const shared = expired.length > 0 ? await this.#newestShared(access, subject, signal) : undefined;
+    const deletable = deletableOf(series, expired).filter(({ id }) => id !== shared?.id);
     if (!deletable.some(({ imagesId }) => imagesId)) return deletable;
     const needed = series
       .filter(({ id }) => !deletable.some((each) => each.id === id))
       .map(({ imagesId }) => imagesId);
     const images = parseSnapshots(await read({ ...subject, holdsImages: true }, 'snapshots'));
     return [...deletable, ...images.slice(0, -1).filter(({ id }) => !needed.includes(id))];
+  }
+
+  /** The uploads of the other volumes of a pause may yet fail, so the last backup that all have stays. */
+  async #newestShared(
+    access: Credentials,
+    subject: BackupSubject,
+    signal: AbortSignal,
+  ): Promise<StoredBackup | undefined> {
+    const { volume, moment, clusterId, epoch } = subject;
+    if (volume === undefined || moment === undefined || moment.volumes.length < 2) return undefined;
+    const args = ['snapshots', '--json', `--tag=cluster=${clusterId},epoch=${epoch}`];
+    const output = await this.#modules.restic.call(access, {
+      args,
+      patience: PATIENT,
+      isReadOnly: true,
+      signal,
+    });
+    return newestSharedOf(parseSnapshots(Buffer.concat(output).toString()), volume.name, moment.volumes);
   }
 
   #postpone(key: string, access: Credentials, rule: Rule): void {

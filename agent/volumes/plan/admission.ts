@@ -1,3 +1,5 @@
+import type { TaskId } from '#proto/types/ids.ts';
+import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { holdsTasks, isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { VolumeData } from '#proto/types/volumes/volume.ts';
 import type { LocalVolume } from '../disk.ts';
@@ -59,4 +61,15 @@ export function replacementObstacle(name: string, { folder, hasDriver }: LocalVo
 
 function mountedOver(name: string, mountPoint: string): string {
   return `volume ${name}: a file system is mounted at ${mountPoint}, so the folder cannot be replaced or deleted: unmount it first`;
+}
+
+/** Returns why a task may not start with restored files whose dump is not loaded. */
+export function loadObjectionTo(
+  { id, data, operation }: AssignedVolume,
+  taskId: TaskId,
+): Objection | undefined {
+  if (data?.pendingLoad === undefined || operation?.load?.admitted.includes(taskId)) return undefined;
+  const hint =
+    operation === undefined && data.pendingLoad.triedWith ? ', which has failed: see "shoal status"' : '';
+  return { isFinal: false, reason: `waiting for the restore of volume ${id}${hint}` };
 }

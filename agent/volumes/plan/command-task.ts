@@ -1,7 +1,5 @@
 import { type NodeAssignments, revisionKey } from '#proto/types/assignments.ts';
 import type { Revision } from '#proto/types/objects.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { fullNamesOf } from '#proto/types/stacks.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import { isBoundTo } from '#proto/types/volumes/rules.ts';
 import type { VolumeContainer } from '../disk.ts';
@@ -24,28 +22,4 @@ export function boundContainersOf(
       ? { ...container, revision }
       : [];
   });
-}
-
-/**
- * Returns the container in which the commands of backups and restores run: one of the service that the volume's label names.
- * Without that label, prefers a service whose mount has a command, then a writer, then the first by name.
- */
-export function commandContainerOf(
-  volume: AssignedVolume,
-  bound: readonly BoundContainer[],
-): BoundContainer | undefined {
-  const declares = ({ revision }: BoundContainer): boolean =>
-    (revision.task.container.mounts ?? []).some((mount) => {
-      const { backupCommand, restoreCommand } = volumeSettingsOf(mount.volume);
-      return Boolean(backupCommand ?? restoreCommand);
-    });
-  const rankOf = (container: BoundContainer): number =>
-    2 * Number(declares(container)) + Number(container.writes);
-  const { commandService } = volumeSettingsOf({ labels: volume.settings });
-  return bound
-    .filter(
-      ({ revision }) =>
-        !commandService || fullNamesOf(commandService, revision.serviceLabels).includes(revision.serviceName),
-    )
-    .sort((a, b) => rankOf(b) - rankOf(a) || a.name.localeCompare(b.name))[0];
 }

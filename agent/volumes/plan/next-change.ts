@@ -15,7 +15,7 @@ export interface VolumeFacts {
 
 export type FolderChange =
   | { readonly kind: 'stamp'; readonly stamp: VolumeStamp }
-  /** `isCopied`: a move has copied all of the folder. */
+  /** `isCopied`: all of the folder exists elsewhere. */
   | { readonly kind: 'setAside'; readonly generation: number; readonly isCopied: boolean }
   | { readonly kind: 'promoteStaging' }
   | { readonly kind: 'promoteStandby'; readonly stamp: VolumeStamp }
@@ -95,7 +95,7 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   if (staging === undefined) return undefined;
   if (isScratch(staging)) return scratchChange(facts, staging);
   if (isCommitted(facts) && local.hasDriver) return undefined;
-  if (isCommitted(facts)) return folder === undefined ? { kind: 'promoteStaging' } : clearing(folder, false);
+  if (isCommitted(facts)) return folder === undefined ? { kind: 'promoteStaging' } : makingWay(facts, folder);
   const operation = ownOperation(facts);
   if (isStagingOf(staging, operation)) return undefined;
   if (!staging.isComplete) return { kind: 'removeStaging' };
@@ -103,6 +103,16 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   const isOvertaken = isSameStamp(staging.stamp, current) || isOlder(staging.stamp, current);
   const { generation } = staging.stamp;
   return isOvertaken || operation !== undefined ? { kind: 'setStagingAside', generation } : undefined;
+}
+
+/** A restore also keeps an empty folder, so that it can be undone. Of an interrupted load, the backup has everything. */
+function makingWay({ volume, local }: VolumeFacts, folder: LocalFolder): FolderChange | undefined {
+  const { pendingLoad, replacement } = volume?.data ?? {};
+  const isFormer = folder.stamp !== undefined && folder.stamp.generation === replacement?.former?.generation;
+  const keepsEmpty = isFormer && local.staging?.kind === 'restore' && folder.content === 'empty';
+  const isHalfLoaded =
+    !isFormer && Boolean(pendingLoad?.interruptions) && isOlder(folder.stamp, volume?.data?.stamp);
+  return clearing(keepsEmpty ? { ...folder, content: 'files' } : folder, isHalfLoaded);
 }
 
 /** A scratch folder stays for the next round of the standby copy, because that then writes only what has changed. */

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
+import { STEPS } from '#proto/types/volumes/steps.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { StepJob } from '../step-runner.ts';
 import { COPIED_LISTING, NEXT_LISTING } from './helper/protocol.ts';
@@ -22,7 +23,7 @@ type Modules = Pick<TransferModules, 'clock' | 'log'> & TransferOpts & { readonl
 
 /** Makes the job's staging folder equal to the source, and syncs it. */
 export async function copyVolume(job: StepJob, modules: Modules): Promise<void> {
-  if (holdsTasks(job.operation)) await syncedPass({ job, isLast: true }, modules);
+  if (STEPS[job.operation.step].completesStaging) await syncedPass({ job, isLast: true }, modules);
   else await copyAhead(job, modules);
 }
 

@@ -15,6 +15,7 @@ import { type Client, readVolumes, requestOperation } from '../volume/requests.t
 import { mapSuccesses } from '../volume/restore.ts';
 import { DEFAULTS, type EnableOpts, enable, PASSWORD_FILE } from './enable.ts';
 import { backupToRepository } from './managers.ts';
+import { addMomentCommands } from './moments.ts';
 
 const ENABLE_HELP = `
 The repository is a folder that every node has mounted, sftp:USER@HOST:PATH, rest:https://HOST/PATH or
@@ -54,6 +55,7 @@ export function backupCommand(): Command {
     .command('verify')
     .description('Read all data of all repositories back now; the exit status is 1 if one is damaged')
     .action((_opts: object, command: Command) => verify(clientFor(command)));
+  addMomentCommands(backup);
   return backup;
 }
 

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
+import type { StoredStep } from '#proto/types/volumes/steps.ts';
 import type { OperationKind } from '#proto/types/volumes/volume.ts';
 import { ProgressDisplay } from '../progress/display.ts';
 import { patient, unlessNotFound } from '../stack/retry.ts';
@@ -30,10 +31,14 @@ export async function followRemoval(client: Client, started: StartedView): Promi
 }
 
 /**
- * Returns the volume once it no longer has this operation; undefined if the volume is gone. Meanwhile, it shows its
+ * Returns the volume once it no longer has this operation, or is in `orStep`; undefined if the volume is gone. Meanwhile, it shows its
  * progress, and that of the volumes that take part.
  */
-export async function waitForEnd(client: Client, started: StartedView): Promise<VolumeView | undefined> {
+export async function waitForEnd(
+  client: Client,
+  started: StartedView,
+  orStep?: StoredStep,
+): Promise<VolumeView | undefined> {
   const read = (name: string): Promise<VolumeView | undefined> =>
     unlessNotFound(readVolume(patient(client), name));
   using display = new ProgressDisplay();
@@ -41,13 +46,14 @@ export async function waitForEnd(client: Client, started: StartedView): Promise<
     const volumes = await Promise.all([started.Volume, ...started.Together].map(read));
     const [volume] = volumes;
     if (volume?.Operation === undefined || volume.Operation.ID !== started.OperationID) return volume;
+    if (volume.Operation.Step === orStep) return volume;
     display.show(volumes.flatMap((each) => (each && statusText(each)) ?? []));
     await sleep(POLL_MS);
   }
 }
 
 function requireSuccess(
-  { Name, Outcomes }: VolumeView,
+  { Name, Outcomes, NotLoaded }: VolumeView,
   kind: OperationKind,
   { OperationID }: StartedView,
 ): void {
@@ -57,5 +63,8 @@ function requireSuccess(
       'CONFLICT',
       `volume ${Name}: a later ${kind} has replaced the result of this one: see "shoal volume inspect ${Name}"`,
     );
-  if (outcome.Error !== undefined) throw refused(`volume ${Name}: the ${kind} has failed: ${outcome.Error}`);
+  if (outcome.Error !== undefined)
+    throw refused(
+      `volume ${Name}: the ${kind} has failed: ${outcome.Error}${NotLoaded ? `\nNow ${NotLoaded}.` : ''}`,
+    );
 }

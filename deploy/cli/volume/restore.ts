@@ -1,73 +1,136 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { callApi } from '#proto/api/client.ts';
-import type { BackupView, VolumeView } from '#proto/api/volumes.ts';
+import type { RestorePlan, RestoreWish } from '#proto/api/restores.ts';
+import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import { isLost, liveWarning } from '#proto/text/volumes.ts';
+import { isLost } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText } from '../context.ts';
 import { ProgressDisplay } from '../progress/display.ts';
-import { unlessNotFound } from '../stack/retry.ts';
-import { followOperation, POLL_MS } from './follow.ts';
-import { followToEnd } from './operations.ts';
-import { type Client, readBackups, readVolume, readVolumes, requestOperation } from './requests.ts';
+import { followOperation, POLL_MS, waitForEnd } from './follow.ts';
+import { type Client, readVolumes, requestOperation } from './requests.ts';
+import { showPlan } from './restore-plan.ts';
 import { followTasks } from './tasks.ts';
-import { ageOf, dataText } from './text.ts';
 
 const KNOWN_POLLS_MAX = (5 * MINUTE_MS) / POLL_MS;
 
 export interface RestoreOpts {
   readonly backup?: string;
+  /** In RFC 3339. */
+  readonly at?: string;
   readonly node?: string;
   readonly as?: string;
+  readonly alone?: boolean;
+  readonly undo?: boolean;
+  readonly dryRun?: boolean;
   readonly yes: boolean;
   readonly detach: boolean;
 }
 
-/** Restores one volume. The request names the backup whose age was shown, even if a newer one is written meanwhile. */
-export async function restore(client: Client, name: string, opts: RestoreOpts): Promise<void> {
-  const backup = await announceBackup(client, name, opts.backup);
-  const replaced = opts.as === undefined ? await unlessNotFound(readVolume(client, name)) : undefined;
-  if (replaced && !(await askToConfirm(`Replace ${dataText(replaced)} by it?`, opts.yes)))
-    throw new ShoalError('CANCELLED', `volume ${name} was not restored`);
-  const started = await requestOperation(client, 'restore', name, { backup, node: opts.node, as: opts.as });
-  await followToEnd(client, 'restore', started, { detach: opts.detach, resultOf: restoredText });
+type Subject = Pick<RestoreWish, 'Stack' | 'Volumes'>;
+
+/** Restores a stack or volumes. The request names the backups that were shown, even if newer ones are written meanwhile. */
+export async function restore(client: Client, subject: Subject, opts: RestoreOpts): Promise<void> {
+  const plan = await showPlan(client, wishOf(subject, opts), opts);
+  if (opts.dryRun) return;
+  const replaced =
+    opts.as === undefined ? plan.Volumes.filter(({ Node }) => Node).map(({ Name }) => Name) : [];
+  if (replaced.length > 0 && !(await askToConfirm(`Replace the data of ${replaced.join(', ')}?`, opts.yes)))
+    throw new ShoalError('CANCELLED', 'no volume was restored');
+  const started = await begin(client, plan, opts);
+  if (opts.detach) return console.log([started.Volume, ...started.Together].join('\n'));
+  await followTasks(client, await followRestore(client, started));
 }
 
 /**
- * Restores the newest backup of every lost volume, and continues after a failure. One after the other, so that the leader
+ * Restores the newest backup of every lost volume, and continues after a failure. One pause after the other, so that the leader
  * can put volumes that share a task on one node. Such a task starts only after the last of them.
  */
 export async function restoreLost(
   client: Client,
-  { node, yes }: RestoreOpts,
+  opts: RestoreOpts,
   except: readonly string[] = [],
 ): Promise<void> {
   const lost = (await readLostVolumes(client))
     .map(({ Name }) => Name)
     .filter((name) => !except.includes(name));
   if (lost.length === 0) return console.log('No volume is lost.');
-  const chosen = await mapSuccesses(lost, async (name) => ({
-    name,
-    backup: await announceBackup(client, name),
-  }));
-  if (chosen.length > 0 && !(await askToConfirm('Replace the data of these volumes by these backups?', yes)))
+  const plans = await planLost(client, lost, opts);
+  if (opts.dryRun) return;
+  if (
+    plans.length > 0 &&
+    !(await askToConfirm('Replace the data of these volumes by these backups?', opts.yes))
+  )
     throw new ShoalError('CANCELLED', 'no volume was restored');
-  const restored = await mapSuccesses(chosen, async ({ name, backup }) => {
-    const volume = await followOperation(
-      client,
-      'restore',
-      await requestOperation(client, 'restore', name, { backup, node }),
-    );
-    console.log(restoredText(volume));
-    return volume;
+  const operations = await mapSuccesses(plans, async (plan) => {
+    const started = await begin(client, plan, opts);
+    // The task that loads a dump may need a volume that comes later.
+    await waitForEnd(client, started, 'load');
+    return started;
   });
+  const restored = (await mapSuccesses(operations, (started) => followRestore(client, started))).flat();
   await mapSuccesses(restored, (volume) => followTasks(client, [volume]));
   const left = lost.filter((name) => !restored.some(({ Name }) => Name === name));
   if (left.length > 0)
     throw refused(
       `not restored: ${left.join(', ')}. To start a volume empty instead: shoal volume reset VOLUME`,
     );
+}
+
+async function planLost(client: Client, lost: readonly string[], opts: RestoreOpts): Promise<RestorePlan[]> {
+  const plans: RestorePlan[] = [];
+  await mapSuccesses(lost, async (name) => {
+    if (plans.some(({ Volumes }) => Volumes.some(({ Name }) => Name === name))) return;
+    const plan = await showPlan(client, wishOf({ Volumes: [name] }, opts), { isLost: true });
+    const intact = plan.Volumes.find(({ Name }) => !lost.includes(Name));
+    if (intact === undefined) return void plans.push(plan);
+    throw refused(
+      `volume ${name} was saved with ${intact.Name}, which is not lost: restore both with "shoal volume restore ${name}", or add --alone`,
+    );
+  });
+  return plans;
+}
+
+function wishOf(subject: Subject, { at, backup, alone, as, undo }: RestoreOpts): RestoreWish {
+  return {
+    ...subject,
+    ...(at !== undefined && { At: at }),
+    ...(backup !== undefined && { BackupID: backup }),
+    ...((alone || as !== undefined) && { Alone: true }),
+    ...(undo && { Undo: true }),
+  };
+}
+
+/** Managers of all releases have the route for one backup. */
+function begin(client: Client, { Volumes }: RestorePlan, { node, as }: RestoreOpts): Promise<StartedView> {
+  const [only, second] = Volumes;
+  if (only?.BackupID !== undefined && second === undefined)
+    return requestOperation(client, 'restore', only.Name, { backup: only.BackupID, node, as, alone: '1' });
+  const sources = Volumes.map(({ Name, BackupID, AsidePath }) => ({
+    Name,
+    ...(BackupID && { BackupID }),
+    ...(AsidePath && { AsidePath }),
+  }));
+  return callApi(client, 'POST /shoal/restores', {
+    body: { Volumes: sources, ...(node !== undefined && { Node: node }) },
+  });
+}
+
+/** Returns the volumes when all are restored. Their dumps are loaded side by side. */
+async function followRestore(client: Client, started: StartedView): Promise<VolumeView[]> {
+  const names = [started.Volume, ...started.Together];
+  const volumes: VolumeView[] = [];
+  for (const [at, Volume] of names.entries()) {
+    const volume = await followOperation(client, 'restore', {
+      ...started,
+      Volume,
+      Together: names.slice(at + 1),
+    });
+    console.log(restoredText(volume));
+    volumes.push(volume);
+  }
+  return volumes;
 }
 
 /** Waits for nodes of unknown state: after a restore of the managers, the old nodes count as down only when they have missed their heartbeats. */
@@ -101,56 +164,8 @@ export async function mapSuccesses<T, R>(items: readonly T[], work: (item: T) =>
   return results;
 }
 
-/** Prints how old the chosen backup is, and returns its id. */
-async function announceBackup(client: Client, name: string, wantedId?: string): Promise<string> {
-  const backup = chooseBackup(name, await readBackups(client, name), wantedId);
-  const { ID, At, Origin } = backup;
-  const origin = {
-    'this volume': '',
-    'earlier volume': ' It is of an earlier volume with this name.',
-    'other cluster': ' It is of another cluster.',
-  }[Origin];
-  console.log(
-    `Backup ${ID} of volume ${name} is ${ageOf(At, Date.now())} old (${At.replace(/\.\d+/, '')}).${origin}`,
-  );
-  const volume = await unlessNotFound(readVolume(client, name));
-  for (const line of [liveWarning(backup, volume) ?? [], volume ? newerCopyLines(volume, At) : []].flat())
-    console.error(`WARNING: ${line}`);
-  return ID;
-}
-
-/** The standby copy, and the folder that a move has left on its source, may have more than the backup. */
-function newerCopyLines(volume: VolumeView, backupAt: string): string[] {
-  const { Name, Copies, Recovery } = volume;
-  if (Recovery === 'failover' && isLost(volume))
-    return [`Its standby copy is newer: "shoal volume failover ${Name}" takes that.`];
-  return Copies.filter(({ Until, Since }) => Until && Since && Date.parse(Since) > Date.parse(backupAt)).map(
-    ({ Node, Path, Since = '' }) =>
-      `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,
-  );
-}
-
-/** Returns the backup with this id, or without one the newest backup of this cluster. `backups` has the oldest first. */
-export function chooseBackup(name: string, backups: readonly BackupView[], wantedId?: string): BackupView {
-  const list = `see "shoal volume backups ${name}"`;
-  if (backups.length === 0)
-    throw new ShoalError('NOT_FOUND', `volume ${name} has no backup in its repository`);
-  if (wantedId === undefined) {
-    const newest = backups.findLast(({ Origin }) => Origin !== 'other cluster');
-    if (newest !== undefined) return newest;
-    throw refused(`all backups of volume ${name} are of other clusters: choose one with --backup; ${list}`);
-  }
-  const [found, ...more] = backups.filter(
-    ({ ID }) => wantedId !== '' && ID.startsWith(wantedId.slice(0, ID.length)),
-  );
-  if (found !== undefined && more.length === 0) return found;
-  throw refused(
-    `volume ${name} has ${found ? 'several backups' : 'no backup'} whose id starts with "${wantedId}": ${list}`,
-  );
-}
-
-function restoredText({ Name, Node, Generation = 1 }: VolumeView): string {
+function restoredText({ Name, Node, Generation = 1, NotLoaded }: VolumeView): string {
   const replaced =
     Generation > 1 ? ' The replaced files are set aside on their node: see "shoal volume ls".' : '';
-  return `Volume ${Name} is restored on ${Node}.${replaced}`;
+  return `Volume ${Name} is restored on ${Node}${NotLoaded ? `; ${NotLoaded}` : ''}.${replaced}`;
 }

@@ -14,6 +14,7 @@ import { POLL_MS } from './follow.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
 import { type RestoreOpts, restore, restoreLost } from './restore.ts';
+import { atOption, undoOption } from './restore-options.ts';
 import { ageOf, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
 
 const WAITS = `
@@ -110,8 +111,14 @@ function requireOneOrLost(name: string | undefined, { lost }: { readonly lost?: 
 
 function addRestore(volume: Command): void {
   volume
-    .command('restore [volume]')
-    .description('Replace the data of a volume by a backup')
+    .command('restore [volumes...]')
+    .description(
+      'Replace the data of volumes by a backup, with the volumes that were saved in the same pause',
+    )
+    .addOption(atOption().conflicts('backup'))
+    .option('--alone', 'leave the other volumes of that pause as they are')
+    .addOption(undoOption().conflicts(['backup', 'as', 'node', 'lost']))
+    .option('--dry-run', 'only show the plan')
     .option('--backup <id>', 'one that "shoal volume backups" lists (default: the newest)')
     .addOption(nodeOption())
     .option('--as <name>', 'restore into a new volume with this name, and change nothing else')
@@ -125,11 +132,12 @@ function addRestore(volume: Command): void {
     .addOption(yesOption())
     .addOption(detachOption())
     .addHelpText('after', WAITS)
-    .action((name: string | undefined, opts: RestoreOpts & { lost?: true }, command: Command) => {
-      requireOneOrLost(name, opts);
-      return name === undefined
+    .action((names: string[], opts: RestoreOpts & { lost?: true }, command: Command) => {
+      requireOneOrLost(names[0], opts);
+      if (opts.as !== undefined && names.length > 1) throw invalid('--as takes one volume');
+      return opts.lost
         ? restoreLost(clientFor(command), opts)
-        : restore(clientFor(command), name, opts);
+        : restore(clientFor(command), { Volumes: names }, opts);
     });
 }
 

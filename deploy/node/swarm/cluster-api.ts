@@ -114,7 +114,7 @@ export class ClusterApi {
       return importImages(machine.images, fill, signal);
     };
     return [
-      ...clusterRoutes(this.#cluster()),
+      ...clusterRoutes({ ...this.#cluster(), repositories }),
       ...repositoryRoutes({ ...this.#cluster(), lifecycle: swarm, repositories, restoreImages }),
       ...operatorRoutes({ manager: () => this.#offered('operator'), lifecycle: swarm, clock }),
       ...auditRoutes({ ...this.#cluster(), audit, hostname: () => machine.info.hostname ?? hostname() }),

@@ -64,8 +64,9 @@ function newStamp(view: StoreView, { wasRemoved }: Row): VolumeStamp {
 /** Returns the data as its node, or a node with a newer generation, has reported it. */
 function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly Use[]): VolumeData {
   const newer = newerCopyOf(row);
+  const { pendingLoad: _, ...loaded } = data;
   if (newer?.folder?.stamp)
-    return { ...data, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
+    return { ...loaded, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
   const rejoined = rejoinedCopyOf(row);
   // While the former node is only down, it may be another machine that still writes.
   if (rejoined && data.nodeId && !view.nodes.get(data.nodeId) && !row.operation)

@@ -107,7 +107,7 @@ export const VOLUME_SETTINGS = {
   restoreCommand: {
     label: 'shoal.backup.restore-command',
     type: types.plainText('a shell command, such as psql -U postgres -f /var/lib/postgresql/data/dump.sql'),
-    help: 'After a restore, this command runs in the task once it is healthy. If it fails, the task has failed.',
+    help: 'After a restore, this command runs in the first task once it is healthy. The task gets no traffic until it has succeeded.',
     since: '0.5.0',
   },
   commandService: {

@@ -12,10 +12,24 @@ export interface BackupSubject extends Pick<RepositoryAccess, 'clusterId' | 'epo
   readonly isLive?: boolean;
   /** The volume's generation continues the one before it, because a move has made it. */
   readonly isMoved?: boolean;
+  /** Absent before release 0.6.0. */
+  readonly moment?: BackupMoment;
+  /** The stack of the volume; absent before release 0.6.0. */
+  readonly stack?: string;
+  /** The volume had a restore command. */
+  readonly hasDump?: boolean;
   /** It has the images that belong to a backup of the managers. */
   readonly holdsImages?: boolean;
   /** For the managers' state: the backup with its images, if it needs any. */
   readonly imagesId?: string;
+}
+
+/** The operation that has written a backup. */
+interface BackupMoment {
+  /** By the leader's clock. The backup has all writes from before. */
+  readonly beganAtMs: number;
+  /** All volumes that were saved in the same pause or stop, sorted. */
+  readonly volumes: readonly string[];
 }
 
 /** A backup in a repository. */
@@ -36,11 +50,14 @@ export function seriesTagsOf({ clusterId, epoch, volume, holdsImages }: BackupSu
 }
 
 export function tagsOf(subject: BackupSubject): string[] {
-  const { volume, isLive, isMoved, imagesId } = subject;
+  const { volume, isLive, isMoved, imagesId, moment, stack, hasDump } = subject;
   const more = [
     volume && `generation=${volume.generation}`,
     isLive && 'live',
     isMoved && 'moved',
+    hasDump && 'dump',
+    stack && `stack=${stack}`,
+    moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
     imagesId && `images=${imagesId}`,
   ];
   return [...seriesTagsOf(subject), ...more.flatMap((tag) => tag || [])];
@@ -48,13 +65,15 @@ export function tagsOf(subject: BackupSubject): string[] {
 
 /** Returns undefined for a snapshot that Shoal has not written. */
 export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
-  const [clusterId, epoch, name, uid, generation, imagesId] = [
+  const [clusterId, epoch, name, uid, generation, imagesId, stack, moment] = [
     'cluster',
     'epoch',
     'volume',
     'uid',
     'generation',
     'images',
+    'stack',
+    'moment',
   ].map((key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1));
   if (!tags.includes('shoal') || clusterId === undefined || !/^\d+$/.test(epoch ?? '')) return undefined;
   const cluster = { clusterId, epoch: Number(epoch) };
@@ -66,7 +85,15 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     volume: { name, uid, generation: Number(generation) || 0 },
     ...(tags.includes('live') && { isLive: true }),
     ...(tags.includes('moved') && { isMoved: true }),
+    ...(tags.includes('dump') && { hasDump: true }),
+    ...(stack && { stack }),
+    ...momentIn(moment),
   };
+}
+
+function momentIn(tag = ''): Pick<BackupSubject, 'moment'> {
+  const [time = '', ...volumes] = tag.split('+');
+  return /^\d{1,15}$/.test(time) ? { moment: { beganAtMs: Number(time), volumes } } : {};
 }
 
 /** Whether the cluster, or one that it was restored from, has written the backup. */

@@ -3,6 +3,7 @@ import type { NodeId, ServiceId } from '../ids.ts';
 import type { Revision } from '../objects.ts';
 import { volumeSettingsOf } from '../settings/read.ts';
 import type { LabelMap, Mount } from '../specs.ts';
+import { fullNamesOf } from '../stacks.ts';
 import { expandTemplates } from '../task-template.ts';
 import { mountsNothing } from './driver-options.ts';
 import { STEPS } from './steps.ts';
@@ -108,6 +109,42 @@ export function leaseHolderOf(
 
 /** The first release that pauses tasks, and knows standby copies. */
 export const PAUSES = { release: '0.5.0', what: 'paused backups and standby copies' };
+
+/** The first release that restores volumes together, and loads dumps in a step. */
+export const RESTORES = {
+  release: '0.6.0',
+  what: 'restores of several volumes, of dumps and of replaced data',
+};
+
+/** A task in which the commands of a volume's backups and restores could run. */
+interface CommandCandidate {
+  readonly revision: Pick<Revision, 'serviceName' | 'serviceLabels' | 'task'>;
+  readonly name: string;
+  readonly writes: boolean;
+}
+
+/**
+ * Returns the task in which the commands of backups and restores run: one of the service that the volume's label names.
+ * Without that label, prefers a service whose mount has a command, then a writer, then the first by name.
+ */
+export function commandTaskOf<Candidate extends CommandCandidate>(
+  settings: LabelMap,
+  candidates: readonly Candidate[],
+): Candidate | undefined {
+  const declares = ({ revision }: Candidate): boolean =>
+    (revision.task.container.mounts ?? []).some((mount) => {
+      const { backupCommand, restoreCommand } = volumeSettingsOf(mount.volume);
+      return Boolean(backupCommand ?? restoreCommand);
+    });
+  const rankOf = (each: Candidate): number => 2 * Number(declares(each)) + Number(each.writes);
+  const { commandService } = volumeSettingsOf({ labels: settings });
+  return candidates
+    .filter(
+      ({ revision }) =>
+        !commandService || fullNamesOf(commandService, revision.serviceLabels).includes(revision.serviceName),
+    )
+    .sort((a, b) => rankOf(b) - rankOf(a) || a.name.localeCompare(b.name))[0];
+}
 
 export function isSameStamp(a: VolumeStamp | undefined, b: VolumeStamp | undefined): boolean {
   return a !== undefined && a.uid === b?.uid && a.generation === b.generation;

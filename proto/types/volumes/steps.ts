@@ -1,12 +1,12 @@
 /* The steps of operations on volumes. The leader and the nodes both follow these tables. */
 
 /** The name of a step in the store, in reports and in the API. Its meaning depends on the operation. */
-export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload';
+export type StoredStep = 'copy' | 'stop' | 'finish' | 'upload' | 'load';
 
 interface StepRule {
   readonly stored: StoredStep;
   /** What the operation's node does; absent in a step of the leader. */
-  readonly work?: 'fetch' | 'read' | 'take-over' | 'delete';
+  readonly work?: 'fetch' | 'read' | 'take-over' | 'load' | 'delete';
   /** No bound task starts. */
   readonly holdsTasks?: true;
   /** Afterwards the staging folder has all files of one moment, synced. */
@@ -43,6 +43,8 @@ const RULES = {
   'await-lease': { stored: 'copy', work: 'take-over', ...USUAL },
   /** The node fetches a backup while the tasks run. */
   download: { stored: 'copy', work: 'fetch', completesStaging: true, ...PATIENT },
+  /** The node runs the restore command in the first task of the restored data. */
+  load: { stored: 'load', work: 'load', ...PATIENT },
   /** The node deletes all its folders of the name. */
   delete: { stored: 'finish', work: 'delete', holdsTasks: true, isFinal: true, ...BRIEF },
   /** The same, except for the folder that has the data. */
@@ -60,6 +62,8 @@ export const COURSES = {
   standby: ['copy', 'pause', 'replicate'],
   failover: ['await-lease', 'stop'],
   restore: ['download', 'stop'],
+  /** Follows the commit of a restore. After an interruption, the restore begins again. */
+  loadDump: ['load'],
   reset: ['stop'],
   remove: ['stop', 'delete'],
   removeCopies: ['delete-copies'],
@@ -71,9 +75,11 @@ interface Chooser {
   readonly kind: Course;
   readonly pausesWith?: readonly string[];
   readonly sparesData?: boolean;
+  readonly load?: object;
 }
 
-export function stepsOf({ kind, pausesWith, sparesData }: Chooser): readonly OperationStep[] {
+export function stepsOf({ kind, pausesWith, sparesData, load }: Chooser): readonly OperationStep[] {
+  if (load) return COURSES.loadDump;
   if (kind === 'backup' && pausesWith) return COURSES.pausedBackup;
   return kind === 'remove' && sparesData ? COURSES.removeCopies : COURSES[kind];
 }

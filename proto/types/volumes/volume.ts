@@ -1,4 +1,4 @@
-import type { NodeId, ServiceId } from '../ids.ts';
+import type { NodeId, ServiceId, TaskId } from '../ids.ts';
 import type { Stored } from '../objects.ts';
 import type { LabelMap } from '../specs.ts';
 import type { VolumeBackup } from './backup-state.ts';
@@ -90,6 +90,39 @@ export interface VolumeData {
   readonly standbyId?: number;
   /** No task has started since the volume was created empty. If its node rejects the task, the leader may choose another. */
   readonly isUnused?: boolean;
+  /** Present if other files have ever taken the place of the data. A move keeps it. */
+  readonly replacement?: Replacement;
+  /** Present from the commit of a restore until its restore command has succeeded, or the first tasks turn out to have none. */
+  readonly pendingLoad?: PendingLoad;
+}
+
+/** The last restore, failover or reset of a volume. */
+export interface Replacement {
+  readonly kind: 'restore' | 'failover' | 'reset';
+  /** Volumes that were replaced together share it. */
+  readonly operationId: number;
+  readonly atMs: number;
+  /** The new data had all writes from before this time, and may lack later ones; 0 after a reset. */
+  readonly asOfMs: number;
+  /** The folder that was set aside for it; absent for a new volume. */
+  readonly former?: { readonly nodeId: NodeId; readonly generation: number };
+}
+
+export interface PendingLoad {
+  /** Names the backup by its id, so that each attempt gets the same files. */
+  readonly from: BackupChoice;
+  /** The earlier attempts in a row that were interrupted. */
+  readonly interruptions: number;
+  /** Present once a task may have changed the files: the users' spec versions. A failed load is repeated when they change. */
+  readonly triedWith?: string;
+}
+
+/** The tasks that may start while a dump is loaded. */
+export interface LoadTasks {
+  /** The task in which the restore command runs. It refuses connections meanwhile. Absent while there is none. */
+  readonly taskId?: TaskId;
+  /** That task, and those without which it cannot start. */
+  readonly admitted: readonly TaskId[];
 }
 
 /** The folders of one name on one node. */
@@ -119,7 +152,7 @@ export interface AsideFolder {
   /** 0 for a folder without a stamp. */
   readonly generation: number;
   readonly sinceMs: number;
-  /** When the node deletes the folder. Set only if a move has copied all of it. */
+  /** When the node deletes the folder. Set only if a move has copied all of it, or it has half of a dump. */
   readonly untilMs?: number;
 }
 
@@ -128,6 +161,7 @@ export interface OperationDetails {
   /** Limit while the tasks run. */
   readonly bytesPerSecondMax: number;
   readonly restoreFrom: BackupChoice;
+  readonly load: LoadTasks;
   /** A removal leaves the folder with the volume's data, and deletes the node's other folders. Tasks keep running. */
   readonly sparesData: boolean;
   /** The tasks are paused instead of stopped: the volumes that share the pause, including this one. */
@@ -156,6 +190,7 @@ export type OperationWork =
   | Work<'standby', 'standby', 'pausesWith' | 'standby', 'bytesPerSecondMax'>
   | Work<'failover', 'failover', 'standby'>
   | Work<'restore', 'restore', 'restoreFrom'>
+  | Work<'restore', 'loadDump', 'restoreFrom' | 'load'>
   | Work<'reset', 'reset'>
   | Work<'remove', 'remove'>
   | Work<'remove', 'removeCopies', 'sparesData'>;
@@ -174,6 +209,8 @@ export interface OperationBase {
   readonly reason: string;
   readonly startedAtMs: number;
   readonly stepAtMs: number;
+  /** All volumes of a backup or restore, including this one. Absent if a manager is older than RESTORES. */
+  readonly group?: readonly string[];
 }
 
 /** What only the managers know of an operation. */
@@ -195,6 +232,8 @@ export interface BackupChoice {
   readonly volume: string;
   /** Absent for the newest one. */
   readonly backupId?: string;
+  /** Takes the folder that the operation's node has set aside at this path, instead of a backup. */
+  readonly asidePath?: string;
 }
 
 /** How far a node is with a step. */
@@ -211,6 +250,10 @@ export interface OperationStatus {
   readonly backup?: VolumeBackup;
   /** How long the step has paused the tasks. */
   readonly pauseMs?: number;
+  /** The downloaded files have all writes from before this time. */
+  readonly asOfMs?: number;
+  /** The step `load` has found that an earlier task or daemon ended before the restore command did. */
+  readonly isInterrupted?: boolean;
 }
 
 export interface VolumeOutcome

@@ -22,9 +22,19 @@ const users = shortList(
     { slot: count, overlaps: fc.boolean() },
   ),
 );
+const restoreFrom = object<types.BackupChoice>({ volume: text }, { backupId: text, asidePath: text });
+const replacement = object<types.Replacement>(
+  { kind: fc.constantFrom('restore', 'failover', 'reset'), operationId: count, atMs: count, asOfMs: count },
+  { former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}) },
+);
+const pendingLoad = object<types.PendingLoad>(
+  { from: restoreFrom, interruptions: uint32 },
+  { triedWith: text },
+);
+const load = object<types.LoadTasks>({ admitted: shortList(anyId<'task'>()) }, { taskId: anyId<'task'>() });
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },
-  { nodeId, isAdopted: flag, movedFrom: nodeId, standbyId: count, isUnused: flag },
+  { nodeId, isAdopted: flag, movedFrom: nodeId, standbyId: count, isUnused: flag, replacement, pendingLoad },
 );
 const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(
@@ -32,7 +42,7 @@ const asides = shortList(
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
-  { error: text, backup, pauseMs: count },
+  { error: text, backup, pauseMs: count, asOfMs: count, isInterrupted: flag },
 );
 const standby = object<types.StandbyCopy>(
   { id: count, nodeId, atMs: count },
@@ -40,10 +50,9 @@ const standby = object<types.StandbyCopy>(
 );
 const base = object<types.OperationBase>(
   { id: count, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count },
-  {},
+  { group: shortList(text) },
 );
 const pausesWith = fc.array(text, { minLength: 1, maxLength: 3 });
-const restoreFrom = object<types.BackupChoice>({ volume: text }, { backupId: text });
 
 function workOf(of: types.OperationKind, details = {}, course: Course = of) {
   const fields = { kind: fc.constant(of), step: fc.constantFrom(...COURSES[course]), ...details };
@@ -58,6 +67,7 @@ const work = fc.oneof(
   workOf('standby', { pausesWith, standby }),
   workOf('failover', { standby }),
   workOf('restore', { restoreFrom }),
+  workOf('restore', { restoreFrom, load }, 'loadDump'),
   workOf('reset'),
   workOf('remove'),
   workOf('remove', { sparesData: fc.constant(true) }, 'removeCopies'),

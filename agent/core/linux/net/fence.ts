@@ -3,9 +3,10 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { runNftScript } from './net-program.ts';
 
-/* A rule in a container's network namespace that lets its packets pass until a time. The kernel enforces it, whatever the daemon does. */
+/* Rules in a container's network namespace that hold its packets back. The kernel enforces them, whatever the daemon does. */
 
 const TABLE = 'inet shoal_lease';
+const CLOSED_TABLE = 'inet shoal_closed';
 const HOOKS = { input: 'iif', output: 'oif' };
 
 /**
@@ -40,12 +41,34 @@ export function removeFence(netns: string, modules: { readonly clock: Pick<Clock
   return run(netns, [`delete table ${TABLE}`], modules);
 }
 
+/** Answers others as if nothing listened. The namespace's own connections work. */
+export function refuseConnections(
+  netns: string,
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  const rule = `add rule ${CLOSED_TABLE} input iif != lo ct state new meta l4proto`;
+  const commands = [
+    `add chain ${CLOSED_TABLE} input { type filter hook input priority filter; }`,
+    `${rule} tcp reject with tcp reset`,
+    `${rule} { udp, sctp } reject`,
+  ];
+  return run(netns, commands, modules, CLOSED_TABLE);
+}
+
+export function acceptConnections(
+  netns: string,
+  modules: { readonly clock: Pick<Clock, 'timer'> },
+): Promise<void> {
+  return run(netns, [`delete table ${CLOSED_TABLE}`], modules, CLOSED_TABLE);
+}
+
 async function run(
   netns: string,
   commands: readonly string[],
   modules: { readonly clock: Pick<Clock, 'timer'> },
+  table = TABLE,
 ): Promise<void> {
-  const error = await runNftScript(netns, [`add table ${TABLE}`, ...commands, ''].join('\n'), [], modules);
+  const error = await runNftScript(netns, [`add table ${table}`, ...commands, ''].join('\n'), [], modules);
   if (error !== undefined) throw new ShoalError('INTERNAL', `nft: ${error}`);
 }
 

@@ -5,9 +5,8 @@ import type { LeaseTerms } from '#agent/volumes/plan/lease-terms.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Implementation, PeerIdentity, RpcServer } from '#proto/rpc/types.ts';
-import type { TaskId } from '#proto/types/ids.ts';
-import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Machine } from '../../machine.ts';
+import { withRunning } from './running.ts';
 
 interface Modules extends ManagerCallsModules {
   readonly machine: Pick<Machine, 'engine'>;
@@ -36,7 +35,8 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
         : callManager(signal, (client, opts) => client.renew(request, opts));
       return (await reply).names;
     },
-    fence: (taskId, leftMs) => fenceRunning(taskId, leftMs, modules),
+    fence: (taskId, leftMs) =>
+      withRunning(machine.engine, taskId, (netns, spec) => fenceContainer(spec, netns, leftMs, { clock })),
     clock,
     log: log.child('leases'),
   });
@@ -48,19 +48,4 @@ export function openLeases(modules: Modules, stack: AsyncDisposableStack): Lease
   peerServer.add('VolumeLeases', 'node', service);
   stack.defer(() => peerServer.remove('VolumeLeases'));
   return stack.use(leases);
-}
-
-/** Takes the container's lock, so that a start in progress ends first. */
-async function fenceRunning(
-  taskId: TaskId,
-  leftMs: (() => number) | undefined,
-  { machine, clock }: Modules,
-): Promise<void> {
-  const { containers, modules } = machine.engine;
-  const [found] = containers.withLabel(TASK_LABEL, taskId);
-  const container = found && modules.containers.get(found.id);
-  await container?.lock.run(async () => {
-    if (container.hasProcess)
-      await fenceContainer(container.spec, container.run.sandbox?.netnsPath, leftMs, { clock });
-  });
 }

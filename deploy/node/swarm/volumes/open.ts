@@ -1,18 +1,21 @@
 import { suspendAll } from '#agent/core/containers/suspension.ts';
 import { cgroupOf } from '#agent/core/execs/usage.ts';
+import { acceptConnections } from '#agent/core/linux/net/fence.ts';
 import type { Engine } from '#agent/core/open-engine.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { askForRepository } from '#agent/volumes/backup/access.ts';
 import type { BackupModules } from '#agent/volumes/backup/back-up.ts';
 import { backupRunners } from '#agent/volumes/backup/back-up.ts';
 import type { TaskShell } from '#agent/volumes/backup/command.ts';
+import { loadMarksOn } from '#agent/volumes/backup/load-marks.ts';
+import { Loads } from '#agent/volumes/backup/loads.ts';
 import type { Repositories } from '#agent/volumes/backup/repositories.ts';
-import { restoreCompleter, restoreRunner } from '#agent/volumes/backup/restore.ts';
+import { restoreRunner, withAsides } from '#agent/volumes/backup/restore.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { Pauses, type PausesModules } from '#agent/volumes/pauses.ts';
-import { boundContainersOf, commandContainerOf } from '#agent/volumes/plan/command-task.ts';
+import { boundContainersOf } from '#agent/volumes/plan/command-task.ts';
 import type { StepRunners } from '#agent/volumes/step-run.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -20,9 +23,11 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { reportedVolume, repositoryAccess } from '#proto/convert/volume.ts';
 import type { Implementation, RpcServer } from '#proto/rpc/types.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { commandTaskOf } from '#proto/types/volumes/rules.ts';
 import type { Machine } from '../../machine.ts';
+import { withRunning } from './running.ts';
 import { openTransfer } from './transfer.ts';
 
 export interface VolumesOpts {
@@ -71,6 +76,8 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     accessOf: (volume, signal) => askForRepository(volume, { callManager, clock }, signal),
     taskOf: (volume) => taskOf(volume, volumes, machine.engine),
   };
+  const loads: Loads = loadsOf(disk, () => volumes, modules);
+  const download = restoreRunner({ ...backups, repositories, hostname: opts.hostname });
   const runners: StepRunners = {
     ...backupRunners(backups),
     receive: transfer.move,
@@ -80,7 +87,8 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     pause: leases.confirming(pauses.finish),
     replicate: transfer.standby,
     'await-lease': leases.waitOut,
-    download: restoreRunner({ ...backups, repositories, hostname: opts.hostname }),
+    download: withAsides(download, { ...backups, disk }),
+    load: loads.run,
   };
   stack.use(offerRepositories(modules));
   const volumes: NodeVolumes = stack.use(
@@ -96,7 +104,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
       stopTasks: (volume, signal) => gate.stopTasks(volume, signal),
     }),
   );
-  const gate = new VolumeGate({ volumes, afterStart: restoreCompleter({ ...backups, disk }) });
+  const gate = new VolumeGate({ volumes, loads });
   stack.use(
     machine.engine.modules.volumes.claims.connect({
       isCurrent: () => volumes.assigned !== undefined && modules.isConnected(),
@@ -104,6 +112,19 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     }),
   );
   return { volumes, gate, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+function loadsOf(disk: EngineDisk, volumes: () => NodeVolumes, { machine, clock }: VolumesModules): Loads {
+  return new Loads({
+    volumes,
+    clock,
+    marks: loadMarksOn(disk),
+    taskOf: (volume, taskId) => taskOf(volume, volumes(), machine.engine, taskId),
+    open: (taskId) =>
+      withRunning(machine.engine, taskId, async (netns) => {
+        if (netns !== undefined) await acceptConnections(netns, { clock });
+      }),
+  });
 }
 
 function freezerOf({ modules }: Pick<Engine, 'modules'>): PausesModules['freeze'] {
@@ -131,11 +152,11 @@ function taskOf(
   volume: AssignedVolume,
   volumes: NodeVolumes,
   engine: Pick<Engine, 'containers' | 'execs'>,
+  taskId?: TaskId,
 ): TaskShell | undefined {
   const { assigned } = volumes;
-  const found =
-    assigned &&
-    commandContainerOf(volume, boundContainersOf(volume, volumes.containers(volume.id), assigned));
+  const bound = assigned ? boundContainersOf(volume, volumes.containers(volume.id), assigned) : [];
+  const found = taskId ? bound.find((each) => each.taskId === taskId) : commandTaskOf(volume.settings, bound);
   if (found === undefined) return undefined;
   return {
     name: found.name,

@@ -3,7 +3,7 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import type { AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
-import { nodesOf, PAUSES } from '#proto/types/volumes/rules.ts';
+import { nodesOf, PAUSES, RESTORES } from '#proto/types/volumes/rules.ts';
 import type { OperationBase, OperationWork, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { runsRelease } from '../../../store/releases.ts';
@@ -33,9 +33,9 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   // `receiversOf` reads all tasks of the volume's services.
   if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
   const { id, users, labels, data, standby } = volume;
-  // An older node could not read such a kind. It takes no part in these operations.
-  const isKnown =
-    volume.operation?.standby === undefined || runsRelease(view.nodes.get(nodeId), PAUSES.release);
+  // An older node could not read such a kind or step. It takes no part in these operations.
+  const need = volume.operation?.load ? RESTORES : volume.operation?.standby && PAUSES;
+  const isKnown = need === undefined || runsRelease(view.nodes.get(nodeId), need.release);
   const operation = isKnown ? volume.operation : undefined;
   return {
     id,

@@ -4,7 +4,7 @@ import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
-import { hasLiveData } from '../../../orchestrator/volumes/operations/begin.ts';
+import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operations/begin.ts';
 import { isStandbyOld, whyUnfenceable } from '../../../orchestrator/volumes/operations/failover.ts';
 import { outcomeOf, settingsOfVolume } from '../../../orchestrator/volumes/operations/operation.ts';
 import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
@@ -31,6 +31,7 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
   const cause = nodeId && view.nodes.get(nodeId)?.status.state === 'down' && { causedBy: nodeKey(nodeId) };
   const faults = [
     lossOf(context, volume),
+    loadFailureOf(context, volume),
     splitOf(context, volume),
     moveFailureOf(context, volume),
     stuckOperationOf(context, volume),
@@ -59,6 +60,18 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
       ? `it is failing over to ${nodeNameOf(view.nodes, volume.operation.nodeId)}`
       : Message,
     next: recoveryCommandOf(view, [volume]) ?? `shoal volume inspect ${id}`,
+  };
+}
+
+function loadFailureOf({ view }: ProblemContext, volume: Volume): Fault | undefined {
+  const { id, data, operation } = volume;
+  const last = outcomeOf(volume, 'restore');
+  if (data?.pendingLoad?.triedWith === undefined || operation || last?.error === undefined) return undefined;
+  return {
+    ...{ key: `load/${id}`, kind: 'restore-failed', level: 'error', sinceMs: last.endedAtMs },
+    summary: `volume ${id}: its restore has failed`,
+    cause: `${last.error}; ${whyNotLoaded(view, volume)}`,
+    next: data.replacement?.former ? `shoal volume restore --undo ${id}` : `shoal volume inspect ${id}`,
   };
 }
 

@@ -1,4 +1,3 @@
-import { assert } from '#proto/base/assert.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { nextStepOf } from '#proto/types/volumes/steps.ts';
@@ -9,6 +8,7 @@ import type { Controller, Plan } from '../../controller.ts';
 import { volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { peersOf } from './begin.ts';
+import { committed } from './commit.ts';
 import { deadlineOf, endingOf } from './endings.ts';
 import { groupOf } from './group.ts';
 import {
@@ -19,7 +19,6 @@ import {
   type OperationContext,
   put,
   succeeded,
-  unfenced,
   type VolumeRow,
 } from './operation.ts';
 import { afterRemoval } from './remove.ts';
@@ -27,7 +26,7 @@ import { assignedTasksOf, mayStopAtMs, writersOf } from './stop.ts';
 
 /**
  * Takes operations on volumes from step to step, and ends them. Every step is stored, so a new leader continues.
- * proto/types/volumes/steps.ts has the steps of each kind.
+ * proto/types/volumes/steps.ts has the steps of each kind, and loads.ts the step `load`.
  *
  * Until the commit, `data` is untouched, so after any failure the tasks start where they ran before.
  */
@@ -38,7 +37,7 @@ export const volumeOperationController: Controller = {
     const planned = new Set<string>();
     const plans: Plan[] = [];
     for (const volume of volumesInScope(view, context.scope).filter(isOperating)) {
-      if (planned.has(volume.id)) continue;
+      if (planned.has(volume.id) || volume.operation.step === 'load') continue;
       const peers = peersInStep(view, volume);
       for (const { id } of peers) planned.add(id);
       plans.push(planOperation(pass, peers));
@@ -133,34 +132,8 @@ function completed({ view, nowMs }: Pass, volume: Operating): VolumeRow {
     case 'failover':
     case 'restore':
     case 'reset':
-      return committed(volume, nowMs);
+      return committed(view, volume, nowMs);
   }
-}
-
-/** Returns the row with the operation's node and stamp as its data. */
-function committed({ wasRemoved: _, standby, ...volume }: Operating, nowMs: number): VolumeRow {
-  const { kind, nodeId, stamp, status, restoreFrom } = volume.operation;
-  const { isAdopted, nodeId: source, stamp: before = stamp } = volume.data ?? {};
-  assert(
-    before.uid !== stamp.uid || before.generation <= stamp.generation,
-    'a commit never returns to an earlier generation',
-  );
-  assert(
-    kind !== 'move' || volume.operation.step === 'receive-rest',
-    'a move commits only after its last copy',
-  );
-  const data = {
-    stamp,
-    nodeId,
-    state: kind === 'reset' ? 'new' : 'ready',
-    ...(isAdopted && { isAdopted }),
-    ...(kind === 'move' && source !== undefined && { movedFrom: source }),
-    ...(volume.operation.standby && { standbyId: volume.operation.standby.id }),
-  } as const;
-  const lastBackup = volume.lastBackup ?? (restoreFrom?.volume === volume.id ? status?.backup : undefined);
-  // After a move, the standby copy is still an earlier state of the data. Its new node has no lease yet.
-  const kept = kind === 'move' && standby && standby.nodeId !== nodeId && { standby: unfenced(standby) };
-  return succeeded({ ...volume, data, ...kept, ...(lastBackup && { lastBackup }) }, nowMs);
 }
 
 /** Returns the rows of the group's volumes that have no data yet, with the target of the move as their node. */

@@ -11,7 +11,7 @@ import { volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { type CronExpression, parseCron } from '../../schedules/cron.ts';
 import { nextTime } from '../../schedules/next-time.ts';
-import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup } from './begin.ts';
+import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup, whyNotLoaded } from './begin.ts';
 import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
 
 const { label: LABEL } = INHERITED_SETTINGS.backupSchedule;
@@ -102,7 +102,7 @@ function planVolume(pass: Pass, volume: Volume): Plan {
   const rule = ruleOf(view, volume);
   const { backupSchedule: schedule, ...unscheduled } = volume;
   if (rule === undefined) return schedule === undefined ? EMPTY_PLAN : { changes: [put(unscheduled)] };
-  if (volume.operation !== undefined || !hasData(volume)) return EMPTY_PLAN;
+  if (volume.operation !== undefined || !hasData(volume) || whyNotLoaded(view, volume)) return EMPTY_PLAN;
   if (schedule?.rule !== rule || schedule.sinceMs > nowMs + AHEAD_MS_MAX) {
     const row = { ...volume, backupSchedule: { rule, sinceMs: nowMs } };
     const cron = cronOf(rule);
@@ -120,7 +120,9 @@ function planDue(pass: Pass, volume: Placed): Plan {
   const joins = (other: Placed): boolean =>
     other.operation === undefined &&
     !planned.has(other.id) &&
-    (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs;
+    // A retry takes the others of its schedule along, because a restore needs all of one pause.
+    (ruleOf(view, other) === ruleOf(view, volume) ||
+      (nextBackupAtMs(view, other) ?? Number.POSITIVE_INFINITY) <= nowMs);
   const due = backupGroupOf(view, volume).filter(joins);
   const rows = due.map((each) => handled(each, nowMs));
   return indivisible(startBackup(view, rows, scheduled(nowMs)));

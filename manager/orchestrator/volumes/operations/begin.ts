@@ -1,9 +1,12 @@
 import { assert } from '#proto/base/assert.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
-import { majorOperationOf } from '#proto/types/volumes/rules.ts';
+import { majorOperationOf, RESTORES } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import { managersRun } from '../../../store/releases.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
@@ -41,7 +44,12 @@ export function hasLiveData(view: StoreView, volume: Volume): boolean {
 
 /** Returns the volumes that go through the steps of an operation together with this one, including itself. */
 export function peersOf(view: StoreView, volume: Operating): Operating[] {
-  const { id, kind, nodeId, isAutomatic } = volume.operation;
+  const { id, kind, nodeId, isAutomatic, group } = volume.operation;
+  if (kind === 'restore' && group !== undefined)
+    return group
+      .flatMap((name) => view.volumes.get(name) ?? [])
+      .filter(isOperating)
+      .filter(({ operation }) => operation.id === id && sameValue(operation.group, group));
   // An automatic move also takes volumes along that share no task. Each node is the target of one such move at a time.
   const near = kind === 'move' && isAutomatic ? view.volumes.byNode(nodeId) : groupOf(view, volume);
   const isPeer = ({ operation: other }: Operating): boolean =>
@@ -78,6 +86,7 @@ export function whyNoBackup(view: StoreView, volume: Placed): string | undefined
   const pauses = backupModeOf(settingLabelsOf(view, volume)) === 'pause';
   return (
     whyUnreadable(view, volume) ??
+    whyNotLoaded(view, volume) ??
     whyNoRepository(view, volume) ??
     (pauses ? whyNoPause(view, volume.data.nodeId) : undefined)
   );
@@ -92,6 +101,28 @@ export function backupGroupOf(view: StoreView, volume: Placed): Placed[] {
     modeOf(other) === modeOf(volume) &&
     (whyBusy(view, [other]) ?? whyNoBackup(view, other)) === undefined;
   return [volume, ...(modeOf(volume) === 'live' ? [] : groupOf(view, volume).filter(hasData).filter(joins))];
+}
+
+/** Returns the field that names the volumes of an operation, if all managers know it. */
+export function asGroup(view: StoreView, volumes: readonly VolumeRow[]): Pick<VolumeOperation, 'group'> {
+  return managersRun(wholeOf(view), RESTORES.release) ? { group: volumes.map(({ id }) => id).sort() } : {};
+}
+
+/** Returns why the files of a restored volume are not its data yet; undefined if they are. */
+export function whyNotLoaded(view: StoreView, volume: VolumeRow): string | undefined {
+  const pending = volume.data?.pendingLoad;
+  if (pending?.triedWith !== undefined)
+    return `the dump of backup ${pending.from.backupId} is not loaded, so its tasks wait: ${waysOutOfLoad(volume)}`;
+  return pending && settingsOfVolume(view, volume).restoreCommand
+    ? `the dump of backup ${pending.from.backupId} will be loaded when a task starts with the volume`
+    : undefined;
+}
+
+function waysOutOfLoad({ id, data }: VolumeRow): string {
+  const undo = data?.replacement?.former
+    ? `. "shoal volume restore --undo ${id}" brings the replaced data back`
+    : '';
+  return `deploy a corrected ${VOLUME_SETTINGS.restoreCommand.label}, or restore again${undo}`;
 }
 
 /** Without `rate`, each volume is copied at the rate of its label. */
@@ -126,7 +157,7 @@ export function startBackup(
     const { nodeId, stamp } = volume.data;
     const mode = backupModeOf(settingLabelsOf(view, volume));
     const step = mode === 'live' ? 'upload' : 'prepare';
-    const backup = { id, kind: 'backup', step, nodeId, stamp, ...origin } as const;
+    const backup = { id, kind: 'backup', step, nodeId, stamp, ...asGroup(view, volumes), ...origin } as const;
     const pausesWith = volumes.map((each) => each.id);
     return put(begun(volume, mode === 'pause' ? { ...backup, pausesWith } : backup, nowMs));
   });
@@ -144,7 +175,12 @@ export function startReplacement(
     const first =
       kind === 'reset'
         ? ({ kind, step: 'stop' } as const)
-        : ({ kind, step: 'download', restoreFrom: { volume: volume.id } } as const);
+        : ({
+            kind,
+            step: 'download',
+            restoreFrom: { volume: volume.id },
+            ...asGroup(view, volumes),
+          } as const);
     return put(begun(volume, { ...common, ...first, stamp: nextGeneration(volume.data.stamp) }, nowMs));
   });
 }

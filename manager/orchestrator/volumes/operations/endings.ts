@@ -48,7 +48,7 @@ export function endingOf(
       const error = errors.get(volume) ?? (kind === 'backup' ? undefined : shared);
       return error === undefined ? [] : failed(volume, error, nowMs);
     });
-  const change = kind === 'move' ? whyMoveIsOutdated(view, peers, context) : undefined;
+  const change = kind === 'move' ? whyMoveIsOutdated(view, peers, context) : whyRestoreIsTorn(peers);
   if (change === undefined) return [];
   return peers.map((volume) => (isAutomatic ? withdrawn : failed)(volume, change, nowMs));
 }
@@ -73,6 +73,13 @@ function whyRoundIsNeedless(
   return peers.every((volume) => standbyIntervalOf(settingLabelsOf(view, volume)))
     ? undefined
     : 'its label was removed';
+}
+
+function whyRestoreIsTorn(peers: readonly Operating[]): string | undefined {
+  const { kind, group } = (peers[0] as Operating).operation;
+  const missing =
+    kind === 'restore' ? group?.find((name) => !peers.some(({ id }) => id === name)) : undefined;
+  return missing && `volume ${missing}, which goes with it, no longer takes part`;
 }
 
 /** Returns why the tasks could not run on the target after the commit. */

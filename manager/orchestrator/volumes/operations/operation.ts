@@ -11,6 +11,7 @@ import type {
   OperationKind,
   OperationStatus,
   OperationWork,
+  Replacement,
   StandbyCopy,
   Volume,
   VolumeOperation,
@@ -43,7 +44,7 @@ export function isOperating(volume: Volume): volume is Operating {
 }
 
 /** Whether an operation puts other files in the place of the data, and so does not need the data's node. */
-export function replacesData(kind: OperationKind | undefined): boolean {
+export function replacesData(kind: OperationKind | undefined): kind is Replacement['kind'] {
   return kind === 'failover' || kind === 'restore' || kind === 'reset';
 }
 

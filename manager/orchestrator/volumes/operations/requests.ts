@@ -1,15 +1,11 @@
 import { assert } from '#proto/base/assert.ts';
-import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
-import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
-import { uidPrefixOf } from '../unused.ts';
 import {
   backupGroupOf,
   hasData,
@@ -24,18 +20,14 @@ import {
   whyAnyUnreadable,
   whyBusy,
   whyNoBackup,
-  whyNoRepository,
 } from './begin.ts';
 import { whyNoFailover } from './failover.ts';
 import { groupOf } from './group.ts';
 import { upgradeNeededBy, whyUnreadable } from './nodes.ts';
 import {
-  begun,
   failed,
   failedNodesOf,
   isOperating,
-  nextGeneration,
-  nextOperationId,
   type Operating,
   type OperationContext,
   type PutVolume,
@@ -72,12 +64,6 @@ interface MoveRequest extends TargetRequest, ForceRequest {
   readonly bytesPerSecondMax?: number | undefined;
 }
 
-export interface RestoreRequest extends TargetRequest {
-  readonly backupId?: string | undefined;
-  /** The name of a new volume that gets the backup. */
-  readonly as?: string | undefined;
-}
-
 export const REQUESTED = 'requested by a user';
 
 /** Throws FAILED_PRECONDITION if it is given a reason. */
@@ -95,7 +81,7 @@ export function findVolume(view: StoreView, name: string): Volume {
   return volume;
 }
 
-const NOT_FOLLOWED =
+export const NOT_FOLLOWED =
   'each node has its own folder of this name. Tasks follow a volume only if their service has one replica or the name contains {{.Task.Slot}}, and it has no label shoal.volume.follow=false';
 
 function findFollowed(view: StoreView, name: string, check: Check): Volume & { readonly data: VolumeData } {
@@ -208,73 +194,11 @@ export function beginReset(
   return started(startReplacement(view, [volume], { kind: 'reset', nodeId }, origin));
 }
 
-/** Replaces the data of this volume alone by a backup, or creates a volume from it. The name needs no row. */
-export function beginRestore(
-  view: StoreView,
-  name: string,
-  request: RestoreRequest,
-  context: OperationContext,
-): Started {
-  const check = checkFor('restore', name);
-  if (request.as === name)
-    throw invalid(
-      `cannot restore volume ${name} as ${name}: a new volume needs another name. To replace the data, leave out --as`,
-    );
-  const volume = volumeToRestore(view, name, request.as ?? name);
-  check(volume.data === undefined && volume.users.length > 0 ? NOT_FOLLOWED : undefined);
-  check(whyNoRepository(view, view.volumes.get(name) ?? volume));
-  const original = request.as === undefined ? undefined : view.volumes.get(name);
-  const wanted = request.nodeId ?? (original && trialNodeOf(view, original, context));
-  const nodeId = nodeForNewData(view, volume, { nodeId: wanted }, context, check);
-  const id = nextOperationId(view, [volume]);
-  const uid = `${uidPrefixOf(view)}restored-${id}`;
-  const stamp = volume.data === undefined ? { uid, generation: 1 } : nextGeneration(volume.data.stamp);
-  const restoreFrom = { volume: name, ...(request.backupId && { backupId: request.backupId }) };
-  const operation = { id, kind: 'restore', step: 'download', nodeId, stamp, restoreFrom } as const;
-  return started([put(begun(volume, { ...operation, reason: REQUESTED }, context.nowMs))]);
-}
-
-/** Returns a node on which the tasks of a volume may run, for a copy of it. No task names the copy yet. */
-function trialNodeOf(view: StoreView, original: Volume, { usage }: OperationContext): NodeId | undefined {
-  const choice = chooseTarget(view, usage, groupOf(view, original), {});
-  return 'nodeId' in choice ? choice.nodeId : undefined;
-}
-
-/** Docker's rule for the names of volumes, within the length of a file name. */
-const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,199}$/;
-
-function volumeToRestore(view: StoreView, source: string, name: string): Volume {
-  const known = view.volumes.get(name);
-  if (known !== undefined && name === source) return known;
-  if (!VOLUME_NAME.test(name))
-    throw invalid(`invalid volume name "${name}": expected 2 to 200 characters of [a-zA-Z0-9][a-zA-Z0-9_.-]`);
-  if (known?.data !== undefined || known?.copies.some(({ folder }) => folder !== undefined))
-    throw new ShoalError(
-      'CONFLICT',
-      `cannot restore volume ${source} as ${name}: that volume exists. Choose another name, or run "shoal volume rm ${name}"`,
-    );
-  const labels = repositoryLabelsOf(view.volumes.get(source));
-  const empty = { id: name, version: 0, createdAtMs: 0, updatedAtMs: 0, users: [], copies: [], outcomes: [] };
-  return { ...empty, ...known, ...(Object.keys(labels).length > 0 && { labels }) };
-}
-
-/** Returns the labels with which a volume that is restored under another name finds the repository and its secrets. */
-function repositoryLabelsOf(source: Volume | undefined): LabelMap {
-  const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
-  const names: string[] = [
-    backupRepository.label,
-    backupPasswordSecret.label,
-    backupKeysSecret.label,
-    STACK_LABEL,
-  ];
-  return Object.fromEntries(Object.entries(source?.labels ?? {}).filter(([label]) => names.includes(label)));
-}
-
 /**
  * Returns the node for a restore or reset: that of the volumes that share tasks with this one, else the volume's own. If
  * these are not ready, the scheduler chooses, and the group's other volumes follow when they are restored or reset.
  */
-function nodeForNewData(
+export function nodeForNewData(
   view: StoreView,
   volume: Volume,
   { nodeId: requested }: TargetRequest,

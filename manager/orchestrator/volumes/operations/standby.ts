@@ -77,7 +77,11 @@ function withoutUnwanted(view: StoreView, volume: Volume): VolumeRow | undefined
 
 /** Whether rounds renew a volume's copy. Data that no service uses does not change. */
 export function getsStandby(view: StoreView, volume: Volume): volume is Placed {
-  const isUsed = hasData(volume) && !volume.data.isUnused && volume.users.some(({ isBound }) => isBound);
+  const isUsed =
+    hasData(volume) &&
+    !volume.data.isUnused &&
+    !volume.data.pendingLoad &&
+    volume.users.some(({ isBound }) => isBound);
   return isUsed && intervalOf(view, volume) !== undefined;
 }
 

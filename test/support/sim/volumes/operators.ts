@@ -134,9 +134,10 @@ export class VolumeOperators {
 
   async #replace(name: string, kind: 'failover' | 'restore' | 'reset', node?: string): Promise<void> {
     this.#cluster.ledger.permit(name, kind);
-    await this.#operators.try(`${kind} ${name} on ${node}`, ({ control }) =>
-      kind === 'failover' ? control.volumes.failOver(name, {}) : control.volumes[kind](name, { node }),
-    );
+    await this.#operators.try(`${kind} ${name} on ${node}`, ({ control: { volumes } }) => {
+      if (kind === 'failover') return volumes.failOver(name, {});
+      return kind === 'reset' ? volumes.reset(name, { node }) : volumes.restore([{ volume: name }], { node });
+    });
   }
 
   async #remove(name: string): Promise<void> {

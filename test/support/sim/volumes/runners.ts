@@ -52,6 +52,8 @@ export function simulatedRunners(
     replicate: steps.pull,
     'await-lease': leases.waitOut,
     download: steps.download,
+    // No simulated volume has a restore command.
+    load: async () => ({}),
   };
 }
 

@@ -1,12 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import test from 'ava';
 import { shellArgvOf } from '#agent/volumes/backup/command.ts';
-import { commandContainerOf } from '#agent/volumes/plan/command-task.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { deletableOf, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
+import { commandTaskOf } from '#proto/types/volumes/rules.ts';
 import { revision } from '#test/support/agent-tasks.ts';
-import { dataOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 
 test('a command fails if any program of a pipe does', (t) => {
   const codeOf = (command: string) => {
@@ -34,8 +33,7 @@ test('commands run in the named service, else in the one whose mount has them', 
     },
   });
   const bound = [containerOf('admin'), containerOf('db', { 'shoal.backup.command': 'dump' })];
-  const chosen = (settings: Record<string, string>) =>
-    commandContainerOf(volumeOf(dataOf(1), { settings }), bound)?.name;
+  const chosen = (settings: Record<string, string>) => commandTaskOf(settings, bound)?.name;
   t.deepEqual(
     [{}, { 'shoal.backup.service': 'admin' }, { 'shoal.backup.service': 'web' }].map((labels) =>
       chosen(labels as never),

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { followDrain } from '#deploy/cli/volume/drain.ts';
 import { followOperation, followRemoval } from '#deploy/cli/volume/follow.ts';
-import { chooseBackup } from '#deploy/cli/volume/restore.ts';
+import { chooseBackup } from '#deploy/cli/volume/restore-plan.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { BackupView } from '#proto/api/volumes.ts';
 import { AT, outcome, replying, volumeView } from './support.ts';

@@ -5,9 +5,9 @@ import {
   beginBackup,
   beginMove,
   beginReset,
-  beginRestore,
   cancelOperation,
 } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import type { StoreView } from '#manager/store/view.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
@@ -54,7 +54,7 @@ const ACTIONS = {
     cluster.commit(beginMove(cluster.view, volume, { nodeId: node }, cluster.context).changes),
   backUp: (cluster, { volume }) => cluster.commit(beginBackup(cluster.view, volume, cluster.context).changes),
   restore: (cluster, { volume }) =>
-    cluster.commit(beginRestore(cluster.view, volume, {}, cluster.context).changes),
+    cluster.commit(beginRestore(cluster.view, { items: [{ volume }] }, cluster.context).changes),
   reset: (cluster, { volume }) =>
     cluster.commit(beginReset(cluster.view, volume, {}, cluster.context).changes),
   cancel: (cluster, { volume }) =>

@@ -1,10 +1,8 @@
 import test from 'ava';
 import { beginRemove, type RemoveRequest } from '#manager/orchestrator/volumes/operations/remove.ts';
-import {
-  beginReset,
-  beginRestore,
-  type RestoreRequest,
-} from '#manager/orchestrator/volumes/operations/requests.ts';
+import { beginReset } from '#manager/orchestrator/volumes/operations/requests.ts';
+import type { RestoreItem } from '#manager/orchestrator/volumes/operations/restores.ts';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
@@ -14,8 +12,14 @@ import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 const [a, b, c] = ['a', 'b', 'c'] as NodeId[] as [NodeId, NodeId, NodeId];
 const RESTORES = { ...REPOSITORY, 'shoal.volume.on-node-loss': 'restore' };
 
-function restore(cluster: OperatedCluster, name: string, request: RestoreRequest = {}): void {
-  cluster.request((view, context) => beginRestore(view, name, request, context));
+function restore(
+  cluster: OperatedCluster,
+  name: string,
+  { nodeId, ...item }: Partial<RestoreItem> & { nodeId?: NodeId } = {},
+): void {
+  cluster.request((view, context) =>
+    beginRestore(view, { nodeId, items: [{ ...item, volume: name }] }, context),
+  );
 }
 
 function remove(cluster: OperatedCluster, name: string, request: RemoveRequest = {}): void {

@@ -1,0 +1,42 @@
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { TaskId } from '#proto/types/ids.ts';
+import { removeFile, replaceFile } from '../../core/linux/files/durable.ts';
+import { maybeReadJson } from '../../core/linux/files/maybe-read.ts';
+import { syncFileSystem } from '../../core/linux/sys.ts';
+import type { VolumeDisk } from '../disk.ts';
+
+/** What has happened to restored files. It is stored beside them before it can happen, so each download begins without one. */
+export interface LoadMark {
+  readonly taskId: TaskId;
+  readonly state: 'starting' | 'loading' | 'loaded';
+}
+
+export interface LoadMarks {
+  read(volume: string): LoadMark | undefined;
+  write(volume: string, mark: LoadMark): Promise<void>;
+  /** Calls `load` if a restore without the step `load` has left that due. */
+  whenDue(volume: string, load: () => Promise<void>): Promise<void>;
+}
+
+/** Before release 0.6.0 of the node or the managers, this file says that the restore command has yet to succeed. */
+export function oldMarkBeside(dataPath: string): string {
+  return join(dirname(dataPath), 'restore-command-due');
+}
+
+export function loadMarksOn(disk: Pick<VolumeDisk, 'dataPath'>): LoadMarks {
+  const pathOf = (volume: string): string => join(dirname(disk.dataPath(volume)), 'load.json');
+  return {
+    read: (volume) => maybeReadJson(pathOf(volume)) as LoadMark | undefined,
+    async write(volume, mark) {
+      if (mark.state === 'loaded') await syncFileSystem(disk.dataPath(volume));
+      await replaceFile(pathOf(volume), `${JSON.stringify(mark)}\n`);
+    },
+    async whenDue(volume, load) {
+      const path = oldMarkBeside(disk.dataPath(volume));
+      if (!existsSync(path)) return;
+      await load();
+      await removeFile(path);
+    },
+  };
+}

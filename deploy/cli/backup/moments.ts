@@ -1,0 +1,71 @@
+import type { Command } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { MomentView } from '#proto/api/restores.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { clientFor } from '../context.ts';
+import { printTable } from '../output.ts';
+import { withProgress } from '../progress/waiting.ts';
+import type { Client } from '../volume/requests.ts';
+import { readVolumes } from '../volume/requests.ts';
+import type { RestoreOpts } from '../volume/restore.ts';
+import { mapSuccesses, restore } from '../volume/restore.ts';
+import { atOption, undoOption } from '../volume/restore-options.ts';
+import { ageOf } from '../volume/text.ts';
+
+/** Adds `shoal backup ls` and `shoal backup restore`. */
+export function addMomentCommands(backup: Command): void {
+  backup
+    .command('ls [stack]')
+    .description('List the moments to which a stack can be restored; without a name, those of all stacks')
+    .option('--json', 'print JSON')
+    .action((stack: string | undefined, opts: ListOpts, command: Command) =>
+      list(clientFor(command), stack, opts),
+    );
+  backup
+    .command('restore <stack>')
+    .description('Replace the data of all volumes of a stack by their backups of one moment')
+    .addOption(atOption())
+    .addOption(undoOption())
+    .option('--dry-run', 'only show the plan')
+    .option('-y, --yes', 'do not ask', false)
+    .option('-d, --detach', 'do not wait for the end', false)
+    .action((Stack: string, opts: RestoreOpts, command: Command) =>
+      restore(clientFor(command), { Stack }, opts),
+    );
+}
+
+interface ListOpts {
+  readonly json?: boolean;
+}
+
+async function list(client: Client, stack: string | undefined, { json }: ListOpts): Promise<void> {
+  const stacks = await mapSuccesses(
+    stack === undefined ? await stacksWithBackups(client) : [stack],
+    async (name) => {
+      const reply = callApi(client, 'GET /shoal/stacks/{name}/backups', { name });
+      return { Stack: name, ...(await withProgress(`stack ${name}: reading its backups`, reply)) };
+    },
+  );
+  if (json) return console.log(JSON.stringify(stacks, null, 2));
+  const rows = stacks.flatMap(({ Stack, Moments }) =>
+    Moments.map((each) => [Stack, ...momentRow(each, Date.now())]),
+  );
+  printTable(['STACK', 'MOMENT', 'AGE', 'VOLUMES', 'WITHOUT BACKUP'], rows);
+  for (const { Stack, Moments } of stacks)
+    if (Moments.length === 0)
+      console.error(`Stack ${Stack} has no backup: check its name, or run "shoal backup now".`);
+}
+
+async function stacksWithBackups(client: Client): Promise<string[]> {
+  const { label } = INHERITED_SETTINGS.backupRepository;
+  const volumes = (await readVolumes(client)).filter(({ Followed, Settings }) => Followed && Settings[label]);
+  return [...new Set(volumes.flatMap(({ Labels }) => Labels[STACK_LABEL] ?? []))].sort();
+}
+
+function momentRow({ At, Volumes, Missing }: MomentView, nowMs: number): string[] {
+  const names = Volumes.map(({ Name, At: own }) =>
+    own === At ? Name : `${Name} (${ageOf(own, Date.parse(At))} earlier)`,
+  );
+  return [At.replace(/\.\d+/, ''), ageOf(At, nowMs), names.join(', '), Missing.join(', ')];
+}

@@ -1,0 +1,99 @@
+import { assert } from '#proto/base/assert.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { RESTORES } from '#proto/types/volumes/rules.ts';
+import { nextStepOf } from '#proto/types/volumes/steps.ts';
+import type {
+  OperationBase,
+  PendingLoad,
+  Replacement,
+  VolumeData,
+  VolumeOperation,
+} from '#proto/types/volumes/volume.ts';
+import { managersRun, runsRelease } from '../../../store/releases.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { groupOf } from './group.ts';
+import type { Operating, VolumeRow } from './operation.ts';
+import { replacesData, settingsOfVolume, succeeded, unfenced } from './operation.ts';
+
+/* The change of a row that makes the files of a move, failover, restore or reset the volume's data. */
+
+/** Returns the row with the operation's node and stamp as its data. A restore goes on if it may have a dump to load. */
+export function committed(view: StoreView, before: Operating, nowMs: number): VolumeRow {
+  const { wasRemoved: _, standby, ...volume } = before;
+  const { kind, nodeId, status, restoreFrom } = volume.operation;
+  const data = { ...nextDataOf(before), ...historyOf(view, before, nowMs) };
+  const lastBackup = volume.lastBackup ?? (restoreFrom?.volume === volume.id ? status?.backup : undefined);
+  // After a move, the standby copy is still an earlier state of the data. Its new node has no lease yet.
+  const kept = kind === 'move' && standby && standby.nodeId !== nodeId && { standby: unfenced(standby) };
+  const row = { ...volume, data, ...kept, ...(lastBackup && { lastBackup }) };
+  if (kind !== 'restore' || data.pendingLoad === undefined) return succeeded(row, nowMs);
+  return { ...row, operation: loadOf(volume.operation, data.pendingLoad, nowMs) };
+}
+
+/** Returns the step `load` of a restore. It admits no task yet. */
+export function loadOf(
+  { id, nodeId, stamp, reason, startedAtMs }: Omit<OperationBase, 'stepAtMs'>,
+  { from }: PendingLoad,
+  nowMs: number,
+): VolumeOperation {
+  const base = { id, nodeId, stamp, reason, startedAtMs, stepAtMs: nowMs };
+  return { ...base, kind: 'restore', step: 'load', restoreFrom: from, load: { admitted: [] } };
+}
+
+function nextDataOf({ data, operation }: Operating): VolumeData {
+  const { kind, nodeId, stamp, standby } = operation;
+  const { isAdopted, nodeId: source, stamp: before = stamp } = data ?? {};
+  assert(
+    before.uid !== stamp.uid || before.generation <= stamp.generation,
+    'a commit never returns to an earlier generation',
+  );
+  assert(nextStepOf(operation) === undefined, 'a commit follows the last step');
+  return {
+    stamp,
+    nodeId,
+    state: kind === 'reset' ? 'new' : 'ready',
+    ...(isAdopted && { isAdopted }),
+    ...(kind === 'move' && source !== undefined && { movedFrom: source }),
+    ...(standby && { standbyId: standby.id }),
+  };
+}
+
+function historyOf(
+  view: StoreView,
+  volume: Operating,
+  nowMs: number,
+): Pick<VolumeData, 'replacement' | 'pendingLoad'> {
+  const { kind } = volume.operation;
+  const { replacement, pendingLoad } =
+    replacesData(kind) && managersRun(view, RESTORES.release)
+      ? { replacement: replacementOf(volume, kind, nowMs), pendingLoad: pendingLoadOf(view, volume) }
+      : (kind === 'move' && volume.data) || {};
+  return { ...(replacement && { replacement }), ...(pendingLoad && { pendingLoad }) };
+}
+
+function replacementOf(volume: Operating, kind: Replacement['kind'], nowMs: number): Replacement {
+  const { data, operation } = volume;
+  const { id: operationId, standby, status } = operation;
+  if (data?.replacement && repeatsLoad(volume)) return data.replacement;
+  const own = data?.nodeId && { nodeId: data.nodeId, generation: data.stamp.generation };
+  // Files whose dump was never loaded are nothing to go back to.
+  const former = data?.pendingLoad ? data.replacement?.former : own;
+  const asOfMs = standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
+  return { kind, operationId, atMs: nowMs, asOfMs, ...(former && { former }) };
+}
+
+function repeatsLoad({ data, operation }: Operating): boolean {
+  return data?.pendingLoad !== undefined && sameValue(data.pendingLoad.from, operation.restoreFrom);
+}
+
+/** An older node runs the restore command by itself, and so does a new one in a restore that an older leader began. */
+function pendingLoadOf(view: StoreView, volume: Operating): PendingLoad | undefined {
+  const { restoreFrom, group, nodeId, status } = volume.operation;
+  if (!restoreFrom || !group || !status?.backup || !runsRelease(view.nodes.get(nodeId), RESTORES.release))
+    return undefined;
+  const hasCommand = groupOf(view, volume).some((each) => settingsOfVolume(view, each).restoreCommand);
+  // The labels of an unused volume come with its first service.
+  if (!hasCommand && volume.users.length > 0) return undefined;
+  const interruptions = volume.data?.pendingLoad?.interruptions ?? 0;
+  return { from: { volume: restoreFrom.volume, backupId: status.backup.id }, interruptions };
+}

@@ -1,0 +1,159 @@
+import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { RESTORES } from '#proto/types/volumes/rules.ts';
+import type { BackupChoice, Volume } from '#proto/types/volumes/volume.ts';
+import { managersRun, runsRelease } from '../../../store/releases.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { wholeOf } from '../../../store/view.ts';
+import { nodeNameOf } from '../../slots.ts';
+import { uidPrefixOf } from '../unused.ts';
+import { asGroup, whyNoRepository } from './begin.ts';
+import { groupOf } from './group.ts';
+import type { OperationContext } from './operation.ts';
+import { begun, nextGeneration, nextOperationId, put } from './operation.ts';
+import type { Started } from './requests.ts';
+import { checkFor, NOT_FOLLOWED, nodeForNewData, REQUESTED, started } from './requests.ts';
+import { chooseTarget } from './target.ts';
+
+/* Turns a request to restore volumes into changes of rows, like requests.ts. */
+
+/** One volume of a restore. Its name needs no row. */
+export interface RestoreItem extends BackupChoice {
+  /** The name of a new volume that gets the backup. */
+  readonly as?: string;
+}
+
+export interface RestoreRequest {
+  readonly items: readonly RestoreItem[];
+  /** If absent, the leader chooses. */
+  readonly nodeId?: NodeId | undefined;
+}
+
+/** Each row names all others, and all rows must fit into one log entry. */
+export const RESTORED_VOLUMES_MAX = 64;
+
+/** Replaces the data of volumes by backups, or creates volumes from them. Either all get their new files, or none. */
+export function beginRestore(view: StoreView, request: RestoreRequest, context: OperationContext): Started {
+  const { items } = request;
+  checkItems(view, items);
+  const targets = items.map((item) => ({ item, volume: checkedTargetOf(view, item) }));
+  const volumes = targets.map(({ volume }) => volume);
+  const id = nextOperationId(view, volumes);
+  const common = {
+    id,
+    kind: 'restore',
+    step: 'download',
+    reason: REQUESTED,
+    ...asGroup(view, volumes),
+  } as const;
+  const first = { uid: `${uidPrefixOf(view)}restored-${id}`, generation: 1 };
+  const nodes = new Map<string, NodeId>();
+  const rows = targets.map(({ item, volume }) => {
+    const { as: _, ...restoreFrom } = item;
+    const company = companyOf(view, item.volume);
+    const nodeId = nodeFor(view, volume, item, request.nodeId ?? nodes.get(company), context);
+    nodes.set(company, nodeId);
+    const stamp = volume.data ? nextGeneration(volume.data.stamp) : first;
+    return begun(volume, { ...common, nodeId, stamp, restoreFrom }, context.nowMs);
+  });
+  return started(rows.map(put));
+}
+
+/** Returns the same value for volumes that share tasks. Nothing tells that of unused ones, so they all stay together. */
+export function companyOf(view: StoreView, name: string): string {
+  const volume = view.volumes.get(name);
+  return volume?.users.length ? (groupOf(view, volume)[0]?.id ?? name) : '';
+}
+
+function checkItems(view: StoreView, items: readonly RestoreItem[]): void {
+  if (items.length === 0 || items.length > RESTORED_VOLUMES_MAX)
+    throw invalid(`expected 1 to ${RESTORED_VOLUMES_MAX} volumes to restore, found ${items.length}`);
+  const names = items.map(({ volume, as }) => as ?? volume);
+  const twice = names.find((name, at) => names.indexOf(name) < at);
+  if (twice !== undefined) throw invalid(`volume ${twice} is named twice: name it once`);
+  if (items.length > 1 && !managersRun(wholeOf(view), RESTORES.release))
+    throw refused(
+      `${RESTORES.what} need Shoal ${RESTORES.release} on all managers: upgrade them, or scale the services to 0 and restore each volume with --alone`,
+    );
+}
+
+function checkedTargetOf(view: StoreView, { volume: name, as, asidePath }: RestoreItem): Volume {
+  const check = checkFor('restore', name);
+  if (as !== undefined && asidePath !== undefined)
+    throw invalid(`volume ${name}: a folder that was set aside cannot be restored under another name`);
+  if (as === name)
+    throw invalid(
+      `cannot restore volume ${name} as ${name}: a new volume needs another name. To replace the data, leave out --as`,
+    );
+  const volume = volumeToRestore(view, name, as ?? name);
+  check(volume.data === undefined && volume.users.length > 0 ? NOT_FOLLOWED : undefined);
+  if (asidePath === undefined) check(whyNoRepository(view, view.volumes.get(name) ?? volume));
+  return volume;
+}
+
+function nodeFor(
+  view: StoreView,
+  volume: Volume,
+  { volume: name, as, asidePath }: RestoreItem,
+  wanted: NodeId | undefined,
+  context: OperationContext,
+): NodeId {
+  const check = checkFor('restore', name);
+  const original = as === undefined ? undefined : view.volumes.get(name);
+  const nodeId =
+    asidePath === undefined
+      ? (wanted ?? (original && trialNodeOf(view, original, context)))
+      : nodeOfAside(view, volume, asidePath);
+  return nodeForNewData(view, volume, { nodeId }, context, check);
+}
+
+/** Paths repeat from node to node, so only that of the replaced data counts. */
+function nodeOfAside(view: StoreView, { id, copies, data }: Volume, path: string): NodeId {
+  const nodeId = data?.replacement?.former?.nodeId;
+  const asides = copies.find((copy) => copy.nodeId === nodeId)?.asides ?? [];
+  if (nodeId === undefined || !asides.some((aside) => aside.path === path))
+    throw refused(`volume ${id} has no replaced data at ${path}: see "shoal volume inspect ${id}"`);
+  if (!runsRelease(view.nodes.get(nodeId), RESTORES.release))
+    throw refused(`upgrade node ${nodeNameOf(view.nodes, nodeId)} to Shoal ${RESTORES.release} first`);
+  return nodeId;
+}
+
+/** Returns a node on which the tasks of a volume may run, for a copy of it. No task names the copy yet. */
+function trialNodeOf(view: StoreView, original: Volume, { usage }: OperationContext): NodeId | undefined {
+  const choice = chooseTarget(view, usage, groupOf(view, original), {});
+  return 'nodeId' in choice ? choice.nodeId : undefined;
+}
+
+/** Docker's rule for the names of volumes, within the length of a file name. */
+const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,199}$/;
+
+function volumeToRestore(view: StoreView, source: string, name: string): Volume {
+  const known = view.volumes.get(name);
+  if (known !== undefined && name === source) return known;
+  if (!VOLUME_NAME.test(name))
+    throw invalid(`invalid volume name "${name}": expected 2 to 200 characters of [a-zA-Z0-9][a-zA-Z0-9_.-]`);
+  if (known?.data !== undefined || known?.copies.some(({ folder }) => folder !== undefined))
+    throw new ShoalError(
+      'CONFLICT',
+      `cannot restore volume ${source} as ${name}: that volume exists. Choose another name, or run "shoal volume rm ${name}"`,
+    );
+  const labels = repositoryLabelsOf(view.volumes.get(source));
+  const empty = { id: name, version: 0, createdAtMs: 0, updatedAtMs: 0, users: [], copies: [], outcomes: [] };
+  return { ...empty, ...known, ...(Object.keys(labels).length > 0 && { labels }) };
+}
+
+/** Returns the labels with which a volume that is restored under another name finds the repository, and loads its dump. */
+function repositoryLabelsOf(source: Volume | undefined): LabelMap {
+  const { backupRepository, backupPasswordSecret, backupKeysSecret } = INHERITED_SETTINGS;
+  const names: string[] = [
+    backupRepository.label,
+    backupPasswordSecret.label,
+    backupKeysSecret.label,
+    VOLUME_SETTINGS.restoreCommand.label,
+    STACK_LABEL,
+  ];
+  return Object.fromEntries(Object.entries(source?.labels ?? {}).filter(([label]) => names.includes(label)));
+}

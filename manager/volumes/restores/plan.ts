@@ -1,0 +1,145 @@
+import type { PlannedRestore, RestorePlan, RestoreSource, RestoreWish } from '#proto/api/restores.ts';
+import type { BackupView } from '#proto/api/volumes.ts';
+import { isoTime } from '#proto/base/duration.ts';
+import { refused } from '#proto/base/errors.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
+import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
+import { volumesOf } from '#proto/types/volumes/moments.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { volumeBackupViews } from '../../api/convert/backup-replies.ts';
+import { timestamp } from '../../api/convert/time.ts';
+import { nodeNameOf } from '../../orchestrator/slots.ts';
+import { whySharedNetwork } from '../../orchestrator/volumes/operations/failover.ts';
+import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
+import type { RestoreItem } from '../../orchestrator/volumes/operations/restores.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Catalog } from './catalog.ts';
+import { rowsOf, volumesOfStack } from './catalog.ts';
+import type { Choice } from './choice.ts';
+import { chooseBackups } from './choice.ts';
+
+/* Says what a restore would replace, and by what. Pure. */
+
+export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog): RestorePlan {
+  const choice = chooseBackups(view, wish, catalog);
+  const Volumes = choice.sets
+    .flatMap(({ backups, atMs }) => backups.map((backup) => plannedOf(view, { ...backup, atMs }, catalog)))
+    .sort((a, b) => a.Name.localeCompare(b.Name));
+  const ofDumps = choice.sets
+    .flatMap(({ backups }) => backups)
+    .flatMap((backup) => dumpWarningsOf(view, backup));
+  return { Volumes, Warnings: [...fitWarningsOf(view, wish, choice), ...ofDumps] };
+}
+
+function plannedOf(view: StoreView, backup: BackupOfVolume, { access }: Catalog): PlannedRestore {
+  const { name } = backup.volume;
+  const row = view.volumes.get(name);
+  const [{ ID, At, Origin, Live }] = volumeBackupViews([backup], access, {
+    name,
+    uid: row?.data?.stamp.uid,
+  }) as [BackupView];
+  const LoadsDump = Boolean(volumeSettingsOf(row).restoreCommand);
+  return { ...replacedOf(view, name), BackupID: ID, At, Origin, LoadsDump, ...(Live && { Live }) };
+}
+
+function replacedOf(view: StoreView, Name: string): Pick<PlannedRestore, 'Name' | 'Node' | 'Services'> {
+  const row = view.volumes.get(Name);
+  const nodeId = row?.data?.nodeId;
+  const Services = boundSpecsOf(view, row).map(({ name }) => name);
+  return { Name, Services, ...(nodeId && { Node: nodeNameOf(view.nodes, nodeId) }) };
+}
+
+function boundSpecsOf({ services }: StoreView, row: Volume | undefined): ServiceSpec[] {
+  return (row?.users ?? []).flatMap(
+    ({ serviceId, isBound }) => (isBound && services.get(serviceId)?.spec) || [],
+  );
+}
+
+function fitWarningsOf(
+  view: StoreView,
+  wish: RestoreWish,
+  { sets, missing, skipped: [skipped] }: Choice,
+): string[] {
+  const known = [...sets.flatMap(volumesOf), ...missing];
+  const staying = rowsOf(view, wish).filter(({ id }) => !known.includes(id));
+  const guessed = sets.filter(({ backups }) => backups.length > 1 && !backups[0]?.moment);
+  return [
+    ...missing.map((name) => `Volume ${name} has no backup of that time, and stays as it is.`),
+    ...staying.map(({ id }) => `Volume ${id} shares a task with a restored one, and stays as it is.`),
+    ...guessed.map(
+      (set) =>
+        `The backups of ${volumesOf(set).join(', ')} do not name their pause, so they were matched by their times.`,
+    ),
+    ...(skipped ? [skippedText(skipped)] : []),
+  ];
+}
+
+function skippedText(set: BackupSet): string {
+  return `${volumesOf(set).join(', ')} has a newer backup, of ${isoTime(set.atMs)}, but other volumes have none that fits it. "shoal volume restore --alone" takes it.`;
+}
+
+function dumpWarningsOf(view: StoreView, { id, volume: { name }, hasDump }: BackupOfVolume): string[] {
+  const row = view.volumes.get(name);
+  const { label } = VOLUME_SETTINGS.restoreCommand;
+  if (!volumeSettingsOf(row).restoreCommand)
+    return hasDump
+      ? [
+          `Backup ${id} has a dump, which is loaded only if volume ${name} has the label ${label} when its task starts.`,
+        ]
+      : [];
+  return boundSpecsOf(view, row)
+    .flatMap((spec) => whySharedNetwork(view, spec) ?? [])
+    .map(
+      (reason) =>
+        `Stop the clients first. They can connect while the dump of ${name} is loaded, because ${reason}.`,
+    );
+}
+
+/** Takes back the last restore of the wish's volumes, with all volumes that it has replaced. */
+export function planUndo(view: StoreView, wish: RestoreWish): RestorePlan {
+  const named =
+    wish.Stack === undefined
+      ? (wish.Volumes ?? []).map((name) => findVolume(view, name))
+      : volumesOfStack(view, wish.Stack);
+  const restoreOf = ({ data }: Volume): number =>
+    data?.replacement?.kind === 'restore' && data.replacement.former ? data.replacement.operationId : 0;
+  const last = Math.max(0, ...named.map(restoreOf));
+  const what = wish.Stack === undefined ? `volume ${wish.Volumes?.join(', ')}` : `stack ${wish.Stack}`;
+  if (last === 0) throw refused(`no restore has replaced data of ${what}, so there is nothing to undo`);
+  const rows = (wish.Alone ? named : [...view.volumes.all()]).filter((row) => restoreOf(row) === last);
+  const Warnings = named.flatMap((row) =>
+    rows.includes(row) ? [] : `Volume ${row.id} was not in the last restore, and stays as it is.`,
+  );
+  return { Volumes: rows.map((row) => formerDataOf(view, row)), Warnings };
+}
+
+/** The files of a cancelled restore may have been set aside earlier with the same generation. */
+function formerDataOf(view: StoreView, { id, data, copies }: Volume): PlannedRestore {
+  const { former, atMs = 0 } = data?.replacement ?? {};
+  const aside = copies
+    .flatMap(({ nodeId, asides }) => (nodeId === former?.nodeId ? asides : []))
+    .filter(({ generation }) => generation === former?.generation)
+    .sort((a, b) => b.sinceMs - a.sinceMs)[0];
+  if (aside === undefined)
+    throw refused(
+      `no node reports the replaced data of volume ${id}: see "shoal volume inspect ${id}", or restore a backup`,
+    );
+  return {
+    ...replacedOf(view, id),
+    AsidePath: aside.path,
+    At: timestamp(atMs),
+    Origin: 'this volume',
+    LoadsDump: false,
+  };
+}
+
+export function itemOf({ Name, BackupID, AsidePath, As }: RestoreSource): RestoreItem {
+  return {
+    volume: Name,
+    ...(BackupID !== undefined && { backupId: BackupID }),
+    ...(AsidePath !== undefined && { asidePath: AsidePath }),
+    ...(As !== undefined && { as: As }),
+  };
+}

@@ -1,0 +1,135 @@
+import type { RestoreSource, RestoreWish } from '#proto/api/restores.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { implement } from '#proto/api/routes.ts';
+import {
+  booleanField,
+  decodeBody,
+  givenTextField,
+  listField,
+  objectField,
+  withDefault,
+} from '#proto/api/specs/fields.ts';
+import { invalid, ShoalError } from '#proto/base/errors.ts';
+import type { Route } from '#proto/http/router.ts';
+import type { ApiRequest } from '#proto/http/types.ts';
+import { boolQuery, json } from '#proto/http/types.ts';
+import type { Handlers } from '../../api/handlers.ts';
+import { groupOf } from '../../orchestrator/volumes/operations/group.ts';
+import type { RestoreItem } from '../../orchestrator/volumes/operations/restores.ts';
+import { RESTORED_VOLUMES_MAX } from '../../orchestrator/volumes/operations/restores.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { VolumeManager } from '../routes.ts';
+import { startedView, textQuery } from '../routes.ts';
+import type { CatalogModules } from './catalog.ts';
+import { readCatalog } from './catalog.ts';
+import { stackMoments } from './choice.ts';
+import { itemOf, planRestore, planUndo } from './plan.ts';
+
+/** `repositories` is absent where requests are only tried on a copy of the store. */
+type Modules = Partial<CatalogModules>;
+
+export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Modules): Route[] {
+  const { reads, writes } = handlers;
+  const list = reads(async (view, { ref: Stack, signal }) => {
+    const catalog = await readCatalog(view, { Stack }, required(modules), signal);
+    return json({ Moments: stackMoments(view, Stack, catalog) });
+  });
+  const plan = reads(async (view, request) => {
+    const wish = checkedWish(decodeBody(wishBody, await request.json<unknown>()));
+    if (wish.Undo) return json(planUndo(view, wish));
+    return json(planRestore(view, wish, await readCatalog(view, wish, required(modules), request.signal)));
+  });
+  const begin = writes(async ({ control, store }, request) => {
+    const { Volumes, Node } = decodeBody(restoreBody, await request.json<unknown>());
+    const started = await control.volumes.restore(Volumes.map(checkedItemOf), { node: Node });
+    return json(startedView(store.view(), started, ''));
+  });
+  return [
+    implement('GET /shoal/stacks/{name}/backups', list),
+    implement('POST /shoal/restores/plan', plan),
+    implement('POST /shoal/restores', begin),
+    volumeRestoreRoute(handlers, modules),
+  ];
+}
+
+export function volumeRestoreRoute({ writes }: Handlers<VolumeManager>, modules: Modules): Route {
+  const begin = writes(async ({ control, store }, request) => {
+    const node = textQuery(request, 'node');
+    const started = await control.volumes.restore(await itemsOf(store.view(), request, modules), { node });
+    return json(startedView(store.view(), started, request.ref));
+  });
+  return implement('POST /shoal/volumes/{name}/restore', begin);
+}
+
+/** Reads the repository only if other volumes may have been saved with this one. */
+async function itemsOf(
+  view: StoreView,
+  request: ApiRequest,
+  { repositories }: Modules,
+): Promise<RestoreItem[]> {
+  const { ref: Name, query, signal } = request;
+  const BackupID = textQuery(request, 'backup');
+  const As = textQuery(request, 'as');
+  const item = checkedItemOf({ Name, ...(BackupID && { BackupID }), ...(As && { As }) });
+  const row = view.volumes.get(Name);
+  if (As || boolQuery(query, 'alone') || !repositories || !row || groupOf(view, row).length === 1)
+    return [item];
+  const wish = { Volumes: [Name], ...(BackupID && { BackupID }) };
+  return planRestore(view, wish, await readCatalog(view, wish, { repositories }, signal)).Volumes.map(itemOf);
+}
+
+function required({ repositories }: Modules): CatalogModules {
+  if (repositories === undefined)
+    throw new ShoalError('NOT_IMPLEMENTED', 'this manager cannot read repositories');
+  return { repositories };
+}
+
+const wishBody = objectField<RestoreWish, RestoreWish>({
+  Stack: ['Stack', givenTextField],
+  Volumes: ['Volumes', listField(givenTextField)],
+  At: ['At', givenTextField],
+  BackupID: ['BackupID', givenTextField],
+  Alone: ['Alone', booleanField],
+  Undo: ['Undo', booleanField],
+});
+
+const source = objectField<RestoreSource, RestoreSource>({
+  Name: ['Name', withDefault(givenTextField, '')],
+  BackupID: ['BackupID', givenTextField],
+  AsidePath: ['AsidePath', givenTextField],
+  As: ['As', givenTextField],
+});
+
+const restoreBody = objectField<BodyOf<'POST /shoal/restores'>>({
+  Volumes: ['Volumes', withDefault(listField(source), [])],
+  Node: ['Node', givenTextField],
+});
+
+function checkedWish(wish: RestoreWish): RestoreWish {
+  const { Stack, Volumes = [], At, BackupID, Alone, Undo } = wish;
+  if ((Stack === undefined) === (Volumes.length === 0) || Stack === '')
+    throw invalid('expected either Stack or Volumes');
+  if (Volumes.length > RESTORED_VOLUMES_MAX)
+    throw invalid(`expected at most ${RESTORED_VOLUMES_MAX} volumes, found ${Volumes.length}`);
+  if ([At, BackupID, Undo].filter((given) => given !== undefined).length > 1)
+    throw invalid('expected at most one of At, BackupID and Undo');
+  if (Stack !== undefined && (BackupID !== undefined || Alone))
+    throw invalid('BackupID and Alone need Volumes');
+  if (At !== undefined && !(/^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:\d\d)$/.test(At) && Date.parse(At) >= 0))
+    throw invalid(`invalid time ${JSON.stringify(At)}: expected one such as 2026-01-31T13:00:00Z`);
+  if (BackupID === '') throw invalid('the id of the backup is empty: give it a value, or leave it out');
+  return wish;
+}
+
+/** restic accepts any start of a snapshot's id. */
+const BACKUP_ID = /^[0-9a-f]{4,64}$/;
+
+function checkedItemOf(given: RestoreSource): RestoreItem {
+  const { Name, BackupID, AsidePath } = given;
+  if (BackupID !== undefined && AsidePath !== undefined)
+    throw invalid(`volume ${Name}: expected BackupID or AsidePath, found both`);
+  if (BackupID === undefined || BACKUP_ID.test(BackupID)) return itemOf(given);
+  throw invalid(
+    `invalid backup ${JSON.stringify(BackupID)}: expected an id that "shoal volume backups ${Name}" lists`,
+  );
+}

@@ -1,0 +1,69 @@
+import { operation } from './operation.ts';
+import type { BackupView, StartedView } from './volumes.ts';
+
+/* The routes that restore several volumes to one moment. */
+
+/** What to restore: a stack, or volumes with those that were saved in the same pause. */
+export interface RestoreWish {
+  readonly Stack?: string;
+  readonly Volumes?: readonly string[];
+  /** Takes the newest moment up to this time, in RFC 3339; by default the newest of all. */
+  readonly At?: string;
+  /** Takes the moment of this backup of the first volume. */
+  readonly BackupID?: string;
+  /** Leaves the other volumes of the pause as they are. */
+  readonly Alone?: boolean;
+  /** Takes the data that the last restore has replaced. */
+  readonly Undo?: boolean;
+}
+
+/** Where the files of a volume come from: a backup, or a folder that was set aside. */
+export interface RestoreSource {
+  readonly Name: string;
+  readonly BackupID?: string;
+  readonly AsidePath?: string;
+  /** The name of a new volume that gets the backup. */
+  readonly As?: string;
+}
+
+export interface PlannedRestore extends RestoreSource {
+  /** When the files were saved or set aside. */
+  readonly At: string;
+  readonly Origin: BackupView['Origin'];
+  /** The files were read while tasks wrote to them. */
+  readonly Live?: boolean;
+  /** The node whose data is replaced; absent for a volume without data. */
+  readonly Node?: string;
+  /** The services whose tasks stop. */
+  readonly Services: readonly string[];
+  readonly LoadsDump: boolean;
+}
+
+export interface RestorePlan {
+  readonly Volumes: readonly PlannedRestore[];
+  /** What stays as it is, or may not fit together. */
+  readonly Warnings: readonly string[];
+}
+
+/** A state of a stack's volumes that a restore can bring back. */
+export interface MomentView {
+  readonly At: string;
+  /** The volumes with equal `At` were saved in one pause or second. */
+  readonly Volumes: readonly { readonly Name: string; readonly BackupID: string; readonly At: string }[];
+  /** The volumes that should have backups, and had none yet. */
+  readonly Missing: readonly string[];
+}
+
+export const RESTORE_ROUTES = {
+  /** Lists the last 500 moments to which the volumes of a stack can be restored, the oldest first. */
+  'GET /shoal/stacks/{name}/backups': operation<{ reply: { readonly Moments: readonly MomentView[] } }>(
+    'view',
+  ),
+  /** Chooses the backups for a restore, and says what they would replace. Changes nothing. */
+  'POST /shoal/restores/plan': operation<{ body: RestoreWish; reply: RestorePlan }>('deploy'),
+  /** Begins to restore exactly these volumes in one operation. No task starts with only some of them. */
+  'POST /shoal/restores': operation<{
+    body: { readonly Volumes: readonly RestoreSource[]; readonly Node?: string };
+    reply: StartedView;
+  }>('deploy'),
+};
