@@ -8,6 +8,7 @@ import { type NodeView, SwarmLab } from '#test/support/e2e/swarm-lab.ts';
 import { pageSteps } from '#test/support/page-steps.ts';
 import { releaseTest } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
+import { IS_RELEASE } from '../support/suite.ts';
 
 /* Runs the commands of docs/guides/backups.md. A cluster with autolock is deleted, and returns from its repository and password. */
 
@@ -72,6 +73,12 @@ test.serial('a volume is backed up, restored under another name, and restored in
   );
   t.regex(await follow(lab, 'Verify'), /read/);
   await inTask(lab, 'm1', 'echo 0 > /data/orders');
+  if (IS_RELEASE) {
+    await follow(lab, 'Restore a stack');
+    t.is(await inTask(lab, 'm1', 'cat /data/orders'), '503');
+    await outputOf(lab.shell('m1', 'shoal backup restore shop --undo --yes', folder));
+    t.is(await inTask(lab, 'm1', 'cat /data/orders'), '0');
+  }
   await follow(lab, 'Restore a volume');
   t.is(await inTask(lab, 'm1', 'cat /data/orders'), '503');
   const trial = ['run', '--rm', '--network=none', '-v', 'shop_trial:/data', IMAGE, 'cat', '/data/orders'];

@@ -1,0 +1,96 @@
+import test from 'ava';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
+import { planRestore, planUndo } from '#manager/volumes/restores/plan.ts';
+import type { RestoreWish } from '#proto/api/restores.ts';
+import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { OperatedCluster, REPOSITORY } from '../../orchestrator/volumes/operations/operated-cluster.ts';
+import { mount } from '../../orchestrator/volumes/reporting-cluster.ts';
+
+const OF_SHOP = { labels: { 'com.docker.stack.namespace': 'shop' } };
+const HOUR_MS = 3_600_000;
+
+function shop(ofWal = {}): OperatedCluster {
+  const cluster = new OperatedCluster();
+  cluster.deploy('db', [mount('data', REPOSITORY), mount('wal', { ...REPOSITORY, ...ofWal })], {
+    ...OF_SHOP,
+    on: 'a',
+  });
+  cluster.deploy('web', [mount('files', REPOSITORY)], OF_SHOP);
+  return cluster;
+}
+
+/** Plans with one pause in each hour. A name with `!` has lost its backup. Ids are the name and the hour. */
+function plan(
+  { view }: OperatedCluster,
+  wish: RestoreWish,
+  ...pauses: string[]
+): { ids: string; warnings: string } {
+  const access = repositoryAccessOf(view, REPOSITORY);
+  const backups = pauses.flatMap((pause, hour) => {
+    const moment = { beganAtMs: hour * HOUR_MS, volumes: pause.replace('!', '').split(' ') };
+    const common = { ...access, moment, stack: 'shop', atMs: moment.beganAtMs };
+    const saved = pause.split(' ').filter((name) => !name.endsWith('!'));
+    return saved.map((name) => ({
+      ...common,
+      id: `${name}${hour}`,
+      volume: { name, uid: '', generation: 1 },
+    }));
+  });
+  const { Volumes, Warnings } = planRestore(view, wish, { access, backups });
+  return { ids: Volumes.map(({ BackupID }) => BackupID).join(' '), warnings: Warnings.join('\n') };
+}
+
+test('restore plan: a volume takes those of its pause along, unless it is to go alone', (t) => {
+  const pauses = ['data wal', 'files', 'data wal'];
+  t.deepEqual(plan(shop(), { Volumes: ['wal'] }, ...pauses), { ids: 'data2 wal2', warnings: '' });
+  t.is(plan(shop(), { Volumes: ['wal'], BackupID: 'wal0' }, ...pauses).ids, 'data0 wal0');
+  const alone = plan(shop(), { Volumes: ['wal'], Alone: true }, ...pauses);
+  t.deepEqual(alone, {
+    ids: 'wal2',
+    warnings: 'Volume data shares a task with a restored one, and stays as it is.',
+  });
+});
+
+test('restore plan: a stack gets what it had at a time, also after its removal', (t) => {
+  const pauses = ['data wal', 'files', 'data wal'];
+  for (const cluster of [shop(), new OperatedCluster()]) {
+    t.is(plan(cluster, { Stack: 'shop' }, ...pauses).ids, 'data2 files1 wal2');
+    t.deepEqual(plan(cluster, { Stack: 'shop', At: '1970-01-01T00:30:00Z' }, ...pauses), {
+      ids: 'data0 wal0',
+      warnings: 'Volume files has no backup of that time, and stays as it is.',
+    });
+  }
+  t.throws(() => plan(shop(), { Stack: 'blog' }, ...pauses), {
+    message: /stack blog has no complete backup/,
+  });
+});
+
+test('restore plan: half of a pause is passed over with a warning, and refused by its id', (t) => {
+  const pauses = ['data wal', 'data wal!'];
+  const { ids, warnings } = plan(shop(), { Volumes: ['data'] }, ...pauses);
+  t.is(ids, 'data0 wal0');
+  t.regex(warnings, /data has a newer backup/);
+  t.throws(() => plan(shop(), { Volumes: ['data'], BackupID: 'data1' }, ...pauses), {
+    message: /wal has no backup from the same moment/,
+  });
+});
+
+test('restore plan: a volume that no longer gets backups holds no other back', (t) => {
+  const cluster = shop({ 'shoal.backup.schedule': 'never' });
+  t.is(plan(cluster, { Stack: 'shop' }, 'data wal', 'data', 'files').ids, 'data1 files2');
+});
+
+test('restore plan: an undo needs the replaced folders of all volumes of the last restore', (t) => {
+  const cluster = shop();
+  const undo = () => planUndo(cluster.view, { Volumes: ['wal'] }).Volumes.map(({ AsidePath }) => AsidePath);
+  t.throws(undo, { message: /nothing to undo/ });
+  cluster.request((view, context) =>
+    beginRestore(view, { items: [{ volume: 'data' }, { volume: 'wal' }] }, context),
+  );
+  for (const name of ['wal', 'data']) {
+    t.throws(undo, { message: /no node reports the replaced data/ });
+    const asides = [{ path: `/${name}`, generation: 1, sinceMs: 0 }];
+    cluster.changeVolume(name, ({ copies }) => ({ copies: copies.map((copy) => ({ ...copy, asides })) }));
+  }
+  t.deepEqual(undo().sort(), ['/data', '/wal']);
+});
