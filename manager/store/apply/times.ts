@@ -1,6 +1,6 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
-import type { Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { Replacement, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
 
@@ -52,9 +52,15 @@ function shiftedService(service: Service, shift: Shift): Service {
 }
 
 function shiftedNode(node: Node, shift: Shift): Node {
-  const { status } = node;
-  if (status.state === 'ready' || status.sinceMs === undefined) return node;
-  return { ...node, status: { ...status, sinceMs: shift(status.sinceMs) } };
+  const { status, reboot } = node;
+  // No delay counts from the time at which a node became ready.
+  const sinceMs = status.state === 'ready' ? undefined : status.sinceMs;
+  if (sinceMs === undefined && reboot === undefined) return node;
+  return {
+    ...node,
+    ...(sinceMs !== undefined && { status: { ...status, sinceMs: shift(sinceMs) } }),
+    ...(reboot && { reboot: { ...reboot, sinceMs: shift(reboot.sinceMs) } }),
+  };
 }
 
 /** Shifts the times of operations. The times of backups and of their schedule refer to the wall clock, so they stay. */
@@ -64,14 +70,20 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     startedAtMs: shift(outcome.startedAtMs),
     endedAtMs: shift(outcome.endedAtMs),
   }));
-  const { operation, standby } = volume;
+  const { operation, standby, data } = volume;
   const copy = standby && { standby: { ...standby, atMs: shift(standby.atMs) } };
   return {
     ...volume,
     outcomes,
     ...copy,
+    ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),
     ...(operation && { operation: shiftedOperation(operation, shift) }),
   };
+}
+
+/** These times are compared with those of tasks. */
+function shiftedReplacement(replacement: Replacement, shift: Shift): Replacement {
+  return { ...replacement, atMs: shift(replacement.atMs), asOfMs: shift(replacement.asOfMs) };
 }
 
 function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {

@@ -1,0 +1,78 @@
+# The stored times, by what manager/store/apply/times.ts does with them when the leader finds that its clock has stepped.
+shifted:
+  - deployment.status.changed.atMs
+  - deployment.status.stageSinceMs
+  - node.reboot.sinceMs
+  - node.status.sinceMs
+  - service.schedule.runs.startedAtMs
+  - service.update.completedAtMs
+  - service.update.startedAtMs
+  - stack.expiry.atMs
+  - task.createdAtMs
+  - task.startAfterMs
+  - task.status.atMs
+  - task.status.startedAtMs
+  - task.updatedAtMs
+  - volume.data.replacement.asOfMs
+  - volume.data.replacement.atMs
+  - volume.operation.progressAtMs
+  - volume.operation.standby.atMs
+  - volume.operation.startedAtMs
+  - volume.operation.stepAtMs
+  - volume.outcomes.endedAtMs
+  - volume.outcomes.startedAtMs
+  - volume.standby.atMs
+# The others stay.
+durations:
+  - alertReceiver.intervalMs
+  - deployment.spec.observeMs
+  - ssoProvider.loginMs
+  - stack.expiry.lifetimeMs
+  - volume.operation.standby.pauseMs
+  - volume.operation.status.pauseMs
+  - volume.standby.pauseMs
+of certificates, tokens and schedules, which mean the wall clock:
+  - alertSilence.untilMs
+  - certificate.issued.advisedRenewalMs
+  - certificate.issued.nextAdviceMs
+  - certificate.issued.notAfterMs
+  - certificate.issued.notBeforeMs
+  - certificate.issued.obtainedAtMs
+  - credential.expiresAtMs
+  - node.certificateExpiresAtMs
+  - service.schedule.runs.dueMs
+  - service.schedule.sinceMs
+  - spentToken.expiresAtMs
+  - volume.backupSchedule.sinceMs
+of repositories and nodes, which have their own clocks:
+  - cluster.backup.last.atMs
+  - volume.copies.asides.sinceMs
+  - volume.copies.asides.untilMs
+  - volume.lastBackup.atMs
+  - volume.operation.status.asOfMs
+  - volume.operation.status.backup.atMs
+records, and delays that may come early or late once:
+  - alert.beganAtMs
+  - alert.endedAtMs
+  - alertReceiver.failure.sinceMs
+  - certificate.failure.atMs
+  - certificate.failure.retryAtMs
+  - certificate.unusedSinceMs
+  - cluster.backup.failure.atMs
+  - cluster.backup.startedAtMs
+  - cluster.export.logsSinceMs
+  - cluster.repositoryChecks.allReadAtMs
+  - cluster.repositoryChecks.atMs
+  - cluster.repositoryChecks.cycleAtMs
+  - deployment.status.endedAtMs
+  - issuer.failure.atMs
+  - issuer.failure.retryAtMs
+  - network.encryption.rotatedAtMs
+  - revision.createdAtMs
+  - revision.updatedAtMs
+  - service.createdAtMs
+  - service.scaling.atMs
+  - service.schedule.runs.endedAtMs
+  - service.updatedAtMs
+  - volume.createdAtMs
+  - volume.updatedAtMs
