@@ -122,4 +122,5 @@ export const stack = rowConverter<types.Stack, wire.Stack>('stack', {
   ),
   preview: optional(messageConverter('preview', { name: text, of: text })),
   removal: optional(messageConverter('removal', { volumes: list(text) })),
+  isSuspended: optional(since({ release: '0.6.0', what: 'suspended expiries and removals' }, flag)),
 });

@@ -136,6 +136,8 @@ export interface Stack extends Stored {
   readonly preview?: Preview;
   /** The stack's other objects are gone. No deployment is accepted until these volumes are, too. */
   readonly removal?: { readonly volumes: readonly string[] };
+  /** The expiry or removal waits for an operator, because restored or recovered managers may have forgotten its cancellation. */
+  readonly isSuspended?: boolean;
 }
 
 export interface StackExpiry {

@@ -1,5 +1,6 @@
 export const PROBLEM_KINDS = [
   'no-leader',
+  'trial',
   'manager-missing',
   'node-down',
   'node-condition',
@@ -24,6 +25,7 @@ export const PROBLEM_KINDS = [
   'backup-overdue',
   'backup-damaged',
   'restore-failed',
+  'suspended',
   'certificate',
   'receiver-failing',
 ] as const;

@@ -86,5 +86,6 @@ export const anyStack = object<types.Stack>(
     expiry: object<types.StackExpiry>({ lifetimeMs: count, atMs: count }, { isVacant: flag }),
     preview: fc.record({ name: text, of: text }, { noNullPrototype: true }),
     removal: shortList(text).map((volumes) => ({ volumes })),
+    isSuspended: flag,
   },
 );
