@@ -1,10 +1,11 @@
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
-import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import type { RepositoryCheck, RepositoryFindings, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
+import type { RepositoryCheck, RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { checkOf } from '#proto/types/volumes/repository.ts';
+import { whyNoRepository } from '../orchestrator/volumes/operations/begin.ts';
 import { outcomeOf } from '../orchestrator/volumes/operations/operation.ts';
 import type { StoreView } from '../store/view.ts';
+import { recordedBackups } from './missing-backups.ts';
 
 /* When the leader reads which part of a repository back. Pure. */
 
@@ -15,7 +16,7 @@ const FIRST_CHECK_MS = 10 * MINUTE_MS;
 const RETRY_MS = HOUR_MS;
 const REPOSITORIES_MAX = 100;
 
-/** A repository that has backups of the managers, or of a volume that services use. */
+/** A repository that has backups of the managers, or of a volume. */
 export interface UsedRepository {
   /** Those of a volume that name the repository and its secrets; none for the swarm's. */
   readonly labels: LabelMap;
@@ -30,20 +31,17 @@ interface EndedBackup {
 /** Returns the repositories by location. */
 export function usedRepositories(view: StoreView): Map<string, UsedRepository> {
   const used = new Map<string, UsedRepository>();
-  const add = (labels: LabelMap, backup: VolumeBackup | undefined, endedAtMs = backup?.atMs ?? 0): void => {
-    const location = volumeSettingsOf({ labels: withSwarmDefaults(labels, view.cluster?.spec.labels) })
-      .backupRepository?.location;
-    if (location === undefined || backup?.repository !== location) return;
-    const known = used.get(location) ?? { labels, backups: [] };
-    used.set(location, {
+  for (const { volume, backup, repository } of recordedBackups(view)) {
+    const labels = volume?.labels ?? {};
+    // The secrets of a removed stack are gone, while its volumes stay.
+    if (volume?.users.length === 0 && whyNoRepository(view, volume) !== undefined) continue;
+    const endedAtMs = (volume && outcomeOf(volume, 'backup')?.endedAtMs) ?? backup.atMs;
+    const known = used.get(repository) ?? { labels, backups: [] };
+    used.set(repository, {
       ...known,
       backups: [...known.backups, { endedAtMs, hasWarning: backup.warning !== undefined }],
     });
-  };
-  add({}, view.cluster?.backup?.last);
-  for (const volume of view.volumes.all())
-    if (volume.users.length > 0)
-      add(volume.labels ?? {}, volume.lastBackup, outcomeOf(volume, 'backup')?.endedAtMs);
+  }
   return used;
 }
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
-import type { Task } from '#proto/types/objects.ts';
+import type { Cluster, Task } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
@@ -239,12 +239,18 @@ function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
   if (table === 'volume') {
-    const { data, operation } = row as Volume;
+    const { data, operation, lastBackup } = row as Volume;
     return {
       ...row,
+      lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
       data: data && { ...data, replacement: undefined },
       operation: operation && { ...withStoredStep(operation), group: undefined },
     };
+  }
+  if (table === 'cluster') {
+    const { backup } = row as Cluster;
+    const last = backup?.last && { ...backup.last, isMissing: undefined, lacksImages: undefined };
+    return { ...row, backup: backup && { ...backup, last } };
   }
   if (table === 'deployment') {
     const { status } = row as Deployment;

@@ -1,6 +1,8 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { StorageRun } from '#proto/types/volumes/connections.ts';
 import { findNode } from '../control/lookup.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
 import { beginRemove } from '../orchestrator/volumes/operations/remove.ts';
@@ -18,12 +20,13 @@ import { beginRestore } from '../orchestrator/volumes/operations/restores.ts';
 import type { Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
+import { ConnectionQueue, type NodeRuns, withWaitingAsProgress } from './backups/connections.ts';
 import { type NodeReport, planReport } from './reports.ts';
 
 export interface VolumesModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly mutex: Mutex;
-  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
 }
 
 /** A user's request with a node by its name, its id or the start of its id. */
@@ -42,15 +45,21 @@ export class Volumes {
   readonly #modules: VolumesModules;
   /** Many nodes report the same name at once, and would fail each other's expectations. Users do not wait for this mutex. */
   readonly #reporting: Mutex;
+  readonly #connections: ConnectionQueue;
 
-  constructor(modules: VolumesModules, reporting = new Mutex({ callsMax: REPORTS_WAITING_MAX })) {
+  constructor(
+    modules: VolumesModules,
+    reporting = new Mutex({ callsMax: REPORTS_WAITING_MAX }),
+    connections = new ConnectionQueue(),
+  ) {
+    this.#connections = connections;
     this.#modules = modules;
     this.#reporting = reporting;
   }
 
   /** Returns the same operations on the store of one request. */
   through(store: VolumesModules['store']): Volumes {
-    return new Volumes({ ...this.#modules, store }, this.#reporting);
+    return new Volumes({ ...this.#modules, store }, this.#reporting, this.#connections);
   }
 
   async move(
@@ -103,6 +112,19 @@ export class Volumes {
         if (update.changes.length > 0) await store.update(update);
       }),
     );
+  }
+
+  /** Replaces a node's runs of restic, and returns them with the connections that they may open. */
+  async shareConnections(request: NodeRuns, term: number): Promise<StorageRun[]> {
+    const { store, clock } = this.#modules;
+    const connectionsMax = swarmSettingsOf(store.view().cluster?.spec).backupConnectionsMax;
+    const runs = this.#connections.share(request, { term, connectionsMax, nowMs: clock.monotonicMs() });
+    if (runs.some(({ connections }) => connections === 0))
+      await retryOutOfSequence(async () => {
+        const update = withWaitingAsProgress(store.view(), request.nodeId, Math.floor(clock.wallMs()));
+        if (update.changes.length > 0) await store.update(update);
+      });
+    return runs;
   }
 
   #write(plan: (view: StoreView, nowMs: number) => Started): Promise<Started> {

@@ -1,11 +1,13 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { storageRuns } from '#proto/convert/backup.ts';
 import { reportedVolume, repositoryAccess } from '#proto/convert/volume.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import { type Route, route } from '#proto/http/router.ts';
-import { emptyReply } from '#proto/http/types.ts';
+import { emptyReply, json } from '#proto/http/types.ts';
 import type { CallInfo, Implementation } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { RUNS_PER_NODE_MAX, type StorageRun } from '#proto/types/volumes/connections.ts';
 import { repositoryOfVolume } from '#proto/types/volumes/repository.ts';
 import { leaseHolderOf } from '#proto/types/volumes/rules.ts';
 import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
@@ -13,6 +15,7 @@ import { changeOnLeader } from '../api/leader-change.ts';
 import { type ClusterApiModules, requireManager } from '../api/manager.ts';
 import { refuseUnreadable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
+import type { NodeRuns } from './backups/connections.ts';
 import { boundedReport, type NodeReport, planReport } from './reports.ts';
 import type { VolumeManager } from './routes.ts';
 
@@ -38,6 +41,14 @@ export function volumeService(modules: Modules): Implementation<'Volumes'> {
       await changeOnLeader(api, { caller: ADMINISTRATOR, method: 'POST', target: '/volume-reports', body });
       return {};
     },
+    async shareConnections(request, call) {
+      const body: NodeRuns = {
+        nodeId: memberOf(requireManager(modules).store.view(), call),
+        runs: storageRuns.fromWire(request).runs.slice(0, RUNS_PER_NODE_MAX),
+      };
+      const change = { caller: ADMINISTRATOR, method: 'POST', target: '/storage-runs', body };
+      return storageRuns.toWire({ runs: await changeOnLeader<StorageRun[]>(api, change) });
+    },
     async repository({ volume }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
       return repositoryAccess.toWire(repositoryFor(view, memberOf(view, call), volume));
@@ -56,13 +67,19 @@ export function leaseService(modules: Pick<Modules, 'manager' | 'clock'>): Imple
   };
 }
 
-/** Returns the route for reports that other managers forward. Each names the node that sent it. */
+/** Returns the routes for calls that other managers forward. Each names the node that sent it. */
 export function volumeCallRoutes({ writes }: Handlers<VolumeManager>): Route[] {
   const report = writes(async ({ control }, request) => {
     await control.volumes.report(await request.json<NodeReport>());
     return emptyReply();
   });
-  return [route('POST /volume-reports', 'administer', report)];
+  const share = writes(async ({ control, consensus }, request) =>
+    json(await control.volumes.shareConnections(await request.json<NodeRuns>(), consensus.leadership().term)),
+  );
+  return [
+    route('POST /volume-reports', 'administer', report),
+    route('POST /storage-runs', 'administer', share),
+  ];
 }
 
 function memberOf({ nodes }: StoreView, { peer }: CallInfo): NodeId {

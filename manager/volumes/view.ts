@@ -35,7 +35,7 @@ import {
 } from '../orchestrator/volumes/operations/operation.ts';
 import { getsStandby, standbyObstacleOf } from '../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../orchestrator/volumes/operations/stop.ts';
-import { recoveryOf } from '../orchestrator/volumes/recovery.ts';
+import { recoveryOf, restorableBackupOf } from '../orchestrator/volumes/recovery.ts';
 import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
 import type { StoreView } from '../store/view.ts';
 import { wholeOf } from '../store/view.ts';
@@ -59,7 +59,8 @@ export async function volumeViews(
 function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
   const check = checkOf(wholeOf(view).cluster, settingsOfVolume(view, volume).backupRepository?.location);
-  const { id, labels = {}, data, lastBackup, copies } = volume;
+  const { id, labels = {}, data, copies } = volume;
+  const lastBackup = restorableBackupOf(view, volume);
   const operation = majorOperationOf(volume);
   const waits = whyStopWaits(view, volume, nowMs)?.reason ?? whyLoadWaits(view, volume);
   return {

@@ -5,8 +5,10 @@ import type {
   RepositoryCheck,
   VolumeBackup,
 } from '../types/volumes/backup-state.ts';
+import type { StorageRun } from '../types/volumes/connections.ts';
 import {
   flag,
+  list,
   messageConverter,
   optional,
   optionalList,
@@ -23,6 +25,8 @@ export const backup = messageConverter<VolumeBackup, wire.VolumeBackup>('backup'
   sizeBytes: uint64,
   repository: optional(text),
   warning: optional(text),
+  isMissing: optional(flag),
+  lacksImages: optional(flag),
 });
 
 const failure = messageConverter<BackupFailure, wire.BackupFailure>('failure of a backup', {
@@ -54,4 +58,18 @@ export const repositoryChecks = since(
       isRequested: optional(flag),
     }),
   ),
+);
+
+export const storageRuns = messageConverter<{ readonly runs: readonly StorageRun[] }, wire.StorageRuns>(
+  'runs of restic',
+  {
+    runs: list(
+      messageConverter<StorageRun, wire.StorageRun>('run of restic', {
+        id: uint64,
+        repository: text,
+        isBrief: flag,
+        connections: uint32,
+      }),
+    ),
+  },
 );

@@ -293,6 +293,7 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     repository: text,
     password: text,
     env: textMap,
+    uncommentedEnv: optional(textMap),
     clusterId: text,
     epoch: uint32,
     hasBackups: flag,

@@ -33,17 +33,19 @@ export async function whenUnlocked<T>(
   { waitMsMax, signal }: LockWait,
   { restic, clock, random }: LockModules,
 ): Promise<T> {
-  const untilMs = clock.monotonicMs() + waitMsMax;
-  for (let attempt = 0; ; attempt++) {
+  // Only the pauses count, because an attempt may wait long for a connection.
+  for (let attempt = 0, waitedMs = 0; ; attempt++) {
     try {
       return await work();
     } catch (error) {
       // The second attempt is always made, because the lock may be stale.
-      if (!hasFailed(error, 'locked') || (attempt > 0 && clock.monotonicMs() >= untilMs)) throw error;
+      if (!hasFailed(error, 'locked') || (attempt > 0 && waitedMs >= waitMsMax)) throw error;
     }
     await restic.call(access, { args: ['unlock'], patience: BRIEF, signal }).catch((error: unknown) => {
       if (!hasFailed(error, 'locked')) throw error;
     });
-    await clock.sleep(backoffMs(BACKOFF, attempt, random), signal);
+    const pauseMs = backoffMs(BACKOFF, attempt, random);
+    waitedMs += pauseMs;
+    await clock.sleep(pauseMs, signal);
   }
 }

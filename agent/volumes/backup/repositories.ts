@@ -9,6 +9,7 @@ import type { RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, type StoredBackup, tagsOf } from '#proto/types/volumes/backups.ts';
 import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
 import type { StepJob } from '../step-runner.ts';
+import { Connections } from './connections.ts';
 import { countLostFiles, type DataPart, refuseRotten, repairIndex, verify } from './damage.ts';
 import { hasFailed, ResticError } from './failures.ts';
 import { linkWarning } from './links.ts';
@@ -26,7 +27,7 @@ import {
 } from './restic.ts';
 import { Retentions } from './retention.ts';
 
-export interface RepositoriesModules extends ResticModules {
+export interface RepositoriesModules extends Omit<ResticModules, 'connections'> {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -61,12 +62,14 @@ const RESTORES_HOLES_SINCE = 15;
 
 /** What a node does with repositories of restic. */
 export class Repositories implements AsyncDisposable {
+  readonly connections: Connections;
   readonly #hostname: string;
   readonly #modules: LockModules & { readonly restic: Restic };
   readonly #retentions: Retentions;
 
   constructor(opts: ResticOpts, modules: RepositoriesModules) {
-    const locking = { ...modules, restic: new Restic(opts, modules) };
+    this.connections = new Connections(modules.clock);
+    const locking = { ...modules, restic: new Restic(opts, { ...modules, connections: this.connections }) };
     this.#hostname = opts.hostname;
     this.#modules = locking;
     this.#retentions = new Retentions(locking);

@@ -11,7 +11,8 @@ import {
   type ConfinedSpec,
   LAUNCH_FAILED,
 } from '../../core/linux/processes/confined/spec.ts';
-import { detailOf, failureKindOf, ResticError } from './failures.ts';
+import type { Connections } from './connections.ts';
+import { detailOf, failureKindOf, hasFailed, ResticError } from './failures.ts';
 import { type Patience, ResticRun, type RunOpts, type RunResult } from './run.ts';
 
 export interface ResticOpts {
@@ -30,11 +31,12 @@ export interface ResticOpts {
 export interface ResticModules {
   /** Returns the path of restic; undefined if it is not installed. */
   readonly findRestic: () => string | undefined;
+  readonly connections: Pick<Connections, 'use'>;
   readonly clock: Clock;
 }
 
 /** Where a repository is, and what opens it. */
-export type Credentials = Pick<RepositoryAccess, 'repository' | 'password' | 'env'>;
+export type Credentials = Pick<RepositoryAccess, 'repository' | 'password' | 'env' | 'uncommentedEnv'>;
 
 export interface Call extends RunOpts {
   readonly args: readonly string[];
@@ -72,6 +74,8 @@ export function isFolder({ repository }: Pick<Credentials, 'repository'>): boole
 export class Restic {
   readonly #opts: ResticOpts;
   readonly #modules: ResticModules;
+  /** The repositories whose keys contain what looks like a comment. */
+  readonly #takeKeysWhole = new Set<string>();
 
   constructor(opts: ResticOpts, modules: ResticModules) {
     this.#opts = opts;
@@ -80,6 +84,36 @@ export class Restic {
 
   /** Returns restic's output. Throws ResticError if it fails. */
   async call(access: Credentials, call: Call): Promise<readonly Buffer[]> {
+    const { repository, uncommentedEnv } = access;
+    if (uncommentedEnv === undefined) return await this.#whenConnectable(access, call);
+    const uncommented = { ...access, env: uncommentedEnv };
+    const [likely, other] = this.#takeKeysWhole.has(repository)
+      ? [access, uncommented]
+      : [uncommented, access];
+    try {
+      return await this.#whenConnectable(likely, call);
+    } catch (error) {
+      // Input cannot be read twice. The call that has prepared the repository has found the right keys.
+      if (!hasFailed(error, 'denied') || call.input) throw error;
+    }
+    const output = await this.#whenConnectable(other, call);
+    this.#takeKeysWhole[other === access ? 'add' : 'delete'](repository);
+    return output;
+  }
+
+  #whenConnectable(access: Credentials, call: Call): Promise<readonly Buffer[]> {
+    if (isFolder(access)) return this.#run(access, call);
+    const { repository } = access;
+    const [backend] = repository.split(':');
+    const run = (count: number): Promise<readonly Buffer[]> => {
+      // For SFTP, the option counts requests within one connection.
+      const limit = backend === 'sftp' ? [] : [`--option=${backend}.connections=${count}`];
+      return this.#run(access, { ...call, args: [...call.args, ...limit] });
+    };
+    return this.#modules.connections.use({ repository, isBrief: call.patience === BRIEF }, run, call.signal);
+  }
+
+  async #run(access: Credentials, call: Call): Promise<readonly Buffer[]> {
     const spec = await this.#specOf(access, call);
     const result = await ResticRun.toEnd(spec, call, this.#modules.clock);
     // restic 0.14 goes on after a file that it cannot restore.

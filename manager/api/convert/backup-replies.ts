@@ -2,8 +2,10 @@ import type { CheckedRepositoryView, ManagersBackupView } from '#proto/api/manag
 import type { BackupView } from '#proto/api/volumes.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import type { RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
+import type { RepositoryCheck, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import { lossesText } from '../../control/missing-backups.ts';
+import type { StoreView } from '../../store/view.ts';
 import { timestamp } from './time.ts';
 
 /** `uid` is that of the volume that has the name now. */
@@ -40,13 +42,30 @@ export function managersBackupView(cluster: Cluster | undefined): ManagersBackup
     Repository: backupRepository.location,
     ...(backupSchedule && backupSchedule !== 'never' && { Schedule: backupSchedule }),
     Running: startedAtMs !== undefined,
-    ...(last?.repository === backupRepository.location && {
-      LastAt: timestamp(last.atMs),
-      LastID: last.id,
-      ...(last.warning !== undefined && { Warning: last.warning }),
-    }),
+    ...(last?.repository === backupRepository.location &&
+      !last.isMissing && {
+        LastAt: timestamp(last.atMs),
+        LastID: last.id,
+        ...(last.warning !== undefined && { Warning: last.warning }),
+      }),
+    ...(last?.repository === backupRepository.location && lossOf(last)),
     ...(failure && { Error: failure.error }),
   };
+}
+
+function lossOf({ id, isMissing, lacksImages }: VolumeBackup): Pick<ManagersBackupView, 'Warning'> {
+  if (!isMissing && !lacksImages) return {};
+  return {
+    Warning: `the repository no longer has ${lacksImages ? 'the images of ' : ''}backup ${id}: run "shoal swarm backup"`,
+  };
+}
+
+/** Returns the checks, with the backups that are missing as part of the damage. */
+export function repositoryViews(view: StoreView): CheckedRepositoryView[] {
+  return (view.cluster?.repositoryChecks ?? []).map((check) => {
+    const damage = [check.damage, lossesText(view, check.repository)].filter(Boolean).join('. Also, ');
+    return repositoryView({ ...check, ...(damage && { damage }) });
+  });
 }
 
 export function repositoryView({

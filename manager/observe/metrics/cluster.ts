@@ -121,7 +121,8 @@ export function observeVolumes({ store, clock, metrics }: VolumeMetricsModules):
       if (data === undefined) continue;
       const sizeBytes = dataFolderOf(row)?.sizeBytes;
       if (sizeBytes !== undefined) size.set(sizeBytes, { volume });
-      if (lastBackup) backupAge.set(Math.max(0, clock.wallMs() - lastBackup.atMs) / 1_000, { volume });
+      if (lastBackup && !lastBackup.isMissing)
+        backupAge.set(Math.max(0, clock.wallMs() - lastBackup.atMs) / 1_000, { volume });
       if (standby) standbyAge.set(Math.max(0, clock.wallMs() - standby.atMs) / 1_000, { volume });
       if (standby) pause.set((standby.pauseMs ?? 0) / 1_000, { volume });
       for (const outcome of outcomes) failures.set(outcome.failures, { volume, kind: outcome.kind });

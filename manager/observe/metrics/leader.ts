@@ -67,11 +67,11 @@ function backupSeries(metrics: Metrics): Series {
     metrics: { volumes, managers },
     fill({ view }) {
       for (const { id: volume, lastBackup } of view.volumes.all())
-        if (lastBackup)
+        if (lastBackup && !lastBackup.isMissing)
           volumes.set(lastBackup.atMs / 1_000, { volume, project: projectOfName(view, 'volume', volume) });
       const last = view.cluster?.backup?.last;
       // Without a label, a gauge that was emptied would read 0 on the other managers.
-      if (last) managers.set(last.atMs / 1_000, { type: 'cluster' });
+      if (last && !last.isMissing) managers.set(last.atMs / 1_000, { type: 'cluster' });
     },
   };
 }

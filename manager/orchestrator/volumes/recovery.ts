@@ -9,9 +9,10 @@ import { replacesData, settingsOfVolume, type VolumeRow } from './operations/ope
 
 /* What is left of a volume if its node is lost, and how its tasks continue. */
 
-/** Returns the last backup, unless the volume's labels now name another repository, where a restore would not find it. */
-function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBackup | undefined {
+/** Returns the last backup, unless a restore would not find it: it is missing, or the labels now name another repository. */
+export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBackup | undefined {
   const { lastBackup } = volume;
+  if (lastBackup?.isMissing) return undefined;
   const location = settingsOfVolume(view, volume).backupRepository?.location;
   return location !== undefined && (lastBackup?.repository ?? location) === location ? lastBackup : undefined;
 }
@@ -59,6 +60,8 @@ export function waysOutOf(view: StoreView, volume: VolumeRow): string {
     return `run "shoal volume ${recovery.verb} ${id}" for the last ${recovery.what}, or ${reset}`;
   if (settingsOfVolume(view, volume).backupRepository === undefined)
     return `run ${reset}, because it has no backup`;
+  if (volume.lastBackup?.isMissing)
+    return `run ${reset}; its last backup is missing, but "shoal volume backups ${id}" lists any older ones`;
   // Managers that were restored from a backup do not know of the later ones.
   return `run ${reset}; no backup of it is recorded, but "shoal volume backups ${id}" reads the repository`;
 }

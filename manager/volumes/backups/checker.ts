@@ -15,17 +15,18 @@ import { type DutyModules, runDuty } from '../../leader/duty.ts';
 import { managersRun } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreEvent } from '../../store/view.ts';
+import { markMissingBackups } from './missing.ts';
 import type { Repositories } from './repositories.ts';
 
 export interface CheckerModules extends DutyModules {
-  readonly repositories: Pick<Repositories, 'verify'>;
+  readonly repositories: Pick<Repositories, 'verify' | 'list'>;
 }
 
 const RELEASE = '0.5.0';
 const PAUSE_MS = 500;
 const ERROR_CHARS_MAX = 1_000;
 
-/** Reads the data of the repositories back while this manager leads. Runs until the signal aborts. */
+/** Looks for the recorded backups and reads the data of the repositories back while this manager leads. Runs until the signal aborts. */
 export function keepRepositoriesChecked(modules: CheckerModules, signal: AbortSignal): Promise<void> {
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'volume' && event.row?.lastBackup?.id !== event.previous?.lastBackup?.id;
@@ -63,7 +64,9 @@ async function verify(
   signal: AbortSignal,
 ): Promise<Parameters<typeof afterCheck>[2]> {
   try {
-    return await repositories.verify(repositoryAccessOf(store.view(), labels), nextPartOf(check), signal);
+    const access = repositoryAccessOf(store.view(), labels);
+    await markMissingBackups(access, { store, repositories }, signal);
+    return await repositories.verify(access, nextPartOf(check), signal);
   } catch (error) {
     signal.throwIfAborted();
     return { error: messageOf(error).slice(0, ERROR_CHARS_MAX).toWellFormed() };

@@ -9,7 +9,7 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { chooseManagersBackup } from '#proto/types/volumes/backups.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { readBackup } from '../../api/backup.ts';
-import { managersBackupView, repositoryView, volumeBackupViews } from '../../api/convert/backup-replies.ts';
+import { managersBackupView, repositoryViews, volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { restoreRequest } from '../../api/convert/swarm-requests.ts';
 import { type Handlers, handlersOf } from '../../api/handlers.ts';
 import type { OperatorLifecycle } from '../../api/lifecycle.ts';
@@ -46,7 +46,7 @@ export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
     ),
     implement(
       'GET /shoal/repositories',
-      reads(({ cluster }) => json((cluster?.repositoryChecks ?? []).map(repositoryView))),
+      reads((view) => json(repositoryViews(view))),
     ),
     implement(
       'POST /shoal/repositories/verify',

@@ -28,9 +28,8 @@ interface Modules {
 }
 
 const RELEASE = '0.5.0';
-/** Longer than restic waits for a repository that does not answer. */
-const TRIAL_MS_MAX = 60_000;
-const TRIALS_MAX = 16;
+/** A trial may have to wait for a connection. restic itself gives up on a silent repository within a minute. */
+const TRIAL_MS_MAX = 15 * 60_000;
 
 /** Returns the access of a node that is in no cluster. */
 export function givenAccess({
@@ -58,7 +57,9 @@ export async function tryRepository(
   modules: Modules,
   signal: AbortSignal,
 ): Promise<TriedRepositoryView> {
-  const { backupPasswordSecret, backupKeysSecret } = swarmSettingsOf(view.cluster?.spec);
+  const { backupPasswordSecret, backupKeysSecret, backupConnectionsMax } = swarmSettingsOf(
+    view.cluster?.spec,
+  );
   const textOf = (name = ''): string => Buffer.from(view.secrets.byName(name)?.spec.data ?? []).toString();
   const { password = textOf(backupPasswordSecret), keys = textOf(backupKeysSecret) } = given;
   const found = givenAccess({ ...given, password, keys });
@@ -67,7 +68,8 @@ export async function tryRepository(
     () => ({ ...found, hasBackups, mayCreate: true }),
     signal,
   );
-  const trials = new Limiter(TRIALS_MAX);
+  // Nodes before release 0.6.0 do not ask the leader for connections.
+  const trials = new Limiter(backupConnectionsMax);
   const Nodes = await Promise.all(
     [...view.nodes.all()].map(async (node) => ({
       Name: nodeNameOf(view.nodes, node.id),

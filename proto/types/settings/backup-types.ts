@@ -40,6 +40,12 @@ function httpUrlOf(text: string): URL | undefined {
   return (/^https?:\/\/[^/]/.test(text) && URL.parse(text)) || undefined;
 }
 
+/** `restic prune` needs two connections. */
+export const CONNECTIONS: ValueType<number> = {
+  expected: 'a whole number from 2 to 999',
+  parse: (text) => (/^([2-9]|[1-9]\d{1,2})$/.test(text) ? Number(text) : undefined),
+};
+
 const PERIODS = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const;
 
 /** The numbers for the options `--keep-…` of `restic forget`. Without any, all backups are kept. */

@@ -1,4 +1,5 @@
 import { LIMITS } from '../../base/limits.ts';
+import { CONNECTIONS } from './backup-types.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import { LIFECYCLE_SETTINGS } from './lifecycle-table.ts';
@@ -270,6 +271,13 @@ export const NODE_SETTINGS = {
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,
   ...INGRESS_SETTINGS,
+  backupConnectionsMax: {
+    label: 'shoal.backup.connections',
+    type: CONNECTIONS,
+    fallback: '8',
+    help: 'All nodes together open at most this many connections to the server of a repository. Further backups and restores wait.',
+    since: '0.6.0',
+  },
   founder: {
     label: 'shoal.founder',
     type: types.plainText('a host name'),

@@ -43,6 +43,8 @@ export interface RepositoryAccess {
   readonly password: string;
   /** Keys of the storage, such as AWS_ACCESS_KEY_ID. */
   readonly env: LabelMap;
+  /** Present if a key seems to be followed by a comment, which is part of the key in `env`. The server decides between the two. */
+  readonly uncommentedEnv?: LabelMap;
   /** Separates this cluster's backups from those of others in the same repository. */
   readonly clusterId: string;
   readonly epoch: number;

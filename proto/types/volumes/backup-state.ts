@@ -8,6 +8,10 @@ export interface VolumeBackup {
   readonly repository?: string;
   /** What the operator should know, such as why older backups could not be deleted afterwards. */
   readonly warning?: string;
+  /** The last check did not find it in the repository. */
+  readonly isMissing?: boolean;
+  /** The last check found the managers' state, but not its images. */
+  readonly lacksImages?: boolean;
 }
 
 /** The backups of the managers' state in the swarm's repository. */

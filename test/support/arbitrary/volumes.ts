@@ -14,7 +14,7 @@ const step = fc.constantFrom('copy', 'stop', 'finish', 'upload');
 const stamp = object<types.VolumeStamp>({ uid: text, generation: count }, {});
 const backup = object<types.VolumeBackup>(
   { id: text, atMs: count, sizeBytes: count },
-  { repository: text, warning: text },
+  { repository: text, warning: text, isMissing: flag, lacksImages: flag },
 );
 const users = shortList(
   object<types.VolumeUser>(

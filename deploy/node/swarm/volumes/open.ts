@@ -21,6 +21,7 @@ import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
+import { storageRuns } from '#proto/convert/backup.ts';
 import { reportedVolume, repositoryAccess } from '#proto/convert/volume.ts';
 import type { Implementation, RpcServer } from '#proto/rpc/types.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
@@ -91,6 +92,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     load: loads.run,
   };
   stack.use(offerRepositories(modules));
+  stack.use(shareConnections(modules));
   const volumes: NodeVolumes = stack.use(
     new NodeVolumes({
       ...{ disk, runners, clock, random, log },
@@ -134,6 +136,16 @@ function freezerOf({ modules }: Pick<Engine, 'modules'>): PausesModules['freeze'
       (container) => cgroupOf(modules, container),
       msMax,
     );
+}
+
+function shareConnections(modules: VolumesModules): AsyncDisposable {
+  const callManager = managerCalls('Volumes', modules);
+  return modules.repositories.connections.shareThrough(async (runs, signal) => {
+    const request = storageRuns.toWire({ runs });
+    return storageRuns.fromWire(
+      await callManager(signal, (client, opts) => client.shareConnections(request, opts)),
+    ).runs;
+  });
 }
 
 /** Lets managers try a repository from this node, until the result is disposed of. */

@@ -9,6 +9,7 @@ import type { ProblemContext } from './context.ts';
 import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
+import { missingBackupProblems } from './missing-backups.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
@@ -40,6 +41,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
+    ...missingBackupProblems(context),
     ...repositoryProblems(context),
     ...certificateProblems(context),
     ...exportProblems(context),

@@ -150,7 +150,8 @@ function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault 
 
 function backupFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
   const { id, lastBackup, operation } = volume;
-  const good = lastBackup ? `the last good one is of ${timeText(lastBackup.atMs)}` : 'it has none';
+  const fate = lastBackup && (lastBackup.isMissing ? 'missing' : `of ${timeText(lastBackup.atMs)}`);
+  const good = fate ? `the last good one is ${fate}` : 'it has none';
   const fault = { key: `backup/${id}`, level: 'warning', next: `shoal volume backup ${id}` } as const;
   const last = outcomeOf(volume, 'backup');
   if (last?.failures) {

@@ -112,7 +112,12 @@ async function check(
   };
   const term = new AbortController();
   const running = keepRepositoriesChecked(
-    { store, repositories: { verify }, clock, log: nullLog },
+    {
+      store,
+      repositories: { verify, list: () => Promise.resolve([{ id: 'b1', atMs: 0, clusterId: '', epoch: 0 }]) },
+      clock,
+      log: nullLog,
+    },
     term.signal,
   );
   await clock.advance(days * DAY_MS);

@@ -1,0 +1,82 @@
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
+import { isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { settingsOfVolume } from '../orchestrator/volumes/operations/operation.ts';
+import type { StoreView } from '../store/view.ts';
+
+/* Compares the backups that the cluster has recorded with those that a repository has. Pure. */
+
+/** The last backup of a volume or of the managers. */
+export interface RecordedBackup {
+  /** Absent for the managers. */
+  readonly volume?: Volume;
+  readonly backup: VolumeBackup;
+  readonly repository: string;
+  /** The next backup is being written. */
+  readonly isRenewed: boolean;
+}
+
+const NAMED_MAX = 10;
+
+/** Leaves out backups in a repository that the labels no longer name: no restore would take them. */
+export function recordedBackups(view: StoreView): RecordedBackup[] {
+  const { spec, backup: state } = view.cluster ?? {};
+  const ofManagers = {
+    backup: state?.last,
+    repository: swarmSettingsOf(spec).backupRepository?.location,
+    isRenewed: state?.startedAtMs !== undefined,
+  };
+  const ofVolumes = Array.from(view.volumes.all(), (volume) => ({
+    volume,
+    backup: volume.lastBackup,
+    repository: volume.lastBackup && settingsOfVolume(view, volume).backupRepository?.location,
+    isRenewed: volume.operation?.kind === 'backup',
+  }));
+  return [ofManagers, ...ofVolumes].flatMap(({ backup, repository, ...rest }) =>
+    backup && repository && (backup.repository ?? repository) === repository
+      ? { backup, repository, ...rest }
+      : [],
+  );
+}
+
+/**
+ * Returns what the record should be. `stored` was listed after the backup was recorded. Retention deletes a backup before its
+ * successor is recorded, and restored managers do not know the successor at all, so a newer backup takes its place.
+ */
+export function correctedBackup(
+  recorded: RecordedBackup,
+  stored: readonly StoredBackup[],
+  access: RepositoryAccess,
+): VolumeBackup {
+  const { isMissing: _missing, lacksImages: _images, ...backup } = recorded.backup;
+  const isWhole = ({ imagesId }: StoredBackup): boolean =>
+    imagesId === undefined || stored.some(({ id }) => id === imagesId);
+  const found = stored.find(({ id }) => id === backup.id);
+  if (found && isWhole(found)) return backup;
+  const newer = stored.findLast(
+    (each) => isOfCluster(each, access) && succeeds(each, recorded) && isWhole(each),
+  );
+  if (newer === undefined) return { ...backup, ...(found ? { lacksImages: true } : { isMissing: true }) };
+  if (recorded.isRenewed) return recorded.backup;
+  const { id, atMs, sizeBytes = backup.sizeBytes } = newer;
+  return { id, atMs, sizeBytes, repository: recorded.repository };
+}
+
+function succeeds(stored: StoredBackup, { volume, backup }: RecordedBackup): boolean {
+  const isOfSubject = stored.volume?.name === volume?.id && stored.volume?.uid === volume?.data?.stamp.uid;
+  return isOfSubject && !stored.holdsImages && stored.atMs > backup.atMs;
+}
+
+/** Names the recorded backups that a repository has lost; undefined if it has all. */
+export function lossesText(view: StoreView, location: string): string | undefined {
+  const lost = recordedBackups(view).flatMap(({ volume, backup, repository }) => {
+    if (repository !== location || !(backup.isMissing || backup.lacksImages)) return [];
+    const owner = volume ? `volume ${volume.id}` : 'the managers';
+    return `${backup.lacksImages ? 'the images of ' : ''}backup ${backup.id} of ${owner}`;
+  });
+  if (lost.length === 0) return undefined;
+  const more = lost.length > NAMED_MAX ? ` and ${lost.length - NAMED_MAX} more` : '';
+  return `it no longer has ${lost.slice(0, NAMED_MAX).join(', ')}${more}. "shoal status" names the commands that write new backups`;
+}
