@@ -32,6 +32,8 @@ export class SimNode {
   /** The assignments that its agent received last. */
   assigned: NodeAssignments | undefined;
   isOff = false;
+  /** Counts the losses of power. */
+  boots = 0;
   /** The leases of its last daemon, which other nodes ask. */
   leases: Leases | undefined;
   /** The running daemon. */
@@ -61,6 +63,7 @@ export class SimNode {
 
   losePower(): void {
     this.isOff = true;
+    this.boots += 1;
     this.executor.endAll({ code: KILLED });
     this.dataPlane = undefined;
   }

@@ -133,10 +133,16 @@ export class VolumeOperators {
   }
 
   async #replace(name: string, kind: 'failover' | 'restore' | 'reset', node?: string): Promise<void> {
-    this.#cluster.ledger.permit(name, kind);
-    await this.#operators.try(`${kind} ${name} on ${node}`, ({ control: { volumes } }) => {
+    const names = kind === 'restore' && name === 'wal' && node !== undefined ? ['data', 'wal'] : [name];
+    for (const each of names) this.#cluster.ledger.permit(each, kind);
+    await this.#operators.try(`${kind} ${names} on ${node}`, ({ control: { volumes } }) => {
       if (kind === 'failover') return volumes.failOver(name, {});
-      return kind === 'reset' ? volumes.reset(name, { node }) : volumes.restore([{ volume: name }], { node });
+      return kind === 'reset'
+        ? volumes.reset(name, { node })
+        : volumes.restore(
+            names.map((volume) => ({ volume })),
+            { node },
+          );
     });
   }
 

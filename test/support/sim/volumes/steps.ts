@@ -34,6 +34,7 @@ export function volumeSteps(
     () => cluster.during(users.correctAll()),
     () => settle(cluster, users),
     () => (failsOver ? loseDataInStorms(cluster, users, faults) : Promise.resolve()),
+    () => (failsOver ? rebootData(cluster, operators, users) : Promise.resolve()),
     () => (cluster.random.next() < 0.5 ? drainData(cluster) : loseData(cluster, users)),
     () => cluster.during(users.removeServices()),
     () => cluster.converge(),
@@ -136,6 +137,32 @@ async function loseDataInStorms(
     await faults.storm(random.next() * LOST_AFTER_MS, []);
     await settle(cluster, users);
   }
+}
+
+/** A planned reboot replaces no data, although the node is away for longer than a failover takes. */
+async function rebootData(cluster: SimCluster, operators: Operators, users: VolumeOperators): Promise<void> {
+  const node = nodeWithData(cluster, cluster.workers);
+  if (node === undefined) return;
+  const { ledger, random } = cluster;
+  const commits = ledger.commits;
+  const stepOf = () => cluster.view()?.nodes.get(node.id)?.reboot?.step;
+  await cluster.during(
+    operators.try(`reboot ${node.name}`, ({ control, store }) =>
+      control.nodes.reboot([node.id], true, Math.floor(store.clock.wallMs())),
+    ),
+  );
+  while (![undefined, 'failed', 'restarting'].includes(stepOf()) && !cluster.violation)
+    await cluster.run(WRITE_EVERY_MS);
+  if (stepOf() === 'restarting') {
+    ledger.writeAll();
+    cluster.crash(node.name, true);
+    await cluster.run(LOST_AFTER_MS + (1 + random.next()) * LIMITS.volumeLeaseMs);
+    cluster.restart(node.name);
+  }
+  await cluster.converge(() => stepOf() && `the reboot of ${node.name} is in the step ${stepOf()}`);
+  if (ledger.commits > commits)
+    cluster.group.checker.violate(`generation lost: during the reboot of ${node.name}`);
+  await settle(cluster, users);
 }
 
 function checkData(cluster: SimCluster): void {
