@@ -4,6 +4,7 @@ import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import { isNamedFolder, type NamedMount, namedMountsOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
@@ -30,9 +31,16 @@ export function volumeWarnings(view: StoreView, id: ServiceId, spec: ServiceSpec
   if (mounts.length === 0 || isJob(spec.mode)) return [];
   const service = { id, spec, isReadable: mayWriteTable('volume', view, nowMs) };
   const warnings = mounts.flatMap((mount) =>
-    isNamedFolder(mount) ? namedWarnings(view, service, mount) : anonymousWarnings(spec, mount),
+    isNamedFolder(mount)
+      ? [...namedWarnings(view, service, mount), ...dumpWarnings(mount)]
+      : anonymousWarnings(spec, mount),
   );
   return [...new Set(warnings)].slice(0, WARNINGS_MAX);
+}
+
+function dumpWarnings({ source, volume }: NamedMount): string[] {
+  const reason = whyRestoreIgnoresErrors(volume?.labels);
+  return reason === undefined ? [] : [`volume ${source}: ${reason}`];
 }
 
 function anonymousWarnings({ name, mode }: ServiceSpec, { source, target, volume = {} }: Mount): string[] {

@@ -49,6 +49,7 @@ export const PARTS: readonly Part[] = [
   { name: 'compose', files: ['release/compose/*'], atOnce: 2 },
   { name: 'projects', files: ['release/generated-projects'], usesNewestClients: true },
   { name: 'gallery', files: ['release/gallery/*'], atOnce: 3, prepare: fetchGalleryPackages },
+  { name: 'restores', files: ['release/restores/*'], atOnce: 3, prepare: fetchGalleryPackages },
   { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
   { name: 'databases', files: ['release/databases'] },
   { name: 'copies', files: ['release/data/copies'], isOnline: true },

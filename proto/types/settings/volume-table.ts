@@ -98,15 +98,15 @@ export const VOLUME_SETTINGS = {
   },
   backupCommand: {
     label: 'shoal.backup.command',
-    type: types.plainText(
-      'a shell command, such as pg_dumpall -U postgres -f /var/lib/postgresql/data/dump.sql',
-    ),
+    type: types.plainText('a shell command, such as those in docs/guides/dumps.md'),
     help: 'This command runs in the task before a backup reads the volume. If it fails, the backup has failed.',
     ...VOLUME,
   },
   restoreCommand: {
     label: 'shoal.backup.restore-command',
-    type: types.plainText('a shell command, such as psql -U postgres -f /var/lib/postgresql/data/dump.sql'),
+    type: types.plainText(
+      'a shell command that fails at the first error, such as those in docs/guides/dumps.md',
+    ),
     help: 'After a restore, this command runs in the first task once it is healthy. The task gets no traffic until it has succeeded.',
     since: '0.5.0',
   },

@@ -4,12 +4,9 @@ import { withCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 import { assertExit, healthCheckRunsOut, neighbourFails, slowMain } from './first-deployments.ts';
 import { type Application, Records } from './records.ts';
-import { type Container, kill, Stack, type Version } from './stack.ts';
+import { type Container, kill, Stack, TEST_MS_MAX, type Version } from './stack.ts';
 
 type Event = (t: ExecutionContext, stack: Stack) => Promise<void>;
-
-/** On a busy machine, the starts of RabbitMQ add up to ava's usual limit. */
-const TEST_MS_MAX = 30 * 60_000;
 
 /** In this order. The drain lies between the restarts, so one meets the manager and one the worker. */
 const EVENTS = [

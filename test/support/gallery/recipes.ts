@@ -1,6 +1,7 @@
 import { leanArchive, type Recipe } from '../debian/root-folder.ts';
 
 const CONDA = 'micromamba create --yes --quiet --always-copy --override-channels --channel conda-forge';
+const MONGO = 'mongo mongod mongodump mongorestore';
 
 /** The programs of each image. test/data/gallery/images adds entrypoints and settings. */
 export const RECIPES = {
@@ -29,10 +30,10 @@ export const RECIPES = {
   mongo: {
     packages: ['passwd'],
     steps: [
-      `${CONDA} --prefix "$1/conda" mongodb=5`,
+      `${CONDA} --prefix "$1/conda" mongodb=5 mongo-tools=100`,
       'mkdir -p "$1/opt/bin" "$1/opt/lib"',
-      `cd "$1/conda/bin" && cp $(ldd mongo mongod | grep -o '/[^ ]*/conda/[^ ]*' | sort -u) ../../opt/lib`,
-      'cd "$1/conda/bin" && mv mongo mongod ../../opt/bin',
+      `cd "$1/conda/bin" && cp $(ldd ${MONGO} | grep -o '/[^ ]*/conda/[^ ]*' | sort -u) ../../opt/lib`,
+      `cd "$1/conda/bin" && mv ${MONGO} ../../opt/bin`,
     ],
     without: ['/conda'],
   },

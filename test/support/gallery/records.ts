@@ -38,14 +38,27 @@ export class Records {
     this.#count += 1;
   }
 
+  /** Returns the records of this moment, which later writes do not change. */
+  copy(): Records {
+    return new Records(this.#driver, this.#count);
+  }
+
+  /** The numbers in their order, separated by commas. */
+  get expected(): string {
+    return Array.from({ length: this.#count }, (_, index) => index + 1).join();
+  }
+
+  /** Returns what each place has now, in the form of `expected`. */
+  async read(): Promise<{ place: string; found: string }[]> {
+    const places = Object.entries(await this.#driver.read());
+    return places.map(([place, numbers]) => ({ place, found: numbers.toSorted((a, b) => a - b).join() }));
+  }
+
   /** Throws unless each place has each record exactly once. Replicas and workers get time to catch up. */
   async verify(): Promise<void> {
-    const expected = Array.from({ length: this.#count }, (_, index) => index + 1).join();
     await waitFor(`the application has its ${this.#count} records`, async () => {
-      for (const [place, numbers] of Object.entries(await this.#driver.read())) {
-        const found = numbers.toSorted((a, b) => a - b).join();
-        if (found !== expected) throw new Error(`found ${numbers.length} in ${place}: ${found}`);
-      }
+      for (const { place, found } of await this.read())
+        if (found !== this.expected) throw new Error(`found in ${place}: ${found}`);
       return true;
     });
   }

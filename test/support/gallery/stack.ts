@@ -10,6 +10,8 @@ import { type ImageName, RECIPES } from './recipes.ts';
 
 const DATA = join(import.meta.dirname, '../../data/gallery');
 export const DB_PASSWORD = 'for-tests-only';
+/** On a busy machine, the starts of servers add up to ava's usual limit. */
+export const TEST_MS_MAX = 30 * 60_000;
 
 /** A tag of each image, and the variable VERSION in its containers. */
 export type Version = 1 | 2;
@@ -23,6 +25,8 @@ export interface Project {
   readonly services: readonly [string, ...string[]];
   /** Git cannot hold these. */
   readonly emptyFolders?: readonly string[];
+  /** Definitions of volumes for the override file. */
+  readonly volumes?: object;
 }
 
 export interface Container {
@@ -75,13 +79,28 @@ export class Stack {
 
   /** Deploys from a new checkout, as CI does. `services` are those of an override file. */
   deploy(version: Version, services: object = {}, ...options: string[]): Promise<DockerAnswer> {
-    const { name, emptyFolders = [] } = this.project;
+    const { name, emptyFolders = [], volumes } = this.project;
     const folder = join(mkdtempSync(join(this.cluster.folder, 'checkout-')), name);
     cpSync(join(DATA, 'projects', name), folder, { recursive: true });
     for (const empty of emptyFolders) mkdirSync(join(folder, empty));
     writeFileSync(join(folder, '.env'), `TAG=${version}\nDB_PASSWORD=${DB_PASSWORD}\n`);
-    writeFileSync(join(folder, 'compose.override.yaml'), JSON.stringify({ services }));
+    writeFileSync(join(folder, 'compose.override.yaml'), JSON.stringify({ services, volumes }));
     return this.cluster.tryShoal('m1', ['deploy', '--yes', ...options], {}, folder);
+  }
+
+  /** Backs everything up, to a folder that all nodes of a local cluster see. */
+  async enableBackups(): Promise<void> {
+    const password = join(this.cluster.folder, 'password');
+    writeFileSync(password, 'password of the repository');
+    await this.cluster.shoal('m1', ['backup', 'enable', this.repository, '--password-file', password]);
+  }
+
+  get repository(): string {
+    return join(this.cluster.folder, 'repository');
+  }
+
+  restore(...options: string[]): Promise<DockerAnswer> {
+    return this.cluster.tryShoal('m1', ['backup', 'restore', this.project.name, '--yes', ...options]);
   }
 
   /** Returns the containers of the service's tasks that start or run. */

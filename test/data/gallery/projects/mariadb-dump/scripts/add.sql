@@ -1,0 +1,1 @@
+INSERT INTO records SELECT seq FROM seq_1001_to_1100;

@@ -1,0 +1,10 @@
+SELECT count(*), sum(twice(number)) FROM records;
+SELECT DISTINCT user FROM mysql.user ORDER BY 1;
+SHOW DATABASES;
+SHOW TABLES;
+SHOW GRANTS FOR author;
+SHOW GRANTS FOR reader;
+SELECT line, hex(bytes) FROM archive.notes FOR SYSTEM_TIME ALL ORDER BY 1;
+SELECT * FROM archive.headlines;
+SELECT trigger_name FROM information_schema.triggers;
+SELECT event_name FROM information_schema.events;

@@ -1,0 +1,14 @@
+INSERT INTO records SELECT seq FROM seq_2_to_1000;
+DROP TABLE former;
+DROP DATABASE `Former Data`;
+DROP USER former;
+CREATE DATABASE archive;
+GRANT ALL ON archive.* TO author IDENTIFIED BY 'pen';
+USE archive;
+CREATE TABLE notes (line text, bytes blob) WITH SYSTEM VERSIONING;
+INSERT INTO notes VALUES ('\n-- Dump completed 🐟', x'00ff0d0a5c27');
+UPDATE notes SET line = 'changed';
+CREATE DEFINER = author FUNCTION loud(line text) RETURNS text DETERMINISTIC RETURN upper(line);
+CREATE DEFINER = author VIEW headlines AS SELECT loud(line) FROM notes;
+CREATE TRIGGER marks BEFORE INSERT ON notes FOR EACH ROW SET NEW.line = 'marked';
+CREATE EVENT tidy ON SCHEDULE EVERY 1 DAY DO DELETE FROM notes;

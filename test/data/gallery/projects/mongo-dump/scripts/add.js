@@ -1,0 +1,1 @@
+db.records.insertMany(Array.from({ length: 100 }, (_, index) => ({ _id: index + 1001 })));

@@ -1,0 +1,10 @@
+db.records.insertMany(Array.from({ length: 999 }, (_, index) => ({ _id: index + 2 })));
+db.dropUser('former');
+db.dropRole('former');
+for (const name of ['shop', 'admin', 'former']) db.getSiblingDB(name).former.drop();
+const archive = db.getSiblingDB('archive');
+archive.createRole({ role: 'writer', privileges: [], roles: ['readWrite'] });
+archive.createUser({ user: 'author', pwd: 'pen', roles: ['writer'] });
+archive.notes.insertOne({ line: 'older than the validator' });
+archive.notes.createIndex({ line: 1 }, { unique: true });
+archive.runCommand({ collMod: 'notes', validator: { title: { $exists: true } } });

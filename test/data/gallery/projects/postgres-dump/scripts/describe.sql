@@ -1,0 +1,8 @@
+SELECT count(*), sum(number) FROM records;
+SELECT rolname, rolpassword, pg_has_role(oid, 'reader', 'member') FROM pg_authid ORDER BY 1;
+\list
+\dp
+\connect postgres
+\dp
+\connect notes
+TABLE notes;
