@@ -1,6 +1,7 @@
 /* The parts of `npm run test:release`. Each should end within PART_MS_MAX on 2 cores. */
 import { matchesGlob } from 'node:path/posix';
 import { fetchGalleryPackages } from '../support/gallery/recipes.ts';
+import { fetchStorageServers } from '../support/storage/programs.ts';
 import type { SourceFile } from './files.ts';
 import { isReleaseFile, type Job, jobsOf } from './jobs.ts';
 
@@ -55,7 +56,7 @@ export const PARTS: readonly Part[] = [
   { name: 'copies', files: ['release/data/copies'], isOnline: true },
   { name: 'failover', files: ['release/data/failover'] },
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], atOnce: 1, isOnline: true },
-  { name: 'volumes', files: ['release/{backup-storage,volumes-on-node}'] },
+  { name: 'volumes', files: ['release/{backup-storage,volumes-on-node}', 'release/data/storage-servers'], prepare: fetchStorageServers },
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
   { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
