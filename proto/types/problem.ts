@@ -25,6 +25,7 @@ export const PROBLEM_KINDS = [
   'backup-overdue',
   'backup-damaged',
   'restore-failed',
+  'restore-unsafe',
   'suspended',
   'certificate',
   'receiver-failing',

@@ -1,6 +1,7 @@
 import { humanSize } from '#proto/base/bytes.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
+import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
@@ -37,6 +38,7 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
     stuckOperationOf(context, volume),
     standbyFaultOf(context, volume),
     backupFaultOf(context, volume),
+    unsafeRestoreOf(volume),
   ];
   return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
 }
@@ -72,6 +74,18 @@ function loadFailureOf({ view }: ProblemContext, volume: Volume): Fault | undefi
     summary: `volume ${id}: its restore has failed`,
     cause: `${last.error}; ${whyNotLoaded(view, volume)}`,
     next: data.replacement?.former ? `shoal volume restore --undo ${id}` : `shoal volume inspect ${id}`,
+  };
+}
+
+/** Only a service can change the label, so a volume without one is left out. */
+function unsafeRestoreOf({ id, labels, users }: Volume): Fault | undefined {
+  const cause = whyRestoreIgnoresErrors(labels);
+  if (cause === undefined || users.length === 0) return undefined;
+  return {
+    ...{ key: `restore-command/${id}`, kind: 'restore-unsafe', level: 'warning' },
+    summary: `volume ${id}: its restore command ignores errors`,
+    cause,
+    next: `shoal volume inspect ${id}`,
   };
 }
 
