@@ -4,18 +4,21 @@ import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
+import { RESTORE_TEST_SETTINGS } from '#proto/types/settings/restore-test-table.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
 import { SERVICE_SETTINGS, SETTINGS } from '#proto/types/settings/table.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
+import { stackOf } from '#proto/types/stacks.ts';
 import { getsRequests, targetsOf } from '../orchestrator/autoscale/settings.ts';
 import { parseSchedule } from '../orchestrator/schedules/settings.ts';
+import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 
 /**
  * Unknown or misplaced labels with these prefixes are refused; other labels only cause a warning. A warning is not enough
  * here: `docker stack deploy` hides it for new services, and 0.3.0 managers refuse every update of such a service.
  */
 const STRICT_NAMES =
-  /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api|join|hook)(\.|$))/;
+  /^shoal\.((network|placement|update|autoscale)\.|schedule|depends-on|(https?|api|join|hook|restore-test)(\.|$))/;
 
 const NEED_REQUESTS = [
   'canaryPercent',
@@ -49,6 +52,14 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   checkSocket(spec);
   checkJoin(spec);
   parseSchedule(spec);
+  checkRestoreTest(spec);
+}
+
+function checkRestoreTest(spec: ServiceSpec): void {
+  const { labels = {} } = spec;
+  parseBackupSchedule(labels, RESTORE_TEST_SETTINGS.testSchedule.label);
+  const setting = Object.values(RESTORE_TEST_SETTINGS).find(({ label }) => label in labels);
+  if (setting && stackOf(labels) === undefined) throw refusal(spec, setting, 'needs a service of a stack');
 }
 
 function checkNames(kind: 'service' | 'container', labels: LabelMap = {}): void {

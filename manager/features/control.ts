@@ -25,6 +25,7 @@ import { StackRollbacks } from '../deployments/history/rollbacks.ts';
 import { Certificates } from '../ingress/certificates/control.ts';
 import { AlertSettings } from '../observe/alerts/settings.ts';
 import { guardedStore } from '../projects/guard.ts';
+import { RestoreTests } from '../restore-tests/control.ts';
 import type { Store } from '../store/view.ts';
 import { Volumes } from '../volumes/control.ts';
 
@@ -48,6 +49,7 @@ const CHANGES_WAITING_MAX = 1_000;
 /** All changes that a user can make to a cluster. */
 export interface WholeControl extends Control, AccessControl, DeploymentControl {
   readonly volumes: Volumes;
+  readonly restoreTests: RestoreTests;
   readonly certificates: Certificates;
   readonly alerts: AlertSettings;
 }
@@ -109,6 +111,7 @@ function controlOfObjects(opts: ServicesOpts, modules: ControlModules & Services
     rollouts,
     stackRollbacks: new StackRollbacks({ ...modules, rollouts }),
     deployments: new Deployments(opts, modules),
+    restoreTests: new RestoreTests(modules),
     networks: new Networks(modules),
     secrets: new SecretsAndConfigs('secret', modules),
     configs: new SecretsAndConfigs('config', modules),

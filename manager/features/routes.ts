@@ -31,6 +31,7 @@ import { historyRoutes } from '../observe/history/routes.ts';
 import type { LogManager } from '../observe/logs/routes.ts';
 import { logRoutes } from '../observe/logs/routes.ts';
 import { statusRoutes } from '../observe/status/routes.ts';
+import { restoreTestRoutes } from '../restore-tests/routes.ts';
 import { managersBackupRoutes } from '../volumes/backups/routes.ts';
 import { volumeCallRoutes } from '../volumes/node-calls.ts';
 import type { CatalogModules } from '../volumes/restores/catalog.ts';
@@ -100,6 +101,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...deploymentRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...restoreRoutes(handlers, modules),
+    ...restoreTestRoutes(handlers),
     ...managersBackupRoutes(handlers),
     ...fleetRoutes(handlers, modules.clock),
     ...certificateRoutes(handlers, modules.clock),

@@ -48,6 +48,7 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   volume: judgeVolume,
   deployment: judgeDeployment,
   stack: judgeStack,
+  restoreTest: judgeRestoreTest,
   // A request only asks for the renewal of a host that its caller sees. It puts nothing of its own into these rows.
   certificate: () => undefined,
   issuer: () => undefined,
@@ -136,6 +137,12 @@ function judgeDeployment(claims: Claims, { row, previous }: RowEvent<'deployment
   const gone = new Set(replaced.map(({ spec }) => spec));
   const after = specsOf(draft, subject.project).filter((spec) => !gone.has(spec));
   checkSpecs(claims, subject, services, [...after, ...services]);
+}
+
+/** A check runs the caller's command with the secrets and data of the stack's services. */
+function judgeRestoreTest(claims: Claims, { id }: RowEvent<'restoreTest'>): void {
+  subjectIn(claims, projectOfName(claims.before, 'stack', id), `stack ${id}`);
+  for (const service of servicesOfStack(claims.before, id)) checkStored(claims, service);
 }
 
 function judgeStack(claims: Claims, { id, row, previous }: RowEvent<'stack'>): void {

@@ -10,6 +10,7 @@ import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { wildcardOf } from '#proto/types/ingress/certificate.ts';
 import type { Network, Revision, SecretOrConfig, Service, Stored } from '#proto/types/objects.ts';
 import { isPredefined } from '#proto/types/specs.ts';
+import type { RestoreTest } from '#proto/types/volumes/restore-test.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isWildcard, wantedCertificates } from '../orchestrator/certificates/wanted.ts';
 import { isSharedWith } from '../orchestrator/policy/networks.ts';
@@ -112,6 +113,7 @@ function otherTables(
     attachments: rowsOf(view.attachments, hidden, { byNode: () => [] }),
     ssoProviders: rowsOf(view.ssoProviders, hidden),
     trustRules: rowsOf(view.trustRules, hidden),
+    restoreTests: rowsOf(view.restoreTests, scope.restoreTest),
     hostnames: rowsOf(view.hostnames, hidden),
     spentTokens: rowsOf(view.spentTokens, hidden),
     accessPorts: rowsOf(view.accessPorts, hidden),
@@ -180,6 +182,13 @@ class Scope {
 
   readonly stack: Show<Stack> = (row) =>
     shown(this.#sight(row, projectOfName(this.#view, 'stack', row.id)), row);
+
+  readonly restoreTest: Show<RestoreTest> = (row) => {
+    const sight = this.#sight(row, projectOfName(this.#view, 'stack', row.id));
+    return sight === 'redacted' && row.last
+      ? { ...row, last: { ...row.last, logLines: [] } }
+      : shown(sight, row);
+  };
 
   readonly network: Show<Network> = (row) => {
     const isOwn = this.#sight(row, projectOf(this.#view, 'network', row)) !== 'none';

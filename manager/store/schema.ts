@@ -9,6 +9,7 @@ import { cluster } from '#proto/convert/cluster.ts';
 import { deployment, EXPIRING_STACKS, stack } from '#proto/convert/deployment.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
+import { restoreTest } from '#proto/convert/restore-test.ts';
 import { SECRETS_AND_CONFIGS, secretOrConfig } from '#proto/convert/secret-or-config.ts';
 import { DEPLOYMENTS, revision, service } from '#proto/convert/service.ts';
 import { type Converter, since } from '#proto/convert/shape.ts';
@@ -24,6 +25,7 @@ import type { KeptHostname } from '#proto/types/hostnames.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
+import { RESTORE_TESTS, type RestoreTest } from '#proto/types/volumes/restore-test.ts';
 import {
   AttachmentRows,
   DeploymentRows,
@@ -206,6 +208,13 @@ export const SCHEMA = {
     converter: keptHostname,
     rows: RowTable<KeptHostname>,
     since: { release: '0.6.0', what: 'the host names that tasks have passed on' },
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  restoreTest: {
+    converter: restoreTest,
+    rows: RowTable<RestoreTest>,
+    since: RESTORE_TESTS,
     waitsFor: 'managers',
     notifies: [],
   },

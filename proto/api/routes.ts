@@ -9,6 +9,7 @@ import { NODE_ROUTES } from './node.ts';
 import { OBSERVING_ROUTES } from './observing.ts';
 import { PLAN_ROUTES } from './plans.ts';
 import { PROJECT_ROUTES } from './projects.ts';
+import { RESTORE_TEST_ROUTES } from './restore-tests.ts';
 import { RESTORE_ROUTES } from './restores.ts';
 import { SERVICE_ROUTES } from './services.ts';
 import { SINGLE_SIGN_ON_ROUTES } from './single-sign-on.ts';
@@ -23,6 +24,7 @@ export const OWN_ROUTES = {
   ...PLAN_ROUTES,
   ...VOLUME_ROUTES,
   ...RESTORE_ROUTES,
+  ...RESTORE_TEST_ROUTES,
   ...INGRESS_ROUTES,
   ...OBSERVING_ROUTES,
   ...WATCH_ROUTES,

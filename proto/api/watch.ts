@@ -34,6 +34,7 @@ export type ObjectKind =
   | 'attachment'
   | 'volume'
   | 'deployment'
+  | 'restoreTest'
   | 'certificate'
   | 'issuer'
   | 'project'

@@ -26,6 +26,7 @@ export const PROBLEM_KINDS = [
   'backup-damaged',
   'restore-failed',
   'restore-unsafe',
+  'restore-test-failed',
   'suspended',
   'certificate',
   'receiver-failing',

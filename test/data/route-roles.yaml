@@ -72,6 +72,7 @@ viewer:
   - GET /shoal/stacks/{name}/deployments/{number}
   - GET /shoal/status
   - GET /shoal/stacks/{name}/backups
+  - GET /shoal/stacks/{name}/restore-test
   - GET /shoal/volumes
   - GET /shoal/volumes/{name}
   - GET /shoal/volumes/{name}/backups
@@ -128,6 +129,8 @@ deployer:
   - POST /shoal/stacks/{name}/rollback
   - POST /shoal/restores
   - POST /shoal/restores/plan
+  - POST /shoal/stacks/{name}/restore-test
+  - DELETE /shoal/stacks/{name}/restore-test
   - DELETE /shoal/volumes/{name}
   - POST /shoal/volumes/{name}/backup
   - POST /shoal/volumes/{name}/cancel

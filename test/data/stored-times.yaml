@@ -4,6 +4,7 @@ shifted:
   - deployment.status.stageSinceMs
   - node.reboot.sinceMs
   - node.status.sinceMs
+  - restoreTest.run.sinceMs
   - service.schedule.runs.startedAtMs
   - service.update.completedAtMs
   - service.update.startedAtMs
@@ -26,6 +27,9 @@ shifted:
 durations:
   - alertReceiver.intervalMs
   - deployment.spec.observeMs
+  - restoreTest.last.tookMs
+  - restoreTest.lastSuccess.tookMs
+  - restoreTest.run.timeoutMs
   - ssoProvider.loginMs
   - stack.expiry.lifetimeMs
   - volume.operation.standby.pauseMs
@@ -40,12 +44,16 @@ of certificates, tokens and schedules, which mean the wall clock:
   - certificate.issued.obtainedAtMs
   - credential.expiresAtMs
   - node.certificateExpiresAtMs
+  - restoreTest.schedule.sinceMs
   - service.schedule.runs.dueMs
   - service.schedule.sinceMs
   - spentToken.expiresAtMs
   - volume.backupSchedule.sinceMs
 of repositories and nodes, which have their own clocks:
   - cluster.backup.last.atMs
+  - restoreTest.last.momentAtMs
+  - restoreTest.lastSuccess.momentAtMs
+  - restoreTest.run.momentAtMs
   - volume.copies.asides.sinceMs
   - volume.copies.asides.untilMs
   - volume.lastBackup.atMs
@@ -68,6 +76,8 @@ records, and delays that may come early or late once:
   - issuer.failure.atMs
   - issuer.failure.retryAtMs
   - network.encryption.rotatedAtMs
+  - restoreTest.last.endedAtMs
+  - restoreTest.lastSuccess.endedAtMs
   - revision.createdAtMs
   - revision.updatedAtMs
   - service.createdAtMs

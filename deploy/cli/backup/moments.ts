@@ -12,8 +12,9 @@ import type { RestoreOpts } from '../volume/restore.ts';
 import { mapSuccesses, restore } from '../volume/restore.ts';
 import { atOption, undoOption } from '../volume/restore-options.ts';
 import { ageOf } from '../volume/text.ts';
+import { addTestCommand, testLines } from './restore-test.ts';
 
-/** Adds `shoal backup ls` and `shoal backup restore`. */
+/** Adds `shoal backup ls`, `restore` and `test`. */
 export function addMomentCommands(backup: Command): void {
   backup
     .command('ls [stack]')
@@ -33,6 +34,7 @@ export function addMomentCommands(backup: Command): void {
     .action((Stack: string, opts: RestoreOpts, command: Command) =>
       restore(clientFor(command), { Stack }, opts),
     );
+  addTestCommand(backup);
 }
 
 interface ListOpts {
@@ -43,8 +45,13 @@ async function list(client: Client, stack: string | undefined, { json }: ListOpt
   const stacks = await mapSuccesses(
     stack === undefined ? await stacksWithBackups(client) : [stack],
     async (name) => {
+      const RestoreTest = await callApi(client, 'GET /shoal/stacks/{name}/restore-test', { name });
       const reply = callApi(client, 'GET /shoal/stacks/{name}/backups', { name });
-      return { Stack: name, ...(await withProgress(`stack ${name}: reading its backups`, reply)) };
+      return {
+        Stack: name,
+        ...(await withProgress(`stack ${name}: reading its backups`, reply)),
+        RestoreTest,
+      };
     },
   );
   if (json) return console.log(JSON.stringify(stacks, null, 2));
@@ -52,6 +59,9 @@ async function list(client: Client, stack: string | undefined, { json }: ListOpt
     Moments.map((each) => [Stack, ...momentRow(each, Date.now())]),
   );
   printTable(['STACK', 'MOMENT', 'AGE', 'VOLUMES', 'WITHOUT BACKUP'], rows);
+  for (const { Stack, Moments, RestoreTest } of stacks)
+    if (Moments.length > 0 || RestoreTest.Last)
+      console.log(['', ...testLines(Stack, RestoreTest, Date.now())].join('\n'));
   for (const { Stack, Moments } of stacks)
     if (Moments.length === 0)
       console.error(`Stack ${Stack} has no backup: check its name, or run "shoal backup now".`);

@@ -23,6 +23,7 @@ import { History } from '#manager/observe/history/history.ts';
 import { LogBroker } from '#manager/observe/logs/broker.ts';
 import { observeCluster } from '#manager/observe/metrics/cluster.ts';
 import { observeAsLeader } from '#manager/observe/metrics/leader.ts';
+import { keepRestoresTested } from '#manager/restore-tests/duty.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { PROPOSER_OPTS } from '#manager/store/proposer.ts';
@@ -159,7 +160,7 @@ export async function startManager(
   server.add('History', 'manager', history.service);
   server.add('RaftReport', 'manager', raftReportService({ nodeId, store, consensus, health, leadWatch }));
   const answers = (address: string): Promise<boolean> => machineAnswers(address, modules);
-  const keepBackedUp = backupDuty({ nodeId, store, consensus, machine }, modules);
+  const keepBackedUp = backupDuty({ nodeId, store, consensus, machine, loads }, modules);
   stack.use(
     leadWhenElected({ store, consensus, membership, dispatcher }, { ...modules, answers, keepBackedUp }),
   );
@@ -176,8 +177,8 @@ export async function startManager(
 }
 
 function backupDuty(
-  manager: Pick<LocalManager, 'nodeId' | 'store' | 'consensus' | 'machine'>,
-  { repositories, machine, dialer, log, metrics }: ManagerModules,
+  manager: Pick<LocalManager, 'nodeId' | 'store' | 'consensus' | 'machine' | 'loads'>,
+  { repositories, random, machine, dialer, log, metrics }: ManagerModules,
 ): (signal: AbortSignal) => Promise<void> {
   const { store } = manager;
   const modules: BackupKeeperModules & CheckerModules = {
@@ -189,7 +190,11 @@ function backupDuty(
     },
   };
   return async (signal) => {
-    await Promise.all([keepManagersBackedUp(modules, signal), keepRepositoriesChecked(modules, signal)]);
+    await Promise.all([
+      keepManagersBackedUp(modules, signal),
+      keepRepositoriesChecked(modules, signal),
+      keepRestoresTested({ ...modules, store, repositories, random, loads: manager.loads }, signal),
+    ]);
   };
 }
 

@@ -18,7 +18,7 @@ import type { StackDraft } from './stack-draft.ts';
 /* Keeps a preview from the data and networks of other stacks, also if an administrator deploys it. */
 
 /** A preview's data is not worth a backup or a second copy, whatever the swarm's defaults are. */
-const VOLUME_LABELS = {
+export const UNPROTECTED_VOLUME = {
   [VOLUME_SETTINGS.backupSchedule.label]: 'never',
   [VOLUME_SETTINGS.standbyEveryMs.label]: 'never',
   [VOLUME_SETTINGS.onNodeLoss.label]: 'wait',
@@ -61,7 +61,7 @@ function withoutBackups(spec: ServiceSpec): ServiceSpec {
     const labels = Object.entries(mount.volume?.labels ?? {}).filter(([label]) => !DROPPED_LABEL.test(label));
     return {
       ...mount,
-      volume: { ...mount.volume, labels: { ...Object.fromEntries(labels), ...VOLUME_LABELS } },
+      volume: { ...mount.volume, labels: { ...Object.fromEntries(labels), ...UNPROTECTED_VOLUME } },
     };
   });
   return mounts ? { ...spec, task: { ...spec.task, container: { ...container, mounts } } } : spec;

@@ -130,7 +130,7 @@ function variableOf(entry: string): string {
 const SERVICE_VALUE = /index\s+\.Service\.Labels\s+"([^"]*)"|\.Service\.(?:Labels\.(\w+)|(Name|ID))/g;
 
 /** Writes the service's name, id and labels into a template, which would otherwise get those of the job. */
-function withServiceValues(template: string, { id, spec }: Service): string {
+export function withServiceValues(template: string, { id, spec }: Service): string {
   const literalOf = (_match: string, indexed?: string, named?: string, field?: string): string => {
     if (field !== undefined) return JSON.stringify(field === 'ID' ? id : spec.name);
     return JSON.stringify(spec.labels?.[indexed ?? named ?? ''] ?? '');

@@ -13,6 +13,10 @@ import type { Subject, Violation } from './rules.ts';
 export function confined(changes: readonly Change[]): Change[] {
   return changes.map((change) => {
     if (change.kind === 'putService') return { ...change, service: { ...change.service, isConfined: true } };
+    if (change.kind === 'putRestoreTest' && change.restoreTest.run) {
+      const run = { ...change.restoreTest.run, isConfined: true };
+      return { ...change, restoreTest: { ...change.restoreTest, run } };
+    }
     if (change.kind !== 'putDeployment') return change;
     const { deployment } = change;
     return { ...change, deployment: { ...deployment, spec: { ...deployment.spec, isConfined: true } } };

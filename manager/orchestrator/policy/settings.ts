@@ -82,6 +82,9 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   lifecycle: allowed,
   unhealthyMsMax: allowed,
   runsOnce: allowed,
+  testSchedule: allowed,
+  testCheck: allowed,
+  testTimeoutMs: allowed,
 };
 
 /** No label of a route is raw configuration or an address: HAProxy connects only to tasks. */

@@ -20,6 +20,9 @@ export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTim
     writer.change('deployment', id, (deployment) => shiftedDeployment(deployment, shift));
   for (const { id } of writer.tables.stacks.all())
     writer.change('stack', id, (stack) => shiftedStack(stack, shift));
+  for (const { id, run } of writer.tables.restoreTests.all())
+    if (run)
+      writer.change('restoreTest', id, (row) => ({ ...row, run: { ...run, sinceMs: shift(run.sinceMs) } }));
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {

@@ -5,6 +5,7 @@ import { HEADER_MATCH } from './http-types.ts';
 import { LIFECYCLE_SETTINGS } from './lifecycle-table.ts';
 import { NETWORK_SETTINGS } from './network-table.ts';
 import { PLACE_SETTINGS } from './place-table.ts';
+import { RESTORE_TEST_SETTINGS } from './restore-test-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
 import { TASK_SETTINGS } from './task-table.ts';
@@ -250,6 +251,7 @@ export const SERVICE_SETTINGS = {
   ...TASK_SETTINGS,
   ...PLACE_SETTINGS,
   ...LIFECYCLE_SETTINGS,
+  ...RESTORE_TEST_SETTINGS,
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {

@@ -36,6 +36,7 @@ import {
   anyUpdateStatus,
 } from './objects.ts';
 import { anySpentToken, anySsoProvider, anyTrustRule } from './oidc.ts';
+import { anyRestoreTest } from './restore-test.ts';
 import { anyServiceSpec, flag, text } from './specs.ts';
 import { anyVolume } from './volumes.ts';
 
@@ -135,6 +136,7 @@ const puts: fc.Arbitrary<Change>[] = [
   anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
   anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
   anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),
+  anyRestoreTest.map((restoreTest) => ({ kind: 'putRestoreTest', restoreTest })),
   anyStack.map((row) => ({ kind: 'putStack', stack: unstored(row) })),
   anyIssuer.map((row) => ({ kind: 'putIssuer', issuer: unstored(row) })),
   anyAccessPort.map((row) => ({ kind: 'putAccessPort', accessPort: unstored(row) })),

@@ -1,4 +1,5 @@
 import { prepared } from '#proto/api/client.ts';
+import type { RestorePlan } from '#proto/api/restores.ts';
 import type { BackupView, OutcomeView, VolumeStateWord, VolumeView } from '#proto/api/volumes.ts';
 import { isGone, isLost } from '#proto/text/volumes.ts';
 import { bytesText, durationText } from '../format.ts';
@@ -139,4 +140,15 @@ export function backupNotice({ BackupMode, Users, Standby }: VolumeView): string
     ? `about ${durationText(Math.max(1_000, Standby.PauseMs), Math.round)}`
     : 'a moment';
   return `${services} pauses for ${time}. Its connections stay open.`;
+}
+
+/** Returns a line for each volume that the restore of volume `name` replaces. */
+export function restoreLines(name: string, { Volumes }: RestorePlan): string[] {
+  return Volumes.map(({ Name, BackupID, Services, LoadsDump }) =>
+    [
+      `Volume ${Name}${Name === name ? '' : ' was saved in the same pause, and'} gets backup ${BackupID}.`,
+      ...(Services.length > 0 ? [`The tasks of ${Services.join(', ')} stop.`] : []),
+      ...(LoadsDump ? ['Its dump is loaded before they get traffic again.'] : []),
+    ].join(' '),
+  );
 }

@@ -2,7 +2,7 @@ import { h } from 'preact';
 import type { Prepared } from '#proto/api/client.ts';
 import type { BackupView, OperationView, StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { isLost, liveWarning, operationText } from '#proto/text/volumes.ts';
-import { send } from '../../client/api.ts';
+import { request, send } from '../../client/api.ts';
 import { useStatus } from '../../client/live.ts';
 import type { Loading } from '../../client/use-api.ts';
 import { useApi } from '../../client/use-api.ts';
@@ -17,6 +17,7 @@ import {
   repositoryOf,
   restoreChange,
   restoreLack,
+  restoreLines,
 } from '../../model/lists/volumes.ts';
 import type { Action } from '../../parts/action.ts';
 import { ActionButton } from '../../parts/action.ts';
@@ -118,9 +119,18 @@ export function restoreAction(
     lacks: restoreLack,
     command: (values) => restoreChange(Name, backup, values).command,
     plan: async (values, signal) =>
-      html`${values.replaces && h(Notice, { tone: 'warning' }, warning)}${await planOf([restoreChange(Name, backup, values)], signal)}`,
+      html`${values.replaces && [h(Notice, { tone: 'warning' }, warning), await momentPlan(Name, backup.ID, signal)]}${await planOf([restoreChange(Name, backup, values)], signal)}`,
     run: (values) => begin(restoreChange(Name, backup, values)),
   };
+}
+
+/** A restore takes the other volumes of its pause along. */
+async function momentPlan(name: string, BackupID: string, signal: AbortSignal): Promise<Content> {
+  const plan = await request('POST /shoal/restores/plan', { body: { Volumes: [name], BackupID }, signal });
+  return [
+    h(PlanLines, { lines: restoreLines(name, plan) }),
+    plan.Warnings.map((warning) => h(Notice, { tone: 'warning' }, warning)),
+  ];
 }
 
 function failoverAction({ Name, Standby, Users }: VolumeView): Action<{ readonly force: boolean }> {

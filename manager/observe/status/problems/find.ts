@@ -12,6 +12,7 @@ import { withRefusedLogin } from './logins.ts';
 import { missingBackupProblems } from './missing-backups.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
+import { withRestoreTests } from './restore-tests.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
 import { managersBackupProblemOf, repositoryProblems, volumeProblems } from './volumes.ts';
@@ -48,7 +49,9 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];
   const planned = new Set([...view.nodes.all()].filter(isRebooting).map(obstacleKeyOf));
-  return linked(found.filter(({ causedBy }) => !planned.has(causedBy))).sort(byUrgency);
+  return linked(withRestoreTests(context, found).filter(({ causedBy }) => !planned.has(causedBy))).sort(
+    byUrgency,
+  );
 }
 
 /** `shoal run` reports the failure of a one-off task itself. */

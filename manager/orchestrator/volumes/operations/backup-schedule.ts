@@ -27,15 +27,18 @@ const BACKUPS_PER_NODE_MAX = 2;
 const AHEAD_MS_MAX = 24 * 3_600_000;
 
 /** Returns the schedule in these labels; undefined without one, or for `never`. Throws INVALID_ARGUMENT. */
-export function parseBackupSchedule(labels: LabelMap = {}): CronExpression | undefined {
-  const text = labels[LABEL];
+export function parseBackupSchedule(
+  labels: LabelMap = {},
+  label: string = LABEL,
+): CronExpression | undefined {
+  const text = labels[label];
   if (!text || text === 'never') return undefined;
   try {
     const cron = parseCron(text);
     if (nextTime(cron, 'UTC', 0) === undefined) throw invalid('no date matches it');
     return cron;
   } catch (error) {
-    throw invalid(`invalid label ${LABEL}=${text}: ${messageOf(error)}`);
+    throw invalid(`invalid label ${label}=${text}: ${messageOf(error)}`);
   }
 }
 
@@ -62,7 +65,7 @@ function ruleOf(view: StoreView, volume: Volume): string | undefined {
 }
 
 /** Returns the error's message for an invalid rule. */
-function cronOf(rule: string): CronExpression | string | undefined {
+export function cronOf(rule: string): CronExpression | string | undefined {
   try {
     return parseBackupSchedule({ [LABEL]: rule });
   } catch (error) {

@@ -1,0 +1,103 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { Option } from 'commander';
+import { callApi } from '#proto/api/client.ts';
+import type { RestoreTestResult, RestoreTestView } from '#proto/api/restore-tests.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
+import { effortText, TEST_ACTIVITIES } from '#proto/text/restore-tests.ts';
+import { clientFor } from '../context.ts';
+import { printable } from '../printable.ts';
+import { ProgressDisplay } from '../progress/display.ts';
+import { patient } from '../stack/retry.ts';
+import { POLL_MS } from '../volume/follow.ts';
+import type { Client } from '../volume/requests.ts';
+import { ageOf } from '../volume/text.ts';
+
+interface TestOpts {
+  readonly check?: string;
+  readonly service?: string;
+  readonly timeout?: string;
+  readonly cancel?: boolean;
+  readonly detach: boolean;
+}
+
+export function addTestCommand(backup: Command): void {
+  backup
+    .command('test <stack>')
+    .description('Restore the newest backups of a stack into an isolated copy, check that, and remove it')
+    .option(
+      '--check <command>',
+      'a shell command that must succeed; default: the labels shoal.restore-test.check',
+    )
+    .option('--service <name>', 'the check gets the image, environment and secrets of this service')
+    .option(
+      '--timeout <duration>',
+      'fail after this time; default: the label shoal.restore-test.timeout, or 1h',
+    )
+    .addOption(new Option('--cancel', 'end the test in progress').conflicts(['check', 'service', 'timeout']))
+    .option('-d, --detach', 'do not wait for the end', false)
+    .action((stack: string, opts: TestOpts, command: Command) =>
+      (opts.cancel ? cancel : start)(clientFor(command), stack, opts),
+    );
+}
+
+async function start(
+  client: Client,
+  name: string,
+  { check, service, timeout, detach }: TestOpts,
+): Promise<void> {
+  const body = { ID: randomUUID(), Check: check, Service: service, Timeout: timeout };
+  const { ID } = await callApi(client, 'POST /shoal/stacks/{name}/restore-test', { name, body });
+  console.error(
+    `Testing the restore of stack ${name}. It continues without this command: see "shoal backup ls ${name}".`,
+  );
+  if (detach) return;
+  const { Last } = await follow(client, name, ID);
+  if (Last?.ID !== ID) throw new ShoalError('CANCELLED', `the restore test of stack ${name} was cancelled`);
+  report(name, Last);
+}
+
+async function cancel(client: Client, name: string, { detach }: TestOpts): Promise<void> {
+  const { ID } = await callApi(client, 'DELETE /shoal/stacks/{name}/restore-test', { name });
+  if (!detach) await follow(client, name, ID);
+  console.log(`The restore test of stack ${name} is cancelled.`);
+}
+
+async function follow(client: Client, name: string, id: string): Promise<RestoreTestView> {
+  using display = new ProgressDisplay();
+  for (;;) {
+    const view = await callApi(patient(client), 'GET /shoal/stacks/{name}/restore-test', { name });
+    if (view.Running?.ID !== id) return view;
+    display.show([`stack ${view.Running.TemporaryStack}: ${TEST_ACTIVITIES[view.Running.Stage]}`]);
+    await sleep(POLL_MS);
+  }
+}
+
+function report(name: string, result: RestoreTestResult): void {
+  const { Warnings, Volumes, Moment = '' } = result;
+  for (const warning of Warnings) console.error(printable(`Warning: ${warning}`));
+  if (result.Error !== undefined)
+    throw refused(`the restore test of stack ${name} has failed: ${failureText(result)}`);
+  const moment = Moment.replace(/\.\d+/, '');
+  console.log(
+    `Stack ${name} can be restored to ${moment} (${Volumes.join(', ')}). The test ${effortText(result)}.`,
+  );
+}
+
+function failureText(result: RestoreTestResult): string {
+  return printable([result.Error, ...result.LogLines].join('\n  '));
+}
+
+/** Returns what `shoal backup ls` says about the restore tests of a stack. */
+export function testLines(stack: string, view: RestoreTestView, nowMs: number): string[] {
+  const { Running, Last, LastSuccess, NextAt } = view;
+  return [
+    LastSuccess
+      ? `a restore last worked ${ageOf(LastSuccess.EndedAt, nowMs)} ago, and ${effortText(LastSuccess)}.`
+      : `no restore test has succeeded yet. Run "shoal backup test ${stack}".`,
+    Last?.Error && `the last test failed ${ageOf(Last.EndedAt, nowMs)} ago: ${failureText(Last)}`,
+    Running && `a test is ${TEST_ACTIVITIES[Running.Stage]}.`,
+    NextAt && `the next test is due at ${NextAt.replace(/\.\d+/, '')}.`,
+  ].flatMap((line) => (line ? `Stack ${stack}: ${line}` : []));
+}

@@ -1,0 +1,162 @@
+import { refused } from '#proto/base/errors.ts';
+import { projectOfName } from '#proto/types/access/owners.ts';
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
+import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
+import { deriveId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { isJob, networkIdsOf } from '#proto/types/specs.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { BackupOfVolume } from '#proto/types/volumes/moments.ts';
+import { volumesOf } from '#proto/types/volumes/moments.ts';
+import type { TestRun } from '#proto/types/volumes/restore-test.ts';
+import type { CreationContext } from '../../control/networks.ts';
+import { newNetwork } from '../../control/networks.ts';
+import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import type { OperationContext } from '../../orchestrator/volumes/operations/operation.ts';
+import { put, settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
+import { beginRestore } from '../../orchestrator/volumes/operations/restores.ts';
+import { putOwner } from '../../projects/names.ts';
+import type { Change } from '../../store/changes.ts';
+import type { Draft } from '../../store/view.ts';
+import type { Catalog } from '../../volumes/restores/catalog.ts';
+import { volumesOfStack } from '../../volumes/restores/catalog.ts';
+import type { Choice } from '../../volumes/restores/choice.ts';
+import { chooseBackups } from '../../volumes/restores/choice.ts';
+import { checkProject, isConfined } from './deployment.ts';
+import { isLeftOut, restoredVolumeOf, temporaryLabelsOf } from './mounts.ts';
+import { copyOfVolume, networkNameOf } from './names.ts';
+import type { Loads } from './room.ts';
+import { placeBackups } from './room.ts';
+import type { Original, Test } from './services.ts';
+import { mountedVolumesOf, servicesToStart } from './services.ts';
+import { checkSpecsOf, copyOfSpec } from './specs.ts';
+
+/* The stage `planning`: all that can refuse a test is checked before anything is created. */
+
+export interface Survey extends Pick<CreationContext, 'random'>, Pick<OperationContext, 'usage'> {
+  readonly catalog: Catalog;
+  /** A private copy of the store, on which the temporary stack is tried. */
+  readonly draft: Draft;
+}
+
+export interface Step {
+  readonly run: TestRun;
+  readonly changes: readonly Change[];
+}
+
+type Context = Survey & { readonly loads: Loads; readonly nowMs: number };
+
+const WARNINGS_MAX = 20;
+
+/** Creates the network of the temporary stack, and begins the downloads. Throws why the test fails. */
+export function beginDownloads(given: Test, context: Context): Step {
+  const { sets, skipped } = newestMomentOf(given, context.catalog);
+  const backups = sets.flatMap((set) => set.backups);
+  const momentAtMs = Math.max(...sets.map(({ atMs }) => atMs));
+  const run: TestRun = {
+    ...given.run,
+    stage: 'restoring',
+    momentAtMs,
+    volumes: sets.flatMap(volumesOf).sort(),
+  };
+  const test = { ...given, run };
+  for (const backup of backups) checkDump(test, backup);
+  const objects = [...ownerChanges(test), networkChange(test, context)];
+  context.draft.apply(...objects);
+  const changes = [...objects, ...downloadsOf(test, backups, context)];
+  const mounted = run.volumes.filter((name) => mountedVolumesOf(test).includes(name));
+  return { run: { ...run, mounted, warnings: warningsOf(test, skipped) }, changes };
+}
+
+/** Returns the volumes of a stack that should have a backup. */
+export function protectedVolumesOf({ view, stack }: Original): string[] {
+  return volumesOfStack(view, stack)
+    .filter((row) => row.data?.state !== 'new' && volumeSettingsOf(row).backupSchedule !== 'never')
+    .flatMap((row) => (settingsOfVolume(view, row).backupRepository ? row.id : []));
+}
+
+/** The backups of an earlier volume with the same name prove nothing, and may be another project's. */
+function newestMomentOf(test: Test, catalog: Catalog): Choice {
+  const { view, stack } = test;
+  const backups = catalog.backups.filter(
+    ({ volume }) => volume && volume.uid === view.volumes.get(volume.name)?.data?.stamp.uid,
+  );
+  const choice = chooseBackups(view, { Stack: stack }, { ...catalog, backups });
+  const missing = protectedVolumesOf(test).filter((name) => choice.missing.includes(name));
+  if (missing.length === 0) return choice;
+  throw refused(
+    `volume ${missing.join(', ')} has no backup: run "shoal backup now", or give it the label ${VOLUME_SETTINGS.backupSchedule.label}=never`,
+  );
+}
+
+function checkDump({ view }: Test, { id, hasDump, volume: { name } }: BackupOfVolume): void {
+  if (!hasDump || volumeSettingsOf(view.volumes.get(name)).restoreCommand) return;
+  throw refused(
+    `backup ${id} has a dump that nothing would load: give volume ${name} the label ${VOLUME_SETTINGS.restoreCommand.label}, or write a new backup`,
+  );
+}
+
+function ownerChanges({ view, stack, run }: Test): Change[] {
+  const project = projectOfName(view, 'stack', stack);
+  return project === DEFAULT_PROJECT ? [] : [putOwner('stack', run.copy, project)];
+}
+
+function networkChange(test: Test, context: CreationContext): Change {
+  const { view, stack, run } = test;
+  const isEncrypted = servicesOfStack(view, stack)
+    .flatMap(({ spec }) => networkIdsOf(spec.task))
+    .some((id) => view.networks.get(id)?.encryption);
+  const spec = {
+    name: networkNameOf(test),
+    labels: { [STACK_LABEL]: run.copy },
+    internal: true,
+    ...(isEncrypted && { options: { [ENCRYPTED_OPTION]: '' } }),
+  };
+  return { kind: 'putNetwork', network: newNetwork(view, spec, context) };
+}
+
+function downloadsOf(test: Test, backups: readonly BackupOfVolume[], context: Context): Change[] {
+  const { draft } = context;
+  const tried = { ...test, ...context, view: draft };
+  const specs = servicesToStart(tried).map((service) => copyOfSpec(tried, service));
+  checkProject(test, [...specs, ...checkSpecsOf(tried)]);
+  for (const spec of specs)
+    draft.apply({
+      kind: 'putService',
+      service: { id: deriveId(spec.name), spec, isConfined: isConfined(test) },
+    });
+  return [...placeBackups(tried, backups)].flatMap(([nodeId, own]) => {
+    const items = own.map(({ id, volume: { name } }) => ({
+      volume: name,
+      backupId: id,
+      as: copyOfVolume(test, name),
+    }));
+    return beginRestore(test.view, { items, nodeId }, context).changes.map(({ volume }) =>
+      put({ ...volume, labels: temporaryLabelsOf(test), createdBy: test.run.copy }),
+    );
+  });
+}
+
+function warningsOf(test: Test, skipped: Choice['skipped']): string[] {
+  const mounted = mountedVolumesOf(test);
+  const servers = servicesOfStack(test.view, test.stack).filter(({ spec }) => !isJob(spec.mode));
+  const warnings = [
+    ...skipped.flatMap(volumesOf).map((name) => `volume ${name} has a newer backup, which fits no others`),
+    ...test.run.volumes
+      .filter((name) => !mounted.includes(name))
+      .map((name) => `volume ${name} is only downloaded, because no started task mounts it`),
+    ...servers.flatMap((service) => mountWarningsOf(test, service)),
+  ];
+  return [...new Set(warnings)].slice(0, WARNINGS_MAX);
+}
+
+function mountWarningsOf(test: Test, service: Service): string[] {
+  const { name, task } = service.spec;
+  return (task.container.mounts ?? []).flatMap((mount) => {
+    if (isLeftOut(test, mount)) return `the mount of ${mount.source} in service ${name} is left out`;
+    const isEmpty = mount.type === 'volume' && mount.source && !restoredVolumeOf(test, service, mount);
+    return isEmpty ? `volume ${mount.source} gets no backups, so its data is not tested` : [];
+  });
+}

@@ -1,0 +1,64 @@
+import type { Stored } from '../objects.ts';
+
+export const RESTORE_TESTS = { release: '0.6.0', what: 'restore tests' };
+
+/** The restore tests of one stack. The row goes with the stack's last service. */
+export interface RestoreTest extends Stored {
+  /** The stack's name. */
+  readonly id: string;
+  /** All times of the services' schedules up to `sinceMs` have been handled. */
+  readonly schedule?: { readonly rules: readonly string[]; readonly sinceMs: number };
+  readonly run?: TestRun;
+  /** A cancelled test has no result. */
+  readonly last?: TestResult;
+  readonly lastSuccess?: TestResult;
+}
+
+/** In their order. `removing` also follows a stage that has failed. */
+export const TEST_STAGES = {
+  waiting: true,
+  planning: true,
+  restoring: true,
+  starting: true,
+  checking: true,
+  removing: true,
+} as const;
+export type TestStage = keyof typeof TEST_STAGES;
+
+export interface TestCheck {
+  readonly command: string;
+  /** The full name of the service whose image, environment and secrets the command gets. */
+  readonly service: string;
+}
+
+export interface TestRun {
+  readonly id: string;
+  /** The name of the temporary stack. It is random, so that no other stack can have it. */
+  readonly copy: string;
+  readonly stage: TestStage;
+  /** When the wait, the test itself or the removal began. Their time limits count from here. */
+  readonly sinceMs: number;
+  readonly timeoutMs: number;
+  readonly checks: readonly TestCheck[];
+  /** Someone other than an administrator has asked for it. */
+  readonly isConfined?: boolean;
+  /** The time of the backups. This and the following fields are filled by the stage `planning`. */
+  readonly momentAtMs?: number;
+  /** The stack's volumes whose backups are restored. */
+  readonly volumes: readonly string[];
+  /** Those of them with which a task must start. */
+  readonly mounted: readonly string[];
+  /** What the test leaves out. */
+  readonly warnings: readonly string[];
+}
+
+export interface TestResult extends Pick<TestRun, 'id' | 'momentAtMs' | 'volumes' | 'warnings'> {
+  readonly endedAtMs: number;
+  /** Without the wait for other tests and the removal. */
+  readonly tookMs: number;
+  readonly hasCheck: boolean;
+  /** Absent after a success. */
+  readonly error?: string;
+  /** The last output of the task that has failed. */
+  readonly logLines: readonly string[];
+}
