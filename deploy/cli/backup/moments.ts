@@ -68,8 +68,10 @@ async function list(client: Client, stack: string | undefined, { json }: ListOpt
 }
 
 async function stacksWithBackups(client: Client): Promise<string[]> {
-  const { label } = INHERITED_SETTINGS.backupRepository;
-  const volumes = (await readVolumes(client)).filter(({ Followed, Settings }) => Followed && Settings[label]);
+  const { backupRepository, backupSchedule } = INHERITED_SETTINGS;
+  const volumes = (await readVolumes(client))
+    .filter(({ Followed, Settings }) => Followed && Settings[backupRepository.label])
+    .filter(({ LastBackup, Labels }) => LastBackup || Labels[backupSchedule.label] !== 'never');
   return [...new Set(volumes.flatMap(({ Labels }) => Labels[STACK_LABEL] ?? []))].sort();
 }
 

@@ -30,7 +30,7 @@ import { copyOfVolume, networkNameOf } from './names.ts';
 import type { Loads } from './room.ts';
 import { placeBackups } from './room.ts';
 import type { Original, Test } from './services.ts';
-import { mountedVolumesOf, servicesToStart } from './services.ts';
+import { mountedVolumesOf, ownersOf, servicesToStart } from './services.ts';
 import { checkSpecsOf, copyOfSpec } from './specs.ts';
 
 /* The stage `planning`: all that can refuse a test is checked before anything is created. */
@@ -91,8 +91,11 @@ function newestMomentOf(test: Test, catalog: Catalog): Choice {
   );
 }
 
-function checkDump({ view }: Test, { id, hasDump, volume: { name } }: BackupOfVolume): void {
-  if (!hasDump || volumeSettingsOf(view.volumes.get(name)).restoreCommand) return;
+function checkDump(test: Test, { id, hasDump, volume: { name } }: BackupOfVolume): void {
+  const { restoreCommand } = volumeSettingsOf(test.view.volumes.get(name));
+  if (restoreCommand && ownersOf(test, [name]).length === 0)
+    throw refused(`no service could load the dump of volume ${name}: mount it in one that keeps running`);
+  if (!hasDump || restoreCommand) return;
   throw refused(
     `backup ${id} has a dump that nothing would load: give volume ${name} the label ${VOLUME_SETTINGS.restoreCommand.label}, or write a new backup`,
   );

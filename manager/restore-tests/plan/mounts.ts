@@ -26,7 +26,7 @@ export function copyOfMounts(test: Test, service: Service): Mount[] {
     .map((mount) => (mount.type === 'volume' ? copyOfVolumeMount(test, service, mount) : mount));
 }
 
-/** Of the node's paths, only read-only ones stay. One to which any service writes has live data, and may have its socket. */
+/** Only read-only bind mounts stay. A path to which any service writes has live data, and may have its socket. */
 export function isLeftOut({ view }: Test, { type, source = '', readOnly, bind }: Mount): boolean {
   if (type !== 'bind') return !['volume', 'tmpfs', 'image'].includes(type);
   const path = normalPath(source);

@@ -62,7 +62,7 @@ class Shop extends Stack {
         depends_on: { db: { condition: 'service_healthy' } },
       },
       client: {
-        ...{ ...client, init: true, restart: 'always', command: ['sh', '-c', WRITER] },
+        ...{ ...client, init: true, tmpfs: [DATA], restart: 'always', command: ['sh', '-c', WRITER] },
         depends_on: { migrate: { condition: 'service_completed_successfully' } },
       },
     };

@@ -1,6 +1,7 @@
 import { h } from 'preact';
 import type { BackupView, CopyView, OutcomeView, VolumeView } from '#proto/api/volumes.ts';
 import { isLost } from '#proto/text/volumes.ts';
+import { stackOf } from '#proto/types/stacks.ts';
 import { useProjectOf } from '../../client/projects.ts';
 import { useApi } from '../../client/use-api.ts';
 import { hrefOf } from '../../model/address.ts';
@@ -32,6 +33,7 @@ import {
   restoreAction,
   useVolume,
 } from './actions.ts';
+import { RestoreTests } from './restore-tests.ts';
 import { standbyCopy } from './volumes.ts';
 
 const COPY_KINDS = { local: 'the node’s own folder', stray: 'stray: no task gets it', aside: 'set aside' };
@@ -70,6 +72,7 @@ export function Volume({ name }: ViewProps): Content {
       notices(volume),
       html`<div class="grid">${dataCard(volume, project)}${safetyCard(volume)}</div>`,
       volume.Followed && h(Backups, { key: `${name} ${volume.LastBackup?.ID}`, volume, project }),
+      testsCard(volume),
       tableCard('Last operations', OUTCOME_COLUMNS, volume.Outcomes.toReversed(), ({ Kind }) => Kind),
       tableCard(
         volume.Followed ? 'Other copies' : 'Folders',
@@ -107,6 +110,7 @@ function actions(volume: VolumeView, project: string): Content {
 function notices(volume: VolumeView): Content {
   const { Message, Operation, CannotMove, Users, LastBackup } = volume;
   const warnings = [
+    volume.NotLoaded && `The restore is not complete: ${volume.NotLoaded}`,
     CannotMove && `The data cannot leave its node: ${CannotMove}`,
     volume.Standby?.Error && `The standby copy is not renewed: ${volume.Standby.Error}`,
     LastBackup?.Warning,
@@ -154,6 +158,11 @@ function safetyCard(volume: VolumeView): Content {
     Generation,
   };
   return h(Card, { title: 'Protection' }, h(Facts, { facts }));
+}
+
+function testsCard(volume: VolumeView): Content {
+  const stack = stackOf(volume.Labels);
+  return stack && volume.Followed && repositoryOf(volume) && h(RestoreTests, { stack, volume: volume.Name });
 }
 
 function tableCard<Row>(

@@ -10,6 +10,7 @@ import type { Service } from '#proto/types/objects.ts';
 import type { Mount } from '#proto/types/specs.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
 import { STACK_LABEL, shortName } from '#proto/types/stacks.ts';
+import { callerOf } from '#test/support/routes.ts';
 import { saved, shop, TestedCluster } from './tested-cluster.ts';
 
 function started(cluster: TestedCluster, Service = 'db'): Service[] {
@@ -127,12 +128,7 @@ test('copy: a folder of the project keeps its files, and does not get its first 
 });
 
 function deployer(project: string): Caller {
-  return {
-    name: 'ann',
-    credential: '',
-    address: '',
-    rights: { isAdministrator: false, grants: [{ project, role: 'deployer' }] },
-  };
+  return callerOf('ann', { [project]: 'deployer' });
 }
 
 function inProject(quota: Quota): TestedCluster {

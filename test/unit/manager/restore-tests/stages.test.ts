@@ -82,6 +82,14 @@ test('restore test: fails for a dump without a restore command, and for the back
   t.regex(errorOf(cluster), /has no complete backup/);
 });
 
+test('restore test: fails for a dump that only a service which has ended could load', (t) => {
+  const cluster = shop();
+  const mounts = [saved('shop_dump', { 'shoal.backup.restore-command': 'load' })];
+  cluster.member('shop_once', { mounts, command: ['true'] }, { task: { restart: { condition: 'none' } } });
+  cluster.backUp('shop_dump');
+  t.regex(errorOf(cluster), /^no service could load the dump of volume shop_dump/);
+});
+
 test('restore test: takes a node with room, and ends before its disk is full', (t) => {
   const cluster = shop({ task: { resources: { reservations: { memoryBytes: GB } } } });
   cluster.machines = { a: { diskBytes: 75 * GB }, b: { memoryBytes: 7 * GB }, c: { diskBytes: 75 * GB } };

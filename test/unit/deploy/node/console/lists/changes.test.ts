@@ -14,6 +14,7 @@ import {
   operationChange,
   restoreChange,
   restoreLack,
+  restoreLines,
 } from '#deploy/console/model/lists/volumes.ts';
 import { commandOf } from '#test/support/shoal-command.ts';
 
@@ -60,6 +61,22 @@ test('a restore replaces the data only if that was chosen', (t) => {
   t.is(pathOf(true), '/shoal/volumes/data/restore?backup=12ab');
   t.is(pathOf(false), '/shoal/volumes/data/restore?backup=12ab&as=trial');
   t.truthy(restoreLack({ ...RESTORE, replaces: false, newName: '' }));
+});
+
+test('the plan of a restore names the other volumes of its pause', (t) => {
+  const data = {
+    Name: 'data',
+    BackupID: '12ab',
+    At: '',
+    Origin: 'this volume',
+    Services: [],
+    LoadsDump: false,
+  } as const;
+  const wal = { ...data, Name: 'wal', BackupID: '34cd', Services: ['db'] };
+  t.deepEqual(restoreLines('data', { Volumes: [data, wal], Warnings: [] }), [
+    'Volume data gets backup 12ab.',
+    'Volume wal was saved in the same pause, and gets backup 34cd. The tasks of db stop.',
+  ]);
 });
 
 test('a silence of everything says so, and an administrator has no project', (t) => {
