@@ -8,6 +8,7 @@ import { parse } from 'yaml';
 import type { TaskJson } from '#proto/api/docker.ts';
 import type { RestoreTestView } from '#proto/api/restore-tests.ts';
 import type { TestStage } from '#proto/types/volumes/restore-test.ts';
+import { launchBrowser, openAsAdministrator } from '#test/support/console/browser.ts';
 import { setRepository } from '#test/support/databases/database-backups.ts';
 import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { DB_PASSWORD, Stack } from '#test/support/gallery/stack.ts';
@@ -216,6 +217,16 @@ async function damagedRepository(t: ExecutionContext, shop: Shop): Promise<void>
   await shop.expect(t, 1, /volume shop_data was not restored/);
 }
 
+async function shownInConsole(t: ExecutionContext, { cluster }: Shop): Promise<void> {
+  await using browser = await launchBrowser(cluster);
+  const { page, visit } = await openAsAdministrator(browser, cluster.node('m1'));
+  await visit('/volumes/shop_data');
+  await page.getByText('Restore last worked').waitFor();
+  t.regex(await page.getByRole('main').innerText(), /took \w+, with a check.*was not restored/s);
+  await page.getByRole('button', { name: 'Restore' }).first().click();
+  await page.getByText(/Volume shop_data gets backup \w+\. The tasks of shop_db stop/).waitFor();
+}
+
 async function assertAllWrites(t: ExecutionContext, shop: Shop): Promise<void> {
   const stop = 'touch /tmp/stop; until [ -e /tmp/stopped ]; do sleep 0.1; done; cat /tmp/log';
   const replies = (await shop.exec('client', 'sh', '-c', stop)).split('\n');
@@ -237,7 +248,13 @@ test('backup test: tells good backups of PostgreSQL from bad ones, and productio
     const before = await tasks();
     // A killed daemon answers no DNS queries, so the client ends before.
     const steps = [goodBackup, noWayOut, dumpCutShort, emptyDatabase, assertAllWrites];
-    for (const step of [...steps, killedClientAndLeaders, scheduledAndCancelled, damagedRepository]) {
+    for (const step of [
+      ...steps,
+      killedClientAndLeaders,
+      scheduledAndCancelled,
+      damagedRepository,
+      shownInConsole,
+    ]) {
       t.log(`${Math.round(process.uptime())} s: ${step.name}`);
       await step(t, shop);
       await shop.awaitNothingLeft();
