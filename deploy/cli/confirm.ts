@@ -6,9 +6,14 @@ export async function askToConfirm(question: string, yes: boolean): Promise<bool
   if (yes) return true;
   if (!process.stdin.isTTY)
     throw refused('a confirmation is needed, but there is no terminal: use --yes to continue without it');
+  return (await askLine(`${question} Type "yes" to continue: `)).toLowerCase() === 'yes';
+}
+
+/** Returns the line that the user types at the terminal. */
+export async function askLine(prompt: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stdout });
   try {
-    return (await terminal.question(`${question} Type "yes" to continue: `)).trim().toLowerCase() === 'yes';
+    return (await terminal.question(prompt)).trim();
   } finally {
     terminal.close();
   }

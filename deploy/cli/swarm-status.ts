@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { LatencyView, ManagersBackupView, MemberView, RaftView } from '#proto/api/managers.ts';
 import { humanAge } from '#proto/text/age.ts';
+import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { clientFor } from './context.ts';
 import { humanSize, printJson, printTable } from './output.ts';
 import { withProgress } from './progress/waiting.ts';
@@ -25,10 +26,12 @@ writes of its log took in the last minute, half of them and all but one in a hun
         callApi(clientFor(command), 'GET /shoal/raft'),
       );
       if (opts.json) return printJson(status);
+      if (status.Trial) console.log(`This cluster is a trial: ${TRIAL_EFFECTS}.`);
       for (const line of headlines(status, Date.now())) console.log(line);
       printMembers(status);
       for (const line of footnotes(status)) console.log(line);
-      if (status.Backup) console.log(`\n${backupLines(status.Backup, Date.now()).join('\n')}`);
+      if (status.Backup && !status.Trial)
+        console.log(`\n${backupLines(status.Backup, Date.now()).join('\n')}`);
     });
 }
 

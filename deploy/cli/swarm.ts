@@ -4,6 +4,7 @@ import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { addRestoredCommands, printSuspended } from './backup/restored.ts';
 import { askToConfirm } from './confirm.ts';
 import { clientFor, collectValues, parseKeyValues } from './context.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
@@ -21,6 +22,7 @@ export function swarmCommand(addBackups: (swarm: Command) => void): Command {
   addJoin(swarm);
   addToken(swarm);
   addStatus(swarm);
+  addRestoredCommands(swarm);
   addUpdate(swarm);
   addRecover(swarm);
   addBackups(swarm);
@@ -246,4 +248,5 @@ async function recover(opts: RecoverOpts, command: Command): Promise<void> {
   );
   console.log(`\nThe cluster continues: node ${NodeID} is its only manager.`);
   console.log('Add managers: "shoal swarm join-token manager" on this node, or "shoal node promote".');
+  await printSuspended(client);
 }

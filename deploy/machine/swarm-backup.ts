@@ -44,7 +44,8 @@ function addRestore(swarm: Command): void {
       '--keys-file <file>',
       'file with the keys of its storage, as lines such as AWS_ACCESS_KEY_ID=VALUE',
     )
-    .option('--backup <id>', 'backup in the repository (default: the newest)')
+    .option('--backup <id>', 'backup in the repository (default: the newest; at a fork, the command asks)')
+    .option('--trial', 'for a drill: write nothing to repositories, and run no schedules or alerts', false)
     .option('--advertise-addr <address>', 'address that other nodes use', '')
     .option('--listen-addr <address>', 'where managers listen', '0.0.0.0:2377')
     .addOption(availabilityOption().default('active'))
@@ -54,7 +55,7 @@ function addRestore(swarm: Command): void {
       `
 Services, networks, join tokens and certificates are those of the backup; its managers come back as workers.
 A node of the old cluster finds the new manager by itself where that has the address of an old one.
-Run it only when the old cluster is gone: otherwise there are two clusters with the same nodes and tokens.`,
+While the old cluster exists, use --trial: otherwise two clusters have the same nodes, and write backups.`,
     )
     .action(async (file: string | undefined, opts: RestoreOpts, command: Command) =>
       (await import('./state/swarm-state.ts')).restoreSwarm(file, opts, command),

@@ -28,7 +28,9 @@ export function explainRoutes({ reads }: Handlers, { clock }: Pick<ClusterApiMod
     ),
     implement(
       'GET /shoal/services/{id}/schedule',
-      reads((view, request) => json(scheduleView(findService(view, request.ref), clock.wallMs()))),
+      reads((view, request) =>
+        json(scheduleView(findService(view, request.ref), clock.wallMs(), view.cluster)),
+      ),
     ),
   ];
 }

@@ -1,5 +1,5 @@
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Addresses, InitRequest, JoinRequest, RestoreRequest } from './convert/swarm-requests.ts';
+import type { Addresses, InitRequest, JoinRequest, SourcedRestore } from './convert/swarm-requests.ts';
 
 /** Swarm state of this node in GET /info. */
 type LocalNodeState = 'inactive' | 'pending' | 'active' | 'error' | 'locked';
@@ -38,5 +38,5 @@ export interface OperatorLifecycle {
    * Restores a swarm from a backup with this node as its only manager. Throws UNAVAILABLE if the node is already in a
    * swarm.
    */
-  restore(request: RestoreRequest, backup: AsyncIterable<Uint8Array>): Promise<NodeId>;
+  restore(request: SourcedRestore, backup: AsyncIterable<Uint8Array>): Promise<NodeId>;
 }

@@ -9,7 +9,9 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
+import { refuseReadOnly } from '#proto/types/trial.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
+import { partedAt } from '#proto/types/volumes/lines.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { carriesTraffic, WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import type { CertifyModules } from '../ca/certify.ts';
@@ -30,6 +32,7 @@ import { currentChecks } from './repository-checks.ts';
 import { type SuppliedRoot, withRequestedRoot } from './root.ts';
 import { whyNeedsTunnel } from './routes/networks.ts';
 import { checkIngressPorts } from './routes/ports.ts';
+import { resumption } from './suspensions.ts';
 
 export interface ClusterModules extends CertifyModules {
   readonly store: Pick<Store, 'view' | 'update'>;
@@ -75,6 +78,7 @@ export class ClusterSettings {
     await retryOutOfSequence(async () => {
       const view = store.view();
       const cluster = requireCluster(view);
+      refuseReadOnly(cluster);
       if (cluster.backup?.startedAtMs !== undefined)
         throw new ShoalError('CONFLICT', 'a backup of the managers is running: wait for its end');
       repositoryAccessOf(view);
@@ -89,11 +93,32 @@ export class ClusterSettings {
     const { store, clock } = this.#modules;
     await retryOutOfSequence(async () => {
       const view = store.view();
+      refuseReadOnly(view.cluster);
       const checks = currentChecks(view, Math.floor(clock.wallMs()));
       if (checks.length === 0)
         throw refused('there is no backup to verify: run "shoal backup enable REPOSITORY"');
       const repositoryChecks = checks.map((check) => ({ ...check, isRequested: true }));
       await store.update(withBackupState(requireCluster(view), { repositoryChecks }));
+    });
+  }
+
+  /** Makes a trial a real cluster. Throws FAILED_PRECONDITION if it is none. */
+  async endTrial(): Promise<void> {
+    const { store, clock } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const { isTrial, ...cluster } = requireCluster(store.view());
+      if (!isTrial) throw refused('this cluster is no trial: only "shoal swarm restore --trial" makes one');
+      const line = cluster.line && partedAt(cluster.line, Math.floor(clock.wallMs()));
+      await store.update(withBackupState({ ...cluster, ...(line && { line }) }, {}));
+    });
+  }
+
+  /** Ends what a restore or recovery has suspended. */
+  async resume(): Promise<void> {
+    const { store, clock } = this.#modules;
+    await retryOutOfSequence(async () => {
+      const update = resumption(store.view(), Math.floor(clock.wallMs()));
+      if (update.changes.length > 0) await store.update(update);
     });
   }
 

@@ -4,6 +4,7 @@ import type { EncodableMessage } from '#proto/rpc/codec.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import { certificateRole } from '../ca/role.ts';
 import { signingRoot, trustedRoots } from '../ca/roots.ts';
 import type { EventBatch, StoreView } from '../store/view.ts';
@@ -23,7 +24,8 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
     renewalSpreadMs: pacingFor(view.nodes.size).renewalSpreadMs,
     refusesWorkerImages: swarmSettingsOf(view.cluster?.spec).workerImages === 'refuse',
-    export: view.cluster?.export ? exportSettings.toWire(view.cluster.export) : null,
+    export:
+      view.cluster?.export && !isTrial(view.cluster) ? exportSettings.toWire(view.cluster.export) : null,
   };
 }
 
@@ -34,7 +36,7 @@ function sentFieldsOf(cluster: Cluster | undefined): string | undefined {
     trustedRoots(cluster) +
       signingRoot(cluster).digest +
       swarmSettingsOf(cluster.spec).workerImages +
-      JSON.stringify(cluster.export)
+      JSON.stringify([cluster.export, cluster.isTrial])
   );
 }
 

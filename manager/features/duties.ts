@@ -11,6 +11,7 @@ import { ImageKeeper } from '../deployments/images/keeper.ts';
 import { deploymentResultRecorder } from '../deployments/results-metric.ts';
 import type { RunningDispatcher } from '../dispatcher/open.ts';
 import { keepCertificates } from '../ingress/certificates/keeper.ts';
+import { afterTrial } from '../leader/after-trial.ts';
 import { ClockSteps } from '../leader/clock-steps.ts';
 import { runDuty } from '../leader/duty.ts';
 import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
@@ -94,6 +95,14 @@ function dutiesOfTerm(
     clockSteps: new ClockSteps({ ...modules, store }),
     measuredCpus: (nodeId) => dispatcher.loads.nanoCpusOf(nodeId),
   });
+  const alerting = {
+    ...modules,
+    store,
+    callReceiver: httpCaller(modules.sendHttp),
+    requests: dispatcher.requests,
+  };
+  const reachOutside = (): Promise<unknown> =>
+    Promise.all([modules.keepBackedUp?.(signal), keepAlerts(alerting, signal)]);
   return async () => {
     const unsubscribe = store.subscribe(deploymentResultRecorder(modules.log, modules.metrics));
     await Promise.all([
@@ -103,11 +112,7 @@ function dutiesOfTerm(
       keeper?.run(signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),
       keepNodes({ ...modules, store, consensus, membership }, signal),
-      modules.keepBackedUp?.(signal),
-      keepAlerts(
-        { ...modules, store, callReceiver: httpCaller(modules.sendHttp), requests: dispatcher.requests },
-        signal,
-      ),
+      afterTrial(reachOutside, { ...modules, store }, signal),
       keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
       removeExpiredCredentials({ ...modules, store }, signal),
       advanceRootRotations({ ...modules, store }, signal),

@@ -1,13 +1,16 @@
 import type { Random } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Cluster, Node } from '#proto/types/objects.ts';
+import type { Cluster, Node, Service } from '#proto/types/objects.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
+import { isTrial } from '#proto/types/trial.ts';
+import type { Ancestor, Line } from '#proto/types/volumes/backup-state.ts';
+import { ancestorsAfter, partedAt } from '#proto/types/volumes/lines.ts';
 import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { mergedSpec } from '../control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import type { SuppliedRoot } from '../control/root.ts';
-import { isOperating, put, withdrawn } from '../orchestrator/volumes/operations/operation.ts';
+import { suspendingChanges } from '../control/suspensions.ts';
 import type { Change } from '../store/changes.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
@@ -19,6 +22,23 @@ import type { StoreView } from '../store/view.ts';
 
 const S_MS = 1_000;
 const EPOCH_MAX = 2 ** 32 - 1;
+const LINE_ID_BYTES = 4;
+
+type ContinuedView = Pick<StoreView, 'cluster' | 'nodes' | 'volumes' | 'stacks' | 'services'>;
+
+/** The backup with which a cluster continues. */
+export interface Source extends Pick<Ancestor, 'stateAtMs' | 'isReplaced'>, Pick<Line, 'isChosen'> {
+  /** The newest backup of the same line. It belongs to the history even if this machine's clock is behind. */
+  readonly lastBackupAtMs?: number;
+  readonly isTrial?: boolean;
+}
+
+interface Continuation {
+  readonly self: NodeId;
+  readonly nowMs: number;
+  /** Absent if a manager continues with its own state. */
+  readonly source?: Source;
+}
 
 /** The settings that a user may change when forcing a new cluster. */
 export interface ForcedClusterSettings {
@@ -60,25 +80,55 @@ export function checkForcedClusterSettings(
  * all other managers into workers. They can be promoted again. The state of all other nodes is unknown until they report.
  */
 export function forceNewClusterChanges(
-  view: Pick<StoreView, 'cluster' | 'nodes' | 'volumes'>,
-  self: NodeId,
-  nowMs: number,
+  view: ContinuedView,
+  how: Continuation,
+  random: Pick<Random, 'bytes'>,
 ): Change[] {
   const { cluster } = view;
   if (cluster === undefined) return [];
-  const epoch = nextEpoch(cluster.epoch, nowMs);
-  const others = [...view.nodes.all()].filter(({ id }) => id !== self);
+  const nowMs = Math.floor(how.nowMs);
+  const others = [...view.nodes.all()].filter(({ id }) => id !== how.self);
+  const id = Buffer.from(random.bytes(LINE_ID_BYTES)).toString('hex');
+  const source = how.source ?? {
+    stateAtMs: nowMs,
+    isReplaced: true,
+    isChosen: true,
+    isTrial: isTrial(cluster),
+  };
   return [
-    { kind: 'putCluster', cluster: { ...withoutStoredFields(cluster), epoch } },
-    ...others.flatMap(demote),
-    ...others.flatMap((node) => doubt(node, nowMs)),
-    ...endOperations(view, Math.floor(nowMs)),
+    { kind: 'putCluster', cluster: withoutStoredFields(continued(cluster, id, source, nowMs)) },
+    ...(how.source?.isTrial
+      ? [...others.map(forget), ...[...view.services.all()].flatMap((service) => endRun(service, nowMs))]
+      : [...others.flatMap(demote), ...others.flatMap((node) => doubt(node, nowMs))]),
+    ...suspendingChanges(view, nowMs),
   ];
+}
+
+function continued({ isTrial: _, ...parent }: Cluster, id: string, source: Source, nowMs: number): Cluster {
+  const { stateAtMs, lastBackupAtMs = stateAtMs, isReplaced, isChosen } = source;
+  const ancestors = ancestorsAfter(parent, { stateAtMs, ...(isReplaced && { isReplaced }) });
+  const line = { id, sinceMs: nowMs, ancestors, ...(isChosen && { isChosen }) };
+  const epoch = nextEpoch(parent.epoch, nowMs);
+  if (source.isTrial) return { ...parent, epoch, line, isTrial: true };
+  return { ...parent, epoch, line: partedAt(line, Math.max(nowMs, lastBackupAtMs)) };
+}
+
+/** The original's nodes would accept a trial's certificates. Without their rows, it neither calls nor admits them. */
+function forget({ id }: Node): Change {
+  return { kind: 'delete', table: 'node', id };
+}
+
+/** A trial would repeat the scheduled run that was in progress during the backup. */
+function endRun({ id, schedule }: Service, endedAtMs: number): Change[] {
+  const run = schedule?.runs.at(-1);
+  if (schedule === undefined || run === undefined || run.endedAtMs !== undefined) return [];
+  const runs = schedule.runs.with(-1, { ...run, endedAtMs, result: 'replaced' });
+  return [{ kind: 'setJobSchedule', serviceId: id, schedule: { ...schedule, runs } }];
 }
 
 /** Like `forceNewClusterChanges`, with settings that have passed `checkForcedClusterSettings`. */
 export function forceNewClusterWithSettings(
-  view: Pick<StoreView, 'cluster' | 'nodes' | 'volumes'>,
+  view: ContinuedView,
   {
     self,
     nowMs,
@@ -87,7 +137,12 @@ export function forceNewClusterWithSettings(
   random: Pick<Random, 'bytes'>,
 ): Change[] {
   const cluster = view.cluster && withSpec(view.cluster, settings.spec, random);
-  const changes = forceNewClusterChanges({ nodes: view.nodes, volumes: view.volumes, cluster }, self, nowMs);
+  const { nodes, volumes, stacks, services } = view;
+  const changes = forceNewClusterChanges(
+    { nodes, volumes, stacks, services, cluster },
+    { self, nowMs },
+    random,
+  );
   const { availability } = settings;
   const node = view.nodes.get(self);
   if (node === undefined || availability === undefined) return changes;
@@ -116,15 +171,6 @@ function doubt({ id, status }: Node, nowMs: number): Change[] {
   const message = 'has not reported since the swarm was restored or recovered';
   const sinceMs = Math.floor(nowMs);
   return [{ kind: 'setNodeStatus', nodeId: id, status: { ...status, state: 'unknown', message, sinceMs } }];
-}
-
-/**
- * In the lost history an operation may have been cancelled, and tasks may have written since. Continuing it would then commit
- * an outdated copy, or delete data. If it was committed, its node reports the newer generation.
- */
-function endOperations({ volumes }: Pick<StoreView, 'volumes'>, nowMs: number): Change[] {
-  const operating = [...volumes.all()].filter(isOperating);
-  return operating.map((volume) => put(withdrawn(volume, 'the swarm was restored or recovered', nowMs)));
 }
 
 function demote(node: Node): Change[] {

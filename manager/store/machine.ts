@@ -243,14 +243,14 @@ function hashed(table: TableName, row: object): object {
     return {
       ...row,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
-      data: data && { ...data, replacement: undefined },
+      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined },
       operation: operation && { ...withStoredStep(operation), group: undefined },
     };
   }
   if (table === 'cluster') {
     const { backup } = row as Cluster;
     const last = backup?.last && { ...backup.last, isMissing: undefined, lacksImages: undefined };
-    return { ...row, backup: backup && { ...backup, last } };
+    return { ...row, line: undefined, backup: backup && { ...backup, last } };
   }
   if (table === 'deployment') {
     const { status } = row as Deployment;

@@ -53,10 +53,17 @@ export function whyUnreadable(
   const need = releaseNeededByChanges(added);
   if (need === undefined) return undefined;
   const reachesAll = added.some(waitsForAllNodes);
+  const removed = new Set(
+    changes.flatMap((each) => (each.kind === 'delete' && each.table === 'node' ? each.id : [])),
+  );
+  const demoted = new Set(
+    changes.flatMap((each) => (each.kind === 'setManagerStatus' && !each.manager ? each.nodeId : [])),
+  );
   const old = [...view.nodes.all()].filter(
     (node) =>
       node.id !== leader &&
-      (reachesAll || node.manager !== undefined) &&
+      !removed.has(node.id) &&
+      (reachesAll || (node.manager !== undefined && !demoted.has(node.id))) &&
       mayRead(node, atMs) &&
       // A node that has not described itself yet counts as current.
       isOlderEngine(node.description?.engine.version ?? '', need.release),

@@ -5,6 +5,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import { confirmed } from '../orchestrator/volumes/data.ts';
 import {
   put,
   replacesData,
@@ -122,7 +123,14 @@ interface Received extends ReportedVolume {
 function reportedRow(row: VolumeRow, report: Received): VolumeRow {
   const others = row.copies.filter(({ nodeId }) => nodeId !== report.nodeId);
   const copies = [...others, ...copyOf(row, report)].sort((a, b) => compareTexts(a.nodeId, b.nodeId));
-  return withoutRemovedData(withOwnStatus({ ...row, copies }, report), report);
+  return withoutRemovedData(withOwnStatus({ ...withConfirmation(row, report), copies }, report), report);
+}
+
+function withConfirmation(row: VolumeRow, { nodeId, folder }: Received): VolumeRow {
+  const { data } = row;
+  return data?.nodeId === nodeId && isSameStamp(data.stamp, folder?.stamp)
+    ? { ...row, data: confirmed(data) }
+    : row;
 }
 
 function copyOf(row: VolumeRow, { nodeId, folder, asides, hasStandby, wasRestored }: Received): VolumeCopy[] {

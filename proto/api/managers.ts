@@ -28,6 +28,8 @@ export interface RaftView {
   readonly AutoLock: boolean;
   /** Absent if the swarm has no repository for backups. */
   readonly Backup?: ManagersBackupView;
+  /** The cluster was restored as a trial. */
+  readonly Trial?: boolean;
 }
 
 export interface SpareView {
@@ -94,6 +96,26 @@ export type AddressQuery = {
   readonly [Key in 'ListenAddr' | 'AdvertiseAddr' | 'DataPathAddr' | 'Availability']?: string;
 };
 
+type RestoreQuery = AddressQuery & {
+  /** The cluster writes to no repository, and runs no schedules or alerts. */
+  readonly Trial?: boolean;
+};
+
+/** What restored or recovered managers have stopped, because it may delete data. */
+export interface SuspendedView {
+  readonly Suspended: readonly string[];
+  /** Operations on volumes that were in progress. */
+  readonly Cancelled: readonly string[];
+}
+
+export interface BackupLineView {
+  /** Its newest backup of the managers. */
+  readonly BackupID: string;
+  readonly Description: string;
+  /** The other line continues this one, unless it was a drill. */
+  readonly Continued: boolean;
+}
+
 export interface RepositoryJson {
   readonly Repository?: string;
   readonly Password: string;
@@ -116,7 +138,7 @@ export const MANAGER_ROUTES = {
   'GET /shoal/backup': operation<{ query: { secrets?: boolean }; streams: typeof BACKUP_TYPE }>('administer'),
   /** Restores the managers from a backup. */
   'POST /shoal/restore': operation<{
-    query: AddressQuery;
+    query: RestoreQuery;
     takes: typeof BACKUP_TYPE;
     reply: { NodeID: string };
   }>('administer'),
@@ -141,10 +163,21 @@ export const MANAGER_ROUTES = {
   'POST /shoal/repositories/verify': operation('administer'),
   /** Restores the managers from a repository. */
   'POST /shoal/managers-backup/restore': operation<{
-    query: AddressQuery;
+    query: RestoreQuery;
     body: RepositoryJson;
     reply: RestoredManagersView;
   }>('administer'),
+  /** Returns the lines of backups from which the managers can be restored. */
+  'POST /shoal/managers-backup/lines': operation<{
+    body: Pick<RepositoryJson, 'Repository' | 'Password' | 'Keys'>;
+    reply: readonly BackupLineView[];
+  }>('administer'),
+  /** Returns what a restore or recovery of the managers has suspended. */
+  'GET /shoal/suspended': operation<{ reply: SuspendedView }>('administer'),
+  /** Resumes what a restore or recovery of the managers has suspended. */
+  'POST /shoal/resume': operation('administer'),
+  /** Makes a trial a real cluster. */
+  'POST /shoal/end-trial': operation('administer'),
   /** Returns the description of these routes as an OpenAPI document. */
   'GET /shoal/openapi.json': operation<{ reply: object }>('view'),
 };

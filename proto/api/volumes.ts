@@ -17,6 +17,8 @@ export interface BackupView {
   readonly Live?: boolean;
   /** An earlier volume had the same name and was removed. */
   readonly Origin: 'this volume' | 'earlier volume' | 'other cluster';
+  /** Names the other cluster if a restore of the managers has parted it from this one. */
+  readonly OtherLine?: string;
 }
 
 /* The replies of the routes below /shoal/volumes. Nodes appear by name, or by id after they have left the swarm. */

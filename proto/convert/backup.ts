@@ -1,6 +1,8 @@
 import type * as wire from '../gen/shoal.ts';
 import type {
+  Ancestor,
   BackupFailure,
+  Line,
   ManagersBackup,
   RepositoryCheck,
   VolumeBackup,
@@ -73,3 +75,18 @@ export const storageRuns = messageConverter<{ readonly runs: readonly StorageRun
     ),
   },
 );
+
+const ancestor = messageConverter<Ancestor, wire.Ancestor>('ancestor of a cluster', {
+  epoch: uint32,
+  id: optional(text),
+  stateAtMs: uint64,
+  untilMs: optional(uint64),
+  isReplaced: optional(flag),
+});
+
+export const line = messageConverter<Line, wire.Line>('line of a cluster', {
+  id: text,
+  ancestors: list(ancestor),
+  isChosen: optional(flag),
+  sinceMs: optional(uint64),
+});

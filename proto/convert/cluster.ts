@@ -5,7 +5,7 @@ import { EXPORT } from '../types/settings/export.ts';
 import { INGRESS_SETTINGS } from '../types/settings/http-table.ts';
 import type { ClusterSpec, ExternalCa } from '../types/specs.ts';
 import type { Need } from '../types/version.ts';
-import { managersBackup, repositoryChecks } from './backup.ts';
+import { line, managersBackup, repositoryChecks } from './backup.ts';
 import { driver, storedObject } from './common.ts';
 import { exportSettings } from './export.ts';
 import {
@@ -96,6 +96,8 @@ const flat = messageConverter<Flat, Omit<wire.Cluster, 'stored' | 'workerJoinSec
     meshPool: text,
     dataPathPort: uint32,
     epoch: uint32,
+    line: optional(line),
+    isTrial: optional(since({ release: '0.6.0', what: 'the state of a trial' }, flag)),
     unlockKey: optional(text),
     rootRotation: optional(since(ROTATION, rootRotation)),
     settingsVersion: optional(uint64),

@@ -11,7 +11,7 @@ import {
   withStoredStep,
 } from '../types/volumes/steps.ts';
 import type * as types from '../types/volumes/volume.ts';
-import { backup } from './backup.ts';
+import { backup, line } from './backup.ts';
 import { rowConverter } from './common.ts';
 import { registryAuth } from './container-spec.ts';
 import type { Converter } from './shape.ts';
@@ -121,6 +121,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   isAdopted: optional(flag),
   movedFrom: optional(nodeId),
   isUnused: optional(flag),
+  isUnconfirmed: optional(flag),
   standbyId: optional(since(PAUSES, uint64)),
   // Without `since`, like an operation's `group`: it is set only while all managers know it, and an older one may drop it.
   replacement: optional(replacement),
@@ -296,6 +297,7 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     uncommentedEnv: optional(textMap),
     clusterId: text,
     epoch: uint32,
+    line: optional(line),
     hasBackups: flag,
     mayCreate: flag,
     rottenPacks: list(text),

@@ -33,7 +33,7 @@ import type {
   UpdateState,
 } from './states.ts';
 import type { Verdict } from './verdict.ts';
-import type { ManagersBackup, RepositoryCheck } from './volumes/backup-state.ts';
+import type { Line, ManagersBackup, RepositoryCheck } from './volumes/backup-state.ts';
 import type { ClusterWireguard, NodeWireguard } from './wireguard.ts';
 
 /**
@@ -60,6 +60,10 @@ export interface Cluster extends Stored {
   readonly dataPathPort: number;
   /** Grows when a cluster is re-created after a lost quorum. Part of derived ids. */
   readonly epoch: number;
+  /** Absent if the cluster was never restored or recovered, or by a release before 0.6.0. */
+  readonly line?: Line;
+  /** See trial.ts. */
+  readonly isTrial?: boolean;
   /** The unlock key, 32 bytes in base64. Set while autolock is on: a restarted manager needs it to decrypt its keys. */
   readonly unlockKey?: string;
   /** Set while the root certificate is being replaced. */

@@ -232,6 +232,10 @@ administrator:
   - DELETE /shoal/reboots
   - POST /shoal/managers-backup
   - POST /shoal/managers-backup/restore
+  - POST /shoal/managers-backup/lines
+  - GET /shoal/suspended
+  - POST /shoal/resume
+  - POST /shoal/end-trial
   - GET /shoal/repositories
   - POST /shoal/repositories/try
   - POST /shoal/repositories/verify

@@ -56,7 +56,12 @@ export const PARTS: readonly Part[] = [
   { name: 'copies', files: ['release/data/copies'], isOnline: true },
   { name: 'failover', files: ['release/data/failover'] },
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], atOnce: 1, isOnline: true },
-  { name: 'volumes', files: ['release/{backup-storage,volumes-on-node}', 'release/data/storage-servers'], prepare: fetchStorageServers },
+  {
+    name: 'volumes',
+    files: ['release/{backup-storage,volumes-on-node}', 'release/data/storage-servers'],
+    prepare: fetchStorageServers,
+  },
+  { name: 'backup-lines', files: ['release/backup-lines'] },
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
   { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },

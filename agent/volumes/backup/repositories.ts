@@ -7,6 +7,7 @@ import type { Retention } from '#proto/types/settings/backup-types.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, type StoredBackup, tagsOf } from '#proto/types/volumes/backups.ts';
+import { type Writer, writerOf } from '#proto/types/volumes/lines.ts';
 import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
 import type { StepJob } from '../step-runner.ts';
 import { Connections } from './connections.ts';
@@ -34,7 +35,7 @@ export interface RepositoriesModules extends Omit<ResticModules, 'connections'> 
 }
 
 export interface SaveRequest {
-  readonly of: Omit<BackupSubject, 'clusterId' | 'epoch'>;
+  readonly of: Omit<BackupSubject, keyof Writer>;
   /** A folder, or a function that returns the contents of one file for each attempt. */
   readonly source: string | (() => AsyncIterable<Uint8Array>);
   /** See PATH_PATTERNS. */
@@ -103,7 +104,7 @@ export class Repositories implements AsyncDisposable {
   /** Writes a backup to a prepared repository, checks that all its data is there, and deletes those that `keep` does not cover. */
   async save(access: RepositoryAccess, request: SaveRequest): Promise<VolumeBackup> {
     const { of, source, keep, signal } = request;
-    const subject = { clusterId: access.clusterId, epoch: access.epoch, ...of };
+    const subject = { ...writerOf(access), ...of };
     const { warning: ofDamage, ...backup } = await this.#saveWhole(access, subject, request);
     await refuseRotten(access, this.#modules, signal);
     const warning = [

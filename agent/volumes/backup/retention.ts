@@ -7,6 +7,7 @@ import {
   type StoredBackup,
   seriesTagsOf,
 } from '#proto/types/volumes/backups.ts';
+import { isSameLine } from '#proto/types/volumes/lines.ts';
 import { newestSharedOf } from '#proto/types/volumes/moments.ts';
 import { hasFailed } from './failures.ts';
 import { type LockModules, type LockWait, whenUnlocked } from './locks.ts';
@@ -116,7 +117,8 @@ export class Retentions implements AsyncDisposable {
       isReadOnly: true,
       signal,
     });
-    return newestSharedOf(parseSnapshots(Buffer.concat(output).toString()), volume.name, moment.volumes);
+    const own = parseSnapshots(Buffer.concat(output).toString()).filter((each) => isSameLine(each, subject));
+    return newestSharedOf(own, volume.name, moment.volumes);
   }
 
   #postpone(key: string, access: Credentials, rule: Rule): void {

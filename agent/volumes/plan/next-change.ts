@@ -76,11 +76,11 @@ export function hasUnexplainedStaging(facts: VolumeFacts): boolean {
   );
 }
 
-/** Returns the asides that may be deleted from their `untilMs` on: those that the managers do not take for the data. */
+/** Returns the asides that may be deleted from their `untilMs` on: those that are older than confirmed data. */
 export function expiringAsides({ volume, local }: VolumeFacts): AsideFolder[] {
-  if (volume === undefined) return [];
-  const current = volume.data?.stamp.generation;
-  return local.asides.filter(({ generation, untilMs }) => untilMs !== undefined && generation !== current);
+  if (volume === undefined || volume.data?.isUnconfirmed) return [];
+  const current = volume.data?.stamp.generation ?? Number.POSITIVE_INFINITY;
+  return local.asides.filter(({ generation, untilMs }) => untilMs !== undefined && generation < current);
 }
 
 function isCommitted({ self, volume, local }: VolumeFacts): boolean {
@@ -134,7 +134,7 @@ function scratchChange(facts: VolumeFacts, staging: Staging): FolderChange | und
 function keepsCopies({ self, volume }: VolumeFacts): boolean {
   if (volume?.data === undefined) return false;
   const { data, standby, operation, settings } = volume;
-  if (standby?.nodeId === self || operation?.standby?.nodeId === self) return true;
+  if (data.isUnconfirmed || standby?.nodeId === self || operation?.standby?.nodeId === self) return true;
   return standbyIntervalOf(settings) !== undefined && (data.nodeId === self || standby === undefined);
 }
 
@@ -148,8 +148,10 @@ function standbyChange(facts: VolumeFacts): FolderChange | undefined {
       ? { kind: 'removeStandby' }
       : { kind: 'setStandbyAside', generation: local.standby?.stamp.generation ?? 0 };
   if (data === undefined) return givingUp(operation?.kind === 'remove');
-  if (data.nodeId !== self) return keepsCopies(facts) ? undefined : givingUp(true);
-  if (isSameStamp(local.folder?.stamp, data.stamp)) return givingUp(data.movedFrom !== undefined);
+  if (data.isUnconfirmed && data.nodeId !== self) return undefined;
+  const isNewer = isOlder(data.stamp, local.standby.stamp);
+  if (data.nodeId !== self) return keepsCopies(facts) && !isNewer ? undefined : givingUp(!isNewer);
+  if (isSameStamp(local.folder?.stamp, data.stamp)) return givingUp(data.movedFrom !== undefined && !isNewer);
   if (data.standbyId === undefined || local.hasDriver) return undefined;
   return local.folder === undefined
     ? { kind: 'promoteStandby', stamp: data.stamp }

@@ -204,12 +204,12 @@ async function listVolumes(client: Client, opts: ListOpts): Promise<void> {
 async function listBackups(client: Client, name: string, opts: ListOpts): Promise<void> {
   printList(opts, await readBackups(client, name), {
     headings: ['ID', 'CREATED', 'AGE', 'GENERATION', 'OF', 'FILES'],
-    row: ({ ID, At, Generation, Origin, Live }) => [
+    row: ({ ID, At, Generation, Origin, OtherLine, Live }) => [
       ID,
       At.replace(/\.\d+/, ''),
       ageOf(At, Date.now()),
       String(Generation),
-      Origin,
+      OtherLine ? `other line (${OtherLine})` : Origin,
       Live ? 'read live' : '',
     ],
     key: ({ ID }) => ID,

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { callApi } from '#proto/api/client.ts';
-import type { RestoredManagersView } from '#proto/api/managers.ts';
+import type { RepositoryJson, RestoredManagersView } from '#proto/api/managers.ts';
 import { invalid } from '#proto/base/errors.ts';
-import type { EngineClient } from '../../cli/engine-client.ts';
+import { askLine } from '../../cli/confirm.ts';
+import { type EngineClient, isUnknownRoute } from '../../cli/engine-client.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
 
 /* The managers' backups in a repository. */
@@ -16,22 +17,45 @@ export interface RepositoryOpts {
 }
 
 /** Has the daemon read a backup of the managers, and restore it unless `dryRun` is set. */
-export function restoreFromRepository(
+export async function restoreFromRepository(
   client: EngineClient,
-  { repository, passwordFile, keysFile, backup, dryRun }: RepositoryOpts,
+  { repository = '', passwordFile, keysFile, backup, dryRun }: RepositoryOpts,
   query: Readonly<Record<string, string>>,
 ): Promise<RestoredManagersView> {
   if (passwordFile === undefined)
     throw invalid("--repository needs --password-file, a file with the repository's password");
-  const body = {
+  const given = {
     Repository: repository,
     Password: readFileSync(passwordFile, 'utf8'),
-    Keys: keysFile && readFileSync(keysFile, 'utf8'),
-    BackupID: backup,
-    DryRun: dryRun,
+    ...(keysFile && { Keys: readFileSync(keysFile, 'utf8') }),
   };
-  return withProgress(
+  const body = { ...given, BackupID: backup ?? (await chooseLine(client, given)), DryRun: dryRun };
+  return await withProgress(
     dryRun ? 'reading the backup' : 'restoring the cluster',
     callApi(client, 'POST /shoal/managers-backup/restore', { query, body }),
   );
+}
+
+/** Returns the backup that the user chooses at a terminal. Without one the daemon decides, and refuses at a fork. */
+async function chooseLine(client: EngineClient, body: RepositoryJson): Promise<string | undefined> {
+  const lines = await withProgress(
+    'reading the repository',
+    callApi(client, 'POST /shoal/managers-backup/lines', { body }),
+  ).catch((error: unknown) => {
+    if (!isUnknownRoute(error)) throw error;
+    return [];
+  });
+  const isChain = lines.some(({ Continued }) => Continued);
+  if (lines.length < 2 || !(isChain || process.stdin.isTTY)) return undefined;
+  console.log(
+    isChain
+      ? 'The newest backups are of a restored cluster (2). If that was only a drill, the real data is in (1):'
+      : `The repository has ${lines.length} lines of backups:`,
+  );
+  for (const [at, { Description }] of lines.entries()) console.log(`  (${at + 1}) ${Description}`);
+  if (!process.stdin.isTTY) return undefined;
+  const answer = await askLine('Which one is the real cluster? Type its number: ');
+  const chosen = lines.find(({ BackupID }, at) => answer === String(at + 1) || answer === BackupID);
+  if (chosen !== undefined) return chosen.BackupID;
+  throw invalid(`expected a number from 1 to ${lines.length}, found "${answer}": nothing was restored`);
 }

@@ -4,10 +4,14 @@ import type { Command } from 'commander';
 import { readBackup } from '#manager/api/backup.ts';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
-import { invalid } from '#proto/base/errors.ts';
+import { invalid, refused } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { humanAge } from '#proto/text/age.ts';
+import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
+import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
+import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { backupToRepository } from '../../cli/backup/managers.ts';
+import { printSuspended } from '../../cli/backup/restored.ts';
 import { clientFor } from '../../cli/context.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import { humanSize } from '../../cli/output.ts';
@@ -62,7 +66,13 @@ export interface RestoreOpts extends RepositoryOpts {
   readonly advertiseAddr: string;
   readonly listenAddr: string;
   readonly availability: string;
+  readonly trial: boolean;
 }
+
+const AFTER_RESTORE = `Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".
+Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".`;
+const AFTER_TRIAL = `It is a trial: ${TRIAL_EFFECTS}.
+It has none of the original's nodes. Services with volumes wait for "shoal volume restore --lost".`;
 
 /** Creates a cluster from a backup in a file or in a repository. */
 export async function restoreSwarm(
@@ -72,18 +82,26 @@ export async function restoreSwarm(
 ): Promise<void> {
   checkSource(file, opts);
   const client = clientFor(command);
+  if (opts.trial) await checkKnowsTrials(client);
   const nodeId = await (file === undefined
     ? restoreRepository(client, opts)
     : restoreFile(client, file, opts));
   if (nodeId === undefined) return;
   console.log(`\nThe cluster is restored: node ${nodeId} is its only manager.`);
-  console.log('Nodes that do not find it: "shoal swarm leave --force" there, then "shoal swarm join".');
-  console.log(
-    'Services with volumes wait for their nodes. If those are gone: "shoal volume restore --lost".',
-  );
+  console.log(opts.trial ? AFTER_TRIAL : AFTER_RESTORE);
+  await printSuspended(client);
   const { AutoLock } = await callApi(client, 'GET /shoal/raft');
   if (AutoLock)
     console.log('Autolock is on: save the output of "docker swarm unlock-key" before this node restarts.');
+}
+
+/** An older daemon would ignore the parameter, and restore a real cluster. */
+async function checkKnowsTrials(client: EngineClient): Promise<void> {
+  const version = String((await callApi(client, 'GET /version')).Version);
+  if (isOlderEngine(version, RESTORES.release))
+    throw refused(
+      `--trial needs Shoal ${RESTORES.release}, and the daemon runs ${releaseOf(version)}: upgrade it`,
+    );
 }
 
 function checkSource(file: string | undefined, opts: RestoreOpts): void {
@@ -130,11 +148,17 @@ async function restoreRepository(client: EngineClient, opts: RestoreOpts): Promi
   return NodeID;
 }
 
-function restoreQueryOf({ advertiseAddr, listenAddr, availability }: RestoreOpts): Record<string, string> {
+function restoreQueryOf({
+  advertiseAddr,
+  listenAddr,
+  availability,
+  trial,
+}: RestoreOpts): Record<string, string> {
   return {
     ...(advertiseAddr !== '' && { AdvertiseAddr: advertiseAddr }),
     ListenAddr: listenAddr,
     Availability: availability,
+    ...(trial && { Trial: 'true' }),
   };
 }
 

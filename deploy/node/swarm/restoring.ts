@@ -7,7 +7,7 @@ import { DEFAULT_LIMITS } from '#manager/consensus/opts.ts';
 import { dumpSnapshot, dumpState } from '#manager/consensus/tools/dump-state.ts';
 import { seedState } from '#manager/consensus/tools/seed-state.ts';
 import { withAdoptionsEnded, withoutRunningBackup } from '#manager/control/backup-state.ts';
-import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
+import { forceNewClusterChanges, type Source } from '#manager/leader/force-new-cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import type { StoreView } from '#manager/store/view.ts';
@@ -29,6 +29,7 @@ export interface RestoreOpts {
   readonly stateDir: string;
   readonly settings: SwarmSettings;
   readonly availability: NodeAvailability;
+  readonly source: Partial<Source>;
 }
 
 export interface RestoreModules {
@@ -76,13 +77,16 @@ export async function restore(
     certificateExpiresAtMs: issued.expiresAtMs,
     certificateKey: issued.keyDigest,
   } as const satisfies Partial<Node>;
+  const isReplaced = [...view.nodes.all()].some(({ manager }) => manager?.addr === self.controlAddr);
+  const source = { stateAtMs: Date.parse(header.CreatedAt) || nowMs, isReplaced, ...opts.source };
   return {
     nodeId,
     identity: { certificate: issued.certificate, key, roots: trustedRoots(cluster) },
     firstChanges: (now) => {
-      const restored = { nodes: now.nodes, volumes: now.volumes, cluster: withoutRunningBackup(cluster) };
+      const { nodes, volumes, stacks, services } = now;
+      const restored = { nodes, volumes, stacks, services, cluster: withoutRunningBackup(cluster) };
       return withAdoptionsEnded(now, [
-        ...forceNewClusterChanges(restored, nodeId, nowMs),
+        ...forceNewClusterChanges(restored, { self: nodeId, nowMs, source }, modules.random),
         { kind: 'putNode', node },
       ]);
     },

@@ -5,7 +5,7 @@ import type {
   Addresses,
   InitRequest,
   JoinRequest,
-  RestoreRequest,
+  SourcedRestore,
 } from '#manager/api/convert/swarm-requests.ts';
 import type { LocalSwarmInfo, OperatorLifecycle, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import { refusalOf } from '#manager/api/manager.ts';
@@ -93,7 +93,7 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
     return initSwarm(this.#membership, request);
   }
 
-  restore(request: RestoreRequest, backup: AsyncIterable<Uint8Array>): Promise<NodeId> {
+  restore(request: SourcedRestore, backup: AsyncIterable<Uint8Array>): Promise<NodeId> {
     return restoreSwarm(this.#membership, request, backup);
   }
 

@@ -4,6 +4,7 @@ import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryCheck, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import { writerName } from '#proto/types/volumes/lines.ts';
 import { lossesText } from '../../control/missing-backups.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from './time.ts';
@@ -28,6 +29,8 @@ export function volumeBackupViews(
         ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
         ...(isLive && { Live: true }),
         Origin: isOfCluster(backup, cluster) ? origin : 'other cluster',
+        ...(clusterId === cluster.clusterId &&
+          !isOfCluster(backup, cluster) && { OtherLine: writerName(backup) }),
       },
     ];
   });

@@ -2,6 +2,7 @@ import type { LatencyView, MemberView, RaftView, SpareView } from '#proto/api/ma
 import type { RaftLatency } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import { cutFromLeaderText, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
@@ -32,6 +33,7 @@ export function raftView(report: RaftReport): RaftView {
     Spares: [...view.nodes.all()].flatMap(spareView),
     AutoLock: view.cluster?.spec.autoLockManagers ?? false,
     ...(Backup && { Backup }),
+    ...(isTrial(view.cluster) && { Trial: true }),
   };
 }
 

@@ -9,9 +9,11 @@ import {
 } from '#proto/api/specs/fields.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { parseSubnet } from '#proto/base/ip.ts';
+import { boolQuery } from '#proto/http/types.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { SWARM_DEFAULTS } from '../../control/cluster-defaults.ts';
 import type { SuppliedRoot } from '../../control/root.ts';
+import type { Source } from '../../leader/force-new-cluster.ts';
 import {
   type SwarmSpecRequest,
   suppliedRootOf,
@@ -68,9 +70,15 @@ export interface RestoreRequest extends Addresses {
   readonly availability: NodeAvailability;
 }
 
+/** A restore, with what the caller knows of its backup. */
+export interface SourcedRestore extends RestoreRequest {
+  readonly source: Partial<Source>;
+}
+
 /** Decodes the query of POST /shoal/restore. Names are those of the body of POST /swarm/init. */
-export function restoreRequest(query: URLSearchParams): RestoreRequest {
-  return withNodeDefaults(decodeBody(wireRestore, Object.fromEntries(query)));
+export function restoreRequest(query: URLSearchParams): SourcedRestore {
+  const source = { isTrial: boolQuery(query, 'Trial') };
+  return { ...withNodeDefaults(decodeBody(wireRestore, Object.fromEntries(query))), source };
 }
 
 interface WireInit extends Partial<RestoreRequest> {

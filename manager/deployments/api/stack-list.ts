@@ -74,7 +74,7 @@ function stackView(
 
 function endOf(
   view: StoreView,
-  { id, expiry, preview, removal }: Stack,
+  { id, expiry, preview, removal, isSuspended }: Stack,
   services: readonly Service[],
 ): Pick<StackView, 'ExpiresAt' | 'Preview' | 'Removing'> {
   const [Address] = services
@@ -84,7 +84,7 @@ function endOf(
       route.hosts.flatMap((host) => (host.startsWith(`${id}.`) ? addressOf(view, route, host) : [])),
     );
   return {
-    ...(expiry && { ExpiresAt: timestamp(expiry.atMs) }),
+    ...(expiry && !isSuspended && { ExpiresAt: timestamp(expiry.atMs) }),
     ...(preview && { Preview: { Name: preview.name, Of: preview.of, ...(Address && { Address }) } }),
     ...(removal && { Removing: true }),
   };

@@ -26,6 +26,8 @@ export function prepareExpiry(draft: StackDraft, request: StackRequest): void {
     if (lifetimeMs === 0 && preview)
       throw invalid('a preview always expires: give --expires a time, such as 30d');
     if (lifetimeMs === 0) return row && addChange(draft, { kind: 'delete', table: 'stack', id: stack });
+    // A deployment that restored managers have forgotten may have ended the expiry, so only a new value renews it.
+    if (row?.isSuspended && !preview && request.lifetimeMs === undefined) return;
     if (row === undefined) checkNew(draft, preview);
     const expiry = { lifetimeMs, atMs: Math.floor(nowMs) + lifetimeMs };
     const put: Change = { kind: 'putStack', stack: { id: stack, expiry, ...(preview && { preview }) } };

@@ -32,8 +32,9 @@ function planExpiry(view: StoreView, row: Stack, expiry: StackExpiry, nowMs: num
   const { id } = row;
   const isVacant = servicesOfStack(view, id).length + view.deployments.unfinishedOf(id).length === 0;
   if (expiry.isVacant && !isVacant) return { changes: [{ kind: 'delete', table: 'stack', id }] };
-  if (expiry.atMs <= nowMs) return indivisible(removalChanges(view, removalOf(view, id, true)));
-  if (!isVacant || expiry.isVacant) return waitUntil(expiry.atMs);
+  const dueMs = row.isSuspended ? Number.POSITIVE_INFINITY : expiry.atMs;
+  if (dueMs <= nowMs) return indivisible(removalChanges(view, removalOf(view, id, true)));
+  if (!isVacant || expiry.isVacant) return waitUntil(dueMs);
   return {
     changes: [
       { kind: 'putStack', stack: { ...withoutStoredFields(row), expiry: { ...expiry, isVacant: true } } },

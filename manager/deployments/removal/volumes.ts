@@ -2,9 +2,11 @@ import type { Stack } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
-import type { Volume } from '#proto/types/volumes/volume.ts';
+import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
+import { isOver } from '#scheduler/slots.ts';
 import type { Plan } from '../../orchestrator/controller.ts';
 import { EMPTY_PLAN, waitUntil } from '../../orchestrator/plans.ts';
+import { isLost } from '../../orchestrator/slots.ts';
 import { lossOf, upgradeNeededBy } from '../../orchestrator/volumes/operations/nodes.ts';
 import { beginRemove } from '../../orchestrator/volumes/operations/remove.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -13,6 +15,7 @@ import { whyNotRemovable } from './objects.ts';
 
 /* Deletes the volumes of a removed stack, one folder after the other. */
 
+const SUSPENDED = 'a restore or recovery of the managers has suspended its removal';
 const RETRY_MS = 5_000;
 const RETRY_MS_MAX = 10 * 60_000;
 
@@ -26,14 +29,15 @@ export interface PendingVolume {
 
 export function pendingVolumesOf(
   view: StoreView,
-  { id: stack, removal }: Stack,
+  { id: stack, removal, isSuspended }: Stack,
   nowMs: number,
 ): PendingVolume[] {
   return (removal?.volumes ?? []).flatMap((name) => {
     const volume = view.volumes.get(name);
     if (volume === undefined || whyNotRemovable(view, stack, volume) !== undefined) return [];
     const step = nextStep(view, volume, nodesToClear(stack, volume), nowMs);
-    return step === undefined ? [] : { name, ...step };
+    if (step === undefined) return [];
+    return isSuspended ? { name, obstacle: SUSPENDED, plan: EMPTY_PLAN } : { name, ...step };
   });
 }
 
@@ -44,7 +48,8 @@ function nextStep(
   nodes: readonly NodeId[],
   nowMs: number,
 ): Omit<PendingVolume, 'name'> | undefined {
-  const { id, data, users, operation, outcomes } = volume;
+  const { id, data, operation, outcomes } = volume;
+  const users = volume.users.filter((user) => !hasOnlyLostTasks(view, user));
   if (nodes.length + users.length === 0 && data === undefined && operation === undefined) return undefined;
   // A node that has left the swarm does not return, so its folder is given up.
   const obstacleOf = (node: NodeId): string | undefined =>
@@ -61,6 +66,12 @@ function nextStep(
     return { ...(failures > 1 && { obstacle: error }), plan: waitUntil(retryAtMs) };
   const request = { force: true, nodeId: data === undefined ? nodeId : undefined };
   return { plan: { changes: beginRemove(view, id, request, { nowMs }).changes } };
+}
+
+/** Such a user stays until its node returns, as after a failover. It uses only that node's folder. */
+function hasOnlyLostTasks({ tasks, nodes }: StoreView, { serviceId }: VolumeUser): boolean {
+  const left = tasks.lazyByService(serviceId).filter((task) => !isOver(task));
+  return left.length > 0 && left.every((task) => isLost(task, nodes));
 }
 
 /** A folder without the stack's label was not made for it: its node may have joined with it later. */

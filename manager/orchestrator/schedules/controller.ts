@@ -6,7 +6,7 @@ import { isRunHeldUp, resultOfRun } from '../jobs.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import type { ServiceState } from '../service-state.ts';
 import { nextTime } from './next-time.ts';
-import { type ScheduleSettings, scheduleOf } from './settings.ts';
+import { type ScheduleSettings, scheduleIn } from './settings.ts';
 
 /**
  * Starts and ends the runs of scheduled jobs; `jobController` creates their tasks. The store records the time up to which
@@ -32,7 +32,7 @@ const LEFT_OUT_MAX = 2;
 
 function planService(state: ServiceState, nowMs: number): Plan {
   const { service } = state;
-  const settings = scheduleOf(service.spec);
+  const settings = scheduleIn(state.view.cluster, service.spec);
   if (settings === undefined) return service.schedule === undefined ? EMPTY_PLAN : put(state, undefined);
   const { schedule } = service;
   const rule = settings.suspended ? '' : `${settings.expression} ${settings.timeZone}`;

@@ -1,8 +1,10 @@
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Cluster } from '#proto/types/objects.ts';
 import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import { type CronExpression, parseCron } from './cron.ts';
 import { isTimeZone, nextTime } from './next-time.ts';
 
@@ -36,4 +38,10 @@ export function scheduleOf(spec: Pick<ServiceSpec, 'mode' | 'labels'>): Schedule
   } catch {
     return undefined;
   }
+}
+
+/** Like `scheduleOf`. In a trial, all schedules are suspended. */
+export function scheduleIn(cluster: Cluster | undefined, spec: ServiceSpec): ScheduleSettings | undefined {
+  const settings = scheduleOf(spec);
+  return settings && isTrial(cluster) ? { ...settings, suspended: true } : settings;
 }

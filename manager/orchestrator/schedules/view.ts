@@ -1,13 +1,17 @@
 import type { RunView, ScheduleView } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
-import type { JobRun, Service } from '#proto/types/objects.ts';
+import type { Cluster, JobRun, Service } from '#proto/types/objects.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { nextTime } from './next-time.ts';
-import { scheduleOf } from './settings.ts';
+import { scheduleIn } from './settings.ts';
 
 /** Throws FAILED_PRECONDITION if the service has no schedule. */
-export function scheduleView({ id, spec, schedule }: Service, nowMs: number): ScheduleView {
-  const settings = scheduleOf(spec);
+export function scheduleView(
+  { id, spec, schedule }: Service,
+  nowMs: number,
+  cluster: Cluster | undefined,
+): ScheduleView {
+  const settings = scheduleIn(cluster, spec);
   if (settings === undefined)
     throw refused(
       `service ${spec.name} has no schedule: jobs get one from the label ${SERVICE_SETTINGS.schedule.label}, such as 0 3 * * *`,

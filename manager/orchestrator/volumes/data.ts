@@ -64,16 +64,20 @@ function newStamp(view: StoreView, { wasRemoved }: Row): VolumeStamp {
 /** Returns the data as its node, or a node with a newer generation, has reported it. */
 function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly Use[]): VolumeData {
   const newer = newerCopyOf(row);
-  const { pendingLoad: _, ...loaded } = data;
+  const { pendingLoad: _, ...loaded } = confirmed(data);
   if (newer?.folder?.stamp)
     return { ...loaded, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
   const rejoined = rejoinedCopyOf(row);
   // While the former node is only down, it may be another machine that still writes.
   if (rejoined && data.nodeId && !view.nodes.get(data.nodeId) && !row.operation)
-    return { ...data, nodeId: rejoined.nodeId };
+    return { ...confirmed(data), nodeId: rejoined.nodeId };
   const own = row.copies.find(({ nodeId }) => nodeId === data.nodeId);
   if (isSameStamp(own?.folder?.stamp, data.stamp)) return { ...data, state: 'ready' };
   return data.state === 'new' && hasRunUnreported(view, data, uses) ? { ...data, state: 'found' } : data;
+}
+
+export function confirmed({ isUnconfirmed: _, ...data }: VolumeData): VolumeData {
+  return data;
 }
 
 /** Returns the copy with the newest generation, if the row has an older one: the managers were restored from a backup. */

@@ -16,6 +16,7 @@ import type { OperatorLifecycle } from '../../api/lifecycle.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
 import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
 import { wholeOf } from '../../store/view.ts';
+import { lineViews, restoredClusterRoutes, sourceOf } from './lines.ts';
 import type { Repositories } from './repositories.ts';
 import { type GivenRepository, givenAccess, tryRepository } from './trial.ts';
 
@@ -33,6 +34,7 @@ export interface RepositoryApiModules extends Pick<ClusterApiModules, 'manager' 
 /** Returns the routes that start and show the managers' backup, and the checks of repositories. */
 export function managersBackupRoutes({ reads, writes }: Handlers): Route[] {
   return [
+    ...restoredClusterRoutes({ reads, writes }),
     implement(
       'GET /shoal/managers-backup',
       reads(({ cluster }) => json(managersBackupView(cluster) ?? null)),
@@ -75,6 +77,10 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
   return [
     implement('GET /shoal/volumes/{name}/backups', list),
     implement('POST /shoal/repositories/try', tryOut),
+    implement('POST /shoal/managers-backup/lines', async (request) => {
+      const access = givenAccess(decodeBody(restoreBody, await request.json<unknown>()));
+      return json(lineViews(await modules.repositories.list(access, request.signal)));
+    }),
     implement('POST /shoal/managers-backup/restore', (request) => restore(modules, request)),
   ];
 }
@@ -101,11 +107,17 @@ async function restore(
   const addresses = restoreRequest(request.query);
   const access = givenAccess(body);
   const backups = await repositories.list(access, request.signal);
-  const { id, imagesId } = chooseManagersBackup(backups, body.backupId, access.repository);
+  const chosen = chooseManagersBackup(backups, body.backupId, access.repository);
+  const { id, imagesId } = chosen;
+  const source = { ...addresses.source, ...sourceOf(chosen, backups, body.backupId !== undefined) };
   const chunks = await repositories.readFile(access, id, request.signal);
   const { header } = await readBackup(Readable.from(chunks));
   const found: RestoredManagersView = { BackupID: id, Header: header };
   if (body.dryRun) return json(found);
   const Images = imagesId === undefined ? [] : await restoreImages(access, imagesId, request.signal);
-  return json({ ...found, Images, NodeID: await lifecycle.restore(addresses, Readable.from(chunks)) });
+  return json({
+    ...found,
+    Images,
+    NodeID: await lifecycle.restore({ ...addresses, source }, Readable.from(chunks)),
+  });
 }

@@ -6,6 +6,7 @@ import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { refuseReadOnly } from '#proto/types/trial.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { hasBackupsIn, parseKeys, parsePassword } from '#proto/types/volumes/repository.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
@@ -57,6 +58,7 @@ export async function tryRepository(
   modules: Modules,
   signal: AbortSignal,
 ): Promise<TriedRepositoryView> {
+  refuseReadOnly(view.cluster);
   const { backupPasswordSecret, backupKeysSecret, backupConnectionsMax } = swarmSettingsOf(
     view.cluster?.spec,
   );

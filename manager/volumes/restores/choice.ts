@@ -4,6 +4,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { chooseVolumeBackup, isOfCluster } from '#proto/types/volumes/backups.ts';
+import { refuseFork } from '#proto/types/volumes/forks.ts';
 import type { BackupSet } from '#proto/types/volumes/moments.ts';
 import { momentAt, momentsOf, setsOf, volumesOf } from '#proto/types/volumes/moments.ts';
 import { timestamp } from '../../api/convert/time.ts';
@@ -59,6 +60,8 @@ export function chooseBackups(view: StoreView, wish: RestoreWish, catalog: Catal
   const missing = absentFrom(chosen, named);
   if (chosen.length === 0 || (wish.Stack === undefined && missing.length > 0))
     throw noMoment(wish, missing, catalog);
+  const earlier = catalog.backups.filter(({ atMs }) => atMs <= untilMs);
+  for (const backup of chosen.flatMap(({ backups }) => backups)) refuseFork(backup, earlier, catalog.access);
   const isNewer = (set: BackupSet): boolean =>
     chosen.some(
       (each) => each.atMs < set.atMs && volumesOf(each).some((name) => volumesOf(set).includes(name)),
@@ -96,7 +99,10 @@ function candidatesOf(view: StoreView, wish: RestoreWish, { backups, access }: C
   const named = wish.Stack === undefined ? (wish.Volumes ?? []) : namesOfStack(view, wish.Stack, own);
   const others = wish.Alone
     ? []
-    : [...rowsOf(view, wish).map(({ id }) => id), ...formerCompanyOf(view, named, backups)];
+    : [
+        ...rowsOf(view, wish).map(({ id }) => id),
+        ...formerCompanyOf(view, named, wish.BackupID ? backups : own),
+      ];
   const all = [...new Set([...named, ...others])].filter(
     (name) => named.includes(name) || hasRepository(view, name),
   );

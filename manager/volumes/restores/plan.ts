@@ -5,6 +5,8 @@ import { refused } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { newerInOtherLines } from '#proto/types/volumes/forks.ts';
+import { isOfCluster, writerName } from '#proto/types/volumes/lines.ts';
 import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -30,7 +32,21 @@ export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog
   const ofDumps = choice.sets
     .flatMap(({ backups }) => backups)
     .flatMap((backup) => dumpWarningsOf(view, backup));
-  return { Volumes, Warnings: [...fitWarningsOf(view, wish, choice), ...ofDumps] };
+  return {
+    Volumes,
+    Warnings: [...fitWarningsOf(view, wish, choice), ...ofDumps, ...lineWarningsOf(choice, catalog)],
+  };
+}
+
+function lineWarningsOf({ sets }: Choice, { backups, access }: Catalog): string[] {
+  return sets
+    .flatMap((set) => set.backups)
+    .flatMap((chosen) => {
+      const newer = isOfCluster(chosen, access) && newerInOtherLines(chosen, backups, access).at(-1);
+      return newer
+        ? `Backup ${newer.id} of ${chosen.volume.name} is newer, but not in this cluster's line: ${writerName(newer)} has written it.`
+        : [];
+    });
 }
 
 function plannedOf(view: StoreView, backup: BackupOfVolume, { access }: Catalog): PlannedRestore {

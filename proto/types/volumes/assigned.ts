@@ -1,4 +1,5 @@
 import type { LabelMap, RegistryAuth } from '../specs.ts';
+import type { Line } from './backup-state.ts';
 import type {
   OperationBase,
   OperationStatus,
@@ -48,6 +49,7 @@ export interface RepositoryAccess {
   /** Separates this cluster's backups from those of others in the same repository. */
   readonly clusterId: string;
   readonly epoch: number;
+  readonly line?: Line;
   /** The cluster has written backups to the repository. If a node finds none there, it must not create one. */
   readonly hasBackups: boolean;
   /** Only one backup at a time may create a missing repository: two runs of `restic init` at once damage it. */

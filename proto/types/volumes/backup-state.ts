@@ -52,3 +52,27 @@ export interface RepositoryCheck extends RepositoryFindings {
   /** A user waits for all data to be read. */
   readonly isRequested?: boolean;
 }
+
+/** Where a restored or recovered cluster comes from. lines.ts has the rules. */
+export interface Line {
+  /** Random, because two restores of one backup may get the same epoch. */
+  readonly id: string;
+  /** When the managers were restored or recovered. The tags of backups have only `id` and `ancestors`. */
+  readonly sinceMs?: number;
+  /** The parent first. */
+  readonly ancestors: readonly Ancestor[];
+  /** The operator has chosen the parent at a fork, or its own manager continues it. */
+  readonly isChosen?: boolean;
+}
+
+export interface Ancestor {
+  readonly epoch: number;
+  /** Absent if it was never restored, or by a release before 0.6.0. */
+  readonly id?: string;
+  /** The time of the managers' state with which its child began. */
+  readonly stateAtMs: number;
+  /** When its child began. Its later backups are another line. Absent while the child is a trial. */
+  readonly untilMs?: number;
+  /** The child's manager had the address of one of its managers, so the two have not run side by side. */
+  readonly isReplaced?: boolean;
+}

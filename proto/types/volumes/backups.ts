@@ -1,11 +1,15 @@
 import { refused, ShoalError } from '../../base/errors.ts';
 import type { RepositoryAccess } from './assigned.ts';
+import { choiceText, isOfManagers, lineChoicesOf, refuseFork } from './forks.ts';
+import { formatAncestors, isOfCluster, parseAncestors, type Writer } from './lines.ts';
 import type { BackupChoice, VolumeBackup, VolumeStamp } from './volume.ts';
 
 /* Which backups in a repository belong together, and which one a restore takes. */
 
+export { isOfCluster };
+
 /** What a backup is of. It is stored in the tags of restic's snapshot. */
-export interface BackupSubject extends Pick<RepositoryAccess, 'clusterId' | 'epoch'> {
+export interface BackupSubject extends Writer {
   /** Absent for the managers' state and its images. */
   readonly volume?: VolumeStamp & { readonly name: string };
   /** The files were read while tasks wrote to them. */
@@ -39,18 +43,24 @@ export interface StoredBackup extends BackupSubject, Pick<VolumeBackup, 'id' | '
 }
 
 /**
- * Returns the tags that all backups of one series have. A retention applies to one series. A new epoch begins a new one,
- * so that a cluster that was restored for a trial deletes no backups of the original.
+ * Returns the tags that all backups of one series have. A retention applies to one series. A new line begins a new one,
+ * so that a restored cluster deletes no backups of the original.
  */
-export function seriesTagsOf({ clusterId, epoch, volume, holdsImages }: BackupSubject): string[] {
+export function seriesTagsOf({ clusterId, epoch, line, volume, holdsImages }: BackupSubject): string[] {
   const subject = volume
     ? [`volume=${volume.name}`, `uid=${volume.uid}`]
     : [holdsImages ? 'images' : 'managers'];
-  return ['shoal', `cluster=${clusterId}`, `epoch=${epoch}`, ...subject];
+  return [
+    'shoal',
+    `cluster=${clusterId}`,
+    `epoch=${epoch}`,
+    ...(line ? [`line=${line.id}`] : []),
+    ...subject,
+  ];
 }
 
 export function tagsOf(subject: BackupSubject): string[] {
-  const { volume, isLive, isMoved, imagesId, moment, stack, hasDump } = subject;
+  const { volume, isLive, isMoved, imagesId, moment, stack, hasDump, line } = subject;
   const more = [
     volume && `generation=${volume.generation}`,
     isLive && 'live',
@@ -59,13 +69,14 @@ export function tagsOf(subject: BackupSubject): string[] {
     stack && `stack=${stack}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
     imagesId && `images=${imagesId}`,
+    !volume && line && `ancestors=${formatAncestors(line.ancestors)}`,
   ];
   return [...seriesTagsOf(subject), ...more.flatMap((tag) => tag || [])];
 }
 
 /** Returns undefined for a snapshot that Shoal has not written. */
 export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
-  const [clusterId, epoch, name, uid, generation, imagesId, stack, moment] = [
+  const [clusterId, epoch, name, uid, generation, imagesId, stack, moment, id, ancestors] = [
     'cluster',
     'epoch',
     'volume',
@@ -74,9 +85,15 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     'images',
     'stack',
     'moment',
+    'line',
+    'ancestors',
   ].map((key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1));
   if (!tags.includes('shoal') || clusterId === undefined || !/^\d+$/.test(epoch ?? '')) return undefined;
-  const cluster = { clusterId, epoch: Number(epoch) };
+  const cluster = {
+    clusterId,
+    epoch: Number(epoch),
+    ...(id && { line: { id, ancestors: parseAncestors(ancestors) } }),
+  };
   if (tags.includes('managers')) return { ...cluster, ...(imagesId && { imagesId }) };
   if (tags.includes('images')) return { ...cluster, holdsImages: true };
   if (name === undefined || uid === undefined) return undefined;
@@ -96,16 +113,11 @@ function momentIn(tag = ''): Pick<BackupSubject, 'moment'> {
   return /^\d{1,15}$/.test(time) ? { moment: { beganAtMs: Number(time), volumes } } : {};
 }
 
-/** Whether the cluster, or one that it was restored from, has written the backup. */
-export function isOfCluster(backup: BackupSubject, { clusterId, epoch }: BackupSubject): boolean {
-  return backup.clusterId === clusterId && backup.epoch <= epoch;
-}
-
-/** Returns the backup of a volume that a restore takes. `backups` are sorted by time. Throws NOT_FOUND. */
+/** Returns the backup of a volume that a restore takes. `backups` are sorted by time. Throws NOT_FOUND, and at a fork. */
 export function chooseVolumeBackup(
   backups: readonly StoredBackup[],
   { volume, backupId }: BackupChoice,
-  access: Pick<RepositoryAccess, 'repository' | 'clusterId' | 'epoch'>,
+  access: Writer & Pick<RepositoryAccess, 'repository'>,
 ): StoredBackup {
   const named = backups.filter((backup) => backup.volume?.name === volume);
   const none = `repository ${access.repository} has no backup`;
@@ -116,22 +128,25 @@ export function chooseVolumeBackup(
       `${none} ${backupId} of volume ${volume}: see "shoal volume backups ${volume}"`,
     );
   const newest = named.findLast((backup) => isOfCluster(backup, access));
-  if (newest !== undefined) return newest;
+  if (newest !== undefined) {
+    refuseFork(newest, named, access);
+    return newest;
+  }
   const other = named.at(-1);
   throw notFound(
     other === undefined
       ? `${none} of volume ${volume}: check the name and the label shoal.backup.repository, or start empty with "shoal volume reset"`
-      : `${none} of volume ${volume} from this cluster: to take the newest one of another cluster, add --backup ${other.id}`,
+      : `${none} of volume ${volume} from this cluster: to take the newest one of another ${other.clusterId === access.clusterId ? 'line' : 'cluster'}, add --backup ${other.id}`,
   );
 }
 
-/** Returns the backup of the managers that a restore takes. `backups` are sorted by time. Throws NOT_FOUND. */
+/** Returns the backup of the managers that a restore takes. `backups` are sorted by time. Throws NOT_FOUND, and at a fork. */
 export function chooseManagersBackup(
   backups: readonly StoredBackup[],
   backupId: string | undefined,
   repository: string,
 ): StoredBackup {
-  const ofManagers = backups.filter(({ volume, holdsImages }) => volume === undefined && !holdsImages);
+  const ofManagers = backups.filter(isOfManagers);
   const none = `repository ${repository} has no backup`;
   if (backupId !== undefined)
     return byId(
@@ -139,15 +154,13 @@ export function chooseManagersBackup(
       backupId,
       `${none} ${backupId} of managers: without --backup, the newest is taken`,
     );
-  const newest = [...new Map(ofManagers.map((backup) => [backup.clusterId, backup])).values()];
-  if (newest[0] === undefined) throw notFound(`${none} of managers: check its location`);
-  if (newest.length === 1) return newest[0];
-  const choices = newest.map(
-    ({ id, clusterId, atMs }) => `--backup ${id} for cluster ${clusterId} at ${new Date(atMs).toISOString()}`,
-  );
-  throw refused(
-    `repository ${repository} has backups of ${newest.length} clusters: add ${choices.join(', or ')}`,
-  );
+  const { tips } = lineChoicesOf(backups);
+  if (tips[0] === undefined) throw notFound(`${none} of managers: check its location`);
+  if (tips.length === 1) return tips[0];
+  const clusters = new Set(tips.map(({ clusterId }) => clusterId)).size;
+  const found = clusters === tips.length ? `of ${clusters} clusters` : `that fork into ${tips.length} lines`;
+  const choices = tips.map((tip) => `\n  ${choiceText(tip, backups)}`);
+  throw refused(`repository ${repository} has backups ${found}: add one of these options${choices.join('')}`);
 }
 
 /**

@@ -37,8 +37,8 @@ export function setsOf(
   groupOf: (name: string) => string = (name) => name,
 ): BackupSet[] {
   const own = backups.filter((backup): backup is BackupOfVolume => names.includes(backup.volume?.name ?? ''));
-  const keyOf = ({ id, clusterId, epoch, moment, volume, isLive }: BackupOfVolume): string =>
-    isLive ? id : JSON.stringify([clusterId, epoch, moment ?? groupOf(volume.name)]);
+  const keyOf = ({ id, clusterId, epoch, line, moment, volume, isLive }: BackupOfVolume): string =>
+    isLive ? id : JSON.stringify([clusterId, epoch, line?.id, moment ?? groupOf(volume.name)]);
   const order = new Map(own.map((backup, at) => [backup, at]));
   const rankOf = (set: BackupSet): number => Math.min(...set.backups.map((each) => order.get(each) ?? 0));
   return [...Map.groupBy(own.toReversed(), keyOf).values()]

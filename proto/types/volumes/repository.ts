@@ -103,6 +103,7 @@ export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}):
     env: keys ? parseKeys(keys, kind) : {},
     clusterId: view.cluster?.id ?? '',
     epoch: view.cluster?.epoch ?? 0,
+    ...(view.cluster?.line && { line: view.cluster.line }),
     hasBackups: hasBackupsIn(view, location),
     mayCreate: false,
     rottenPacks: checkOf(view.cluster, location)?.rottenPacks ?? [],

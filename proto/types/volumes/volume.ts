@@ -94,6 +94,8 @@ export interface VolumeData {
   readonly replacement?: Replacement;
   /** Present from the commit of a restore until its restore command has succeeded, or the first tasks turn out to have none. */
   readonly pendingLoad?: PendingLoad;
+  /** No node has reported the data since the managers were restored or recovered. Nothing replaces or deletes a copy by itself. */
+  readonly isUnconfirmed?: boolean;
 }
 
 /** The last restore, failover or reset of a volume. */

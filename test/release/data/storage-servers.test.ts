@@ -33,7 +33,12 @@ function enabling({ folder }: E2eCluster, { repository, keys }: Storage): string
   return ['backup', 'enable', repository, '--schedule=@yearly', '--keep=all', ...options];
 }
 
-async function backUpAndRestore(t: ExecutionContext, cluster: E2eCluster, storage: Storage, connections: number): Promise<void> {
+async function backUpAndRestore(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  storage: Storage,
+  connections: number,
+): Promise<void> {
   const project = busyboxContext(join(cluster.folder, 'shop'), 'ENV PATH=/bin\n');
   writeFileSync(join(project, 'compose.yaml'), COMPOSE);
   await cluster.shoal('m1', ['deploy', '--yes', '--file', join(project, 'compose.yaml')]);
@@ -71,23 +76,26 @@ test.serial('S3: wrong keys are refused, and a stack is backed up, verified and 
   });
 });
 
-test.serial('SFTP without a shell: a stack is restored within the limit, and lost backups are found', async (t) => {
-  t.timeout(TEST_MS_MAX);
-  await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
-    await using servers = new StorageServers(hostAddress(cluster.lan), 3);
-    await backUpAndRestore(t, cluster, await servers.startSftp(), 2);
-    const folder = join(servers.sftpRoot, 'home/shop');
+test.serial(
+  'SFTP without a shell: a stack is restored within the limit, and lost backups are found',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+      await using servers = new StorageServers(hostAddress(cluster.lan), 3);
+      await backUpAndRestore(t, cluster, await servers.startSftp(), 2);
+      const folder = join(servers.sftpRoot, 'home/shop');
 
-    renameSync(folder, `${folder}-away`);
-    await checkAllMissing(t, cluster);
-    renameSync(`${folder}-away`, folder);
-    await cluster.shoal('m1', ['backup', 'verify']);
+      renameSync(folder, `${folder}-away`);
+      await checkAllMissing(t, cluster);
+      renameSync(`${folder}-away`, folder);
+      await cluster.shoal('m1', ['backup', 'verify']);
 
-    for (const file of globSync(join(folder, 'snapshots/*'))) rmSync(file);
-    await checkAllMissing(t, cluster);
-    await cluster.shoal('m1', ['backup', 'now']);
-    t.notRegex((await cluster.tryShoal('m1', ['status'])).out, /missing/);
-    t.log(servers.connections);
-    t.is(servers.connections.refused, 0);
-  });
-});
+      for (const file of globSync(join(folder, 'snapshots/*'))) rmSync(file);
+      await checkAllMissing(t, cluster);
+      await cluster.shoal('m1', ['backup', 'now']);
+      t.notRegex((await cluster.tryShoal('m1', ['status'])).out, /missing/);
+      t.log(servers.connections);
+      t.is(servers.connections.refused, 0);
+    });
+  },
+);

@@ -24,6 +24,7 @@ import type { NodeReboot } from '#proto/types/reboot.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
 import type * as specs from '#proto/types/specs.ts';
 import { type DesiredState, TaskState } from '#proto/types/states.ts';
+import type { Ancestor, Line } from '#proto/types/volumes/backup-state.ts';
 import { type ClusterWireguard, type NodeWireguard, WIREGUARD_STAGES } from '#proto/types/wireguard.ts';
 import fc from '#test/support/fast-check.ts';
 import {
@@ -337,6 +338,19 @@ export const anyCluster = object<Cluster>(
     unlockKey: text,
     settingsVersion: count,
     keepsRevisions: flag,
+    isTrial: flag,
+    line: object<Line>(
+      {
+        id: text,
+        ancestors: shortList(
+          object<Ancestor>(
+            { epoch: uint32, stateAtMs: count },
+            { id: text, untilMs: count, isReplaced: flag },
+          ),
+        ),
+      },
+      { isChosen: flag, sinceMs: count },
+    ),
     export: object<ExportSettings>(
       { url: text, headers: textMap, sendsMetrics: flag },
       { authority: text, logsSinceMs: count },

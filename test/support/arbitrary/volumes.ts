@@ -34,7 +34,16 @@ const pendingLoad = object<types.PendingLoad>(
 const load = object<types.LoadTasks>({ admitted: shortList(anyId<'task'>()) }, { taskId: anyId<'task'>() });
 const data = object<types.VolumeData>(
   { stamp, state: fc.constantFrom('new', 'found', 'ready') },
-  { nodeId, isAdopted: flag, movedFrom: nodeId, standbyId: count, isUnused: flag, replacement, pendingLoad },
+  {
+    nodeId,
+    isAdopted: flag,
+    movedFrom: nodeId,
+    standbyId: count,
+    isUnused: flag,
+    isUnconfirmed: flag,
+    replacement,
+    pendingLoad,
+  },
 );
 const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(

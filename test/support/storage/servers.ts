@@ -39,8 +39,21 @@ export class StorageServers extends AsyncDisposableStack {
     const identities = [{ name: 'ann', credentials: [{ accessKey, secretKey }], actions: ['Admin'] }];
     const port = await freePort();
     const args = [
-      ...['server', '-dir=.', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.peers=none', '-master.telemetry=false'],
-      ...['-master.volumeSizeLimitMB=64', '-volume.max=32', '-volume.minFreeSpace=0', '-s3', '-s3.port.iceberg=0'],
+      ...[
+        'server',
+        '-dir=.',
+        '-ip=127.0.0.1',
+        '-ip.bind=127.0.0.1',
+        '-master.peers=none',
+        '-master.telemetry=false',
+      ],
+      ...[
+        '-master.volumeSizeLimitMB=64',
+        '-volume.max=32',
+        '-volume.minFreeSpace=0',
+        '-s3',
+        '-s3.port.iceberg=0',
+      ],
       `-s3.config=${this.#write('s3.json', JSON.stringify({ identities }))}`,
       ...[`-s3.port=${port}`, `-s3.port.grpc=${await freePort()}`],
     ];
@@ -58,7 +71,10 @@ export class StorageServers extends AsyncDisposableStack {
     mkdirSync(join(this.sftpRoot, 'home'), { recursive: true, mode: 0o755 });
     chownSync(join(this.sftpRoot, 'home'), USER_ID, USER_ID);
     const users = Object.entries({ root: 0, sshd: USER_ID + 1, ann: USER_ID });
-    this.#write('passwd', users.map(([name, id]) => `${name}:*:${id}:${id}::/home:/usr/sbin/nologin\n`).join(''));
+    this.#write(
+      'passwd',
+      users.map(([name, id]) => `${name}:*:${id}:${id}::/home:/usr/sbin/nologin\n`).join(''),
+    );
     const settings = [
       ...[`ListenAddress 127.0.0.1:${port}`, `HostKey ${host}`, 'PidFile none', 'PerSourcePenalties no'],
       ...['AuthorizedKeysFile /run/own.pub', 'AuthenticationMethods publickey', 'AllowUsers ann'],

@@ -1,5 +1,5 @@
 import { routedSubnets } from '#agent/core/linux/net/routes.ts';
-import type { InitRequest, RestoreRequest } from '#manager/api/convert/swarm-requests.ts';
+import type { InitRequest, SourcedRestore } from '#manager/api/convert/swarm-requests.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { newSwarm } from '../founding.ts';
 import { restore } from '../restoring.ts';
@@ -22,13 +22,18 @@ export function initSwarm(membership: SwarmMembership, request: InitRequest): Pr
 /** Restores a swarm from a backup with this node as its only manager. A failure leaves nothing behind. */
 export function restoreSwarm(
   membership: SwarmMembership,
-  request: RestoreRequest,
+  request: SourcedRestore,
   backup: AsyncIterable<Uint8Array>,
 ): Promise<NodeId> {
   const { modules } = membership;
   return membership.change(() =>
     membership.enter(request, { founding: true }, async (settings) => {
-      const opts = { stateDir: modules.folder.raft, settings, availability: request.availability };
+      const opts = {
+        stateDir: modules.folder.raft,
+        settings,
+        availability: request.availability,
+        source: request.source,
+      };
       const { nodeId, identity, firstChanges } = await restore(opts, backup, modules);
       await modules.identity.adopt(identity);
       await membership.start(settings, { beginning: { start: { kind: 'restart' }, firstChanges } });

@@ -1,5 +1,6 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { HostCertificate, IssueFailure } from '#proto/types/ingress/certificate.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import { type AcmeSettings, acmeSettingsOf } from '../../../orchestrator/certificates/acme-settings.ts';
 import { withAdvice } from '../../../orchestrator/certificates/renewal.ts';
 import {
@@ -48,6 +49,7 @@ export class AcmeJobs implements AsyncDisposable {
 
   /** Stops the jobs whose settings or routes have changed, and starts the due steps for which there is room. */
   follow(view: StoreView, plan: CertificatePlan): void {
+    if (isTrial(view.cluster)) return;
     const acme = acmeSettingsOf(view);
     for (const { isOutdated, stop } of this.#running.values()) if (isOutdated(view, acme)) stop.abort();
     if (plan.updatesAccount && this.#hasRoomFor(ACCOUNT))

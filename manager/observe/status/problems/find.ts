@@ -13,6 +13,7 @@ import { missingBackupProblems } from './missing-backups.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { withRestoreTests } from './restore-tests.ts';
+import { restoredProblems } from './restored.ts';
 import { deploymentProblems, updateProblemOf, withDeployment } from './rollbacks.ts';
 import { serviceProblems } from './services.ts';
 import { managersBackupProblemOf, repositoryProblems, volumeProblems } from './volumes.ts';
@@ -38,6 +39,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(context, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
     ...[clearTextProblemOf(view) ?? []].flat(),
+    ...restoredProblems(view),
     ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),

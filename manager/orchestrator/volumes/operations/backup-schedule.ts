@@ -3,6 +3,7 @@ import { invalid, messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -59,7 +60,7 @@ export function nextBackupAtMs(view: StoreView, volume: Volume): number | undefi
 
 /** Returns the schedule that applies to a volume. Data that no service uses does not change, so it has none. */
 function ruleOf(view: StoreView, volume: Volume): string | undefined {
-  if (!hasData(volume) || volume.users.length === 0) return undefined;
+  if (!hasData(volume) || volume.users.length === 0 || isTrial(view.cluster)) return undefined;
   const rule = settingLabelsOf(view, volume)[LABEL];
   return !rule || rule === 'never' ? undefined : rule;
 }

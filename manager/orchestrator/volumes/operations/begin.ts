@@ -3,6 +3,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { whyReadOnly } from '#proto/types/trial.ts';
 import { backupModeOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { majorOperationOf, RESTORES } from '#proto/types/volumes/rules.ts';
 import type { Volume, VolumeData, VolumeOperation } from '#proto/types/volumes/volume.ts';
@@ -85,6 +86,7 @@ export function whyNoRepository(view: StoreView, { labels }: VolumeRow): string 
 export function whyNoBackup(view: StoreView, volume: Placed): string | undefined {
   const pauses = backupModeOf(settingLabelsOf(view, volume)) === 'pause';
   return (
+    whyReadOnly(wholeOf(view).cluster) ??
     whyUnreadable(view, volume) ??
     whyNotLoaded(view, volume) ??
     whyNoRepository(view, volume) ??

@@ -86,6 +86,8 @@ function hindranceOf(
 function refusalOf(view: StoreView, volume: Volume): string | undefined {
   const { id, lastBackup } = volume;
   const { action } = nodeLossPolicyOf(view, volume);
+  if (volume.data?.isUnconfirmed)
+    return `its node has not reported since the swarm was restored or recovered, and may still have the data: bring it back, or ${waysOutOf(view, volume)}`;
   if (action === 'empty') return undefined;
   if (action === 'standby')
     return volume.standby && !volume.standby.isFenced ? whyUnfenced(view, volume) : undefined;

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { expiringAsides } from '#agent/volumes/plan/next-change.ts';
 import { SELF } from '#test/support/agent-tasks.ts';
 import { dataOf, OTHER, operationOf, stampOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 import { NodeLab } from './node-lab.ts';
@@ -54,4 +55,26 @@ test('the copy is deleted when another node has the next one, but set aside when
     rows.push(await lab.rows());
   }
   t.deepEqual(rows, [[undefined], [undefined, 'from operation 1']]);
+});
+
+test('restored managers: a copy that they do not know stays, and is set aside if it is newer than the data', async (t) => {
+  await using lab = new NodeLab();
+  await fetchRound(lab, 1);
+  await lab.assign(volumeOf(DATA, { standby: copyOf(1) }));
+  await lab.assign(volumeOf({ ...DATA, isUnconfirmed: true }));
+  t.truthy((await lab.disk.read('db')).standby);
+  await lab.assign(volumeOf(dataOf(0, { nodeId: OTHER })));
+  t.deepEqual(await lab.rows(), [undefined, 'from operation 1']);
+});
+
+test('restored managers: the copy that a move has left expires only beside newer, confirmed data', async (t) => {
+  await using lab = new NodeLab();
+  const local = {
+    ...(await lab.disk.read('db')),
+    asides: [{ path: '/a', generation: 2, sinceMs: 0, untilMs: 1 }],
+  };
+  const counts = [dataOf(1), dataOf(3, { isUnconfirmed: true }), dataOf(3)].map(
+    (data) => expiringAsides({ self: SELF.nodeId, volume: volumeOf(data), local }).length,
+  );
+  t.deepEqual(counts, [0, 0, 1]);
 });

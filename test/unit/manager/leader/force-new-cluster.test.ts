@@ -35,7 +35,9 @@ test('force new cluster: when there are other managers, the leader turns them in
   const demoted = node('m3', 'worker', true);
   await using at = await openTestStoreWith([cluster, ...rows, demoted]);
   const before = at.store.view();
-  await at.store.update({ changes: forceNewClusterChanges(before, SELF, NOW_MS) });
+  await at.store.update({
+    changes: forceNewClusterChanges(before, { self: SELF, nowMs: NOW_MS }, seededRandom(1)),
+  });
   const { cluster: after, nodes } = at.store.view();
   t.is(after?.epoch, NOW_MS / 1_000);
   t.is(after?.id, before.cluster?.id);

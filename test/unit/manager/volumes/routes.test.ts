@@ -5,6 +5,7 @@ import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events
 import { observeVolumes } from '#manager/observe/metrics/cluster.ts';
 import type { Change } from '#manager/store/changes.ts';
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
+import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { callerOf } from '#test/support/routes.ts';
@@ -141,7 +142,7 @@ test("secret for backups: can be removed only after the volume's services", asyn
 
 test('forced new cluster: keeps the data of volumes, and ends their operations', async (t) => {
   await using lab = await labWith(volumeOn('w1', { operation: operationOn('w2', { step: 'receive-rest' }) }));
-  await lab.write(...forceNewClusterChanges(lab.view, SELF, 2_000));
+  await lab.write(...forceNewClusterChanges(lab.view, { self: SELF, nowMs: 2_000 }, seededRandom(1)));
   const { Node, Operation, Outcomes } = await inspect(lab);
   t.deepEqual([Node, Operation], ['one', undefined]);
   t.regex(Outcomes[0]?.Error ?? '', /the swarm was restored/);

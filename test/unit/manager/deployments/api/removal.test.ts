@@ -1,4 +1,5 @@
 import test from 'ava';
+import { suspendingChanges } from '#manager/control/suspensions.ts';
 import { expiryController } from '#manager/deployments/removal/controller.ts';
 import { wholeCluster } from '#manager/leader/pending-work.ts';
 import { countedUsage } from '#manager/leader/usage-counters.ts';
@@ -105,6 +106,33 @@ test('expiry: each deployment renews it, also one without changes, and "never" e
   t.deepEqual(lab.contents('secret'), ['kept_key=key of kept']);
   t.like(lab.view.volumes.get('shop_data')?.outcomes, [{ kind: 'remove', failures: 0 }]);
   t.is(lab.view.stacks.get('shop'), undefined);
+});
+
+test('expiry: restored managers suspend it until a deployment names one, or an operator resumes it', async (t) => {
+  await using lab = await StackLab.open();
+  for (const stack of ['shop', 'demo']) await lab.deploy(app(stack, { Expires: DAY_NS }), stack);
+  lab.store.write(suspendingChanges(lab.view, lab.store.nowMs));
+  await lab.deploy(app('shop'));
+  await lab.deploy(app('demo', { Expires: DAY_NS }), 'demo');
+  await pass(lab, 2 * DAY_MS);
+  t.deepEqual(names(lab), ['shop_db']);
+  await lab.api.call('POST', '/shoal/resume');
+  await pass(lab, DAY_MS - 60_000);
+  t.deepEqual(names(lab), ['shop_db']);
+  await pass(lab, 60_000);
+  t.deepEqual(names(lab), []);
+});
+
+test('stack rm: restored managers delete no volume until the removal is repeated', async (t) => {
+  await using lab = await StackLab.open();
+  await lab.deploy(app('shop'));
+  await removal(lab, 'DELETE', 'shop');
+  lab.store.write(suspendingChanges(lab.view, lab.store.nowMs));
+  await pass(lab, DAY_MS);
+  t.truthy(lab.view.volumes.get('shop_data')?.data);
+  await removal(lab, 'DELETE', 'shop');
+  await pass(lab);
+  t.is(lab.view.volumes.get('shop_data')?.data, undefined);
 });
 
 test('expiry: neither a running stack nor one that has left data can get it', async (t) => {

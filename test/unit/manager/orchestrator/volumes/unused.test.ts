@@ -1,5 +1,6 @@
 import test from 'ava';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
+import { seededRandom } from '#proto/base/random.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';
@@ -57,7 +58,7 @@ const DOUBTS: Readonly<Record<string, (sim: ReportingCluster) => void>> = {
     sim.nodeState('a', 'ready');
   },
   'the managers were restored': (sim) => {
-    sim.commit(forceNewClusterChanges(sim.view, 'a' as NodeId, sim.nowMs));
+    sim.commit(forceNewClusterChanges(sim.view, { self: 'a' as NodeId, nowMs: sim.nowMs }, seededRandom(1)));
     for (const node of ['b', 'c']) sim.nodeState(node, 'ready');
   },
 };
