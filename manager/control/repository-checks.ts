@@ -2,10 +2,10 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from '#proto/base/duration.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import type { RepositoryCheck, RepositoryFindings } from '#proto/types/volumes/backup-state.ts';
 import { checkOf } from '#proto/types/volumes/repository.ts';
+import { recordedBackups } from '../orchestrator/volumes/missing-backups.ts';
 import { whyNoRepository } from '../orchestrator/volumes/operations/begin.ts';
 import { outcomeOf } from '../orchestrator/volumes/operations/operation.ts';
 import type { StoreView } from '../store/view.ts';
-import { recordedBackups } from './missing-backups.ts';
 
 /* When the leader reads which part of a repository back. Pure. */
 

@@ -15,25 +15,23 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer as createHttpServer, request as httpRequest } from 'node:http';
-import { connect, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { mount, unmountDetach } from '#agent/core/linux/sys.ts';
 import { givenAccess } from '#manager/volumes/backups/trial.ts';
 import { findProgram } from '#proto/base/find-program.ts';
+import { HTTP_CONNECTIONS } from '#proto/types/volumes/connections.ts';
 import { BackupLab } from '#test/support/engine/backup-lab.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { runningProcesses } from '#test/support/processes.ts';
+import { accepts, S3_KEYS, StorageServers } from '#test/support/storage/servers.ts';
 import { STAMP } from '#test/support/volume-rows.ts';
 import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
-/*
- * Backups with the restic that is first in PATH: servers, shared repositories and faults. rclone provides the servers;
- * S3 needs its version 1.65 or later, which Debian 12 does not have.
- */
+/* Backups with the restic that is first in PATH: servers, shared repositories and faults. */
 
 const RCLONE = findProgram('rclone');
-const hasS3 = RCLONE !== undefined && /^ +s3 /m.test(execFileSync(RCLONE, ['serve', '--help']).toString());
 const KEEP_ONE = { 'shoal.backup.keep': 'last=1' };
 
 /** Starts `rclone serve` on loopback. */
@@ -46,11 +44,7 @@ async function serve(
   const argv = ['serve', ...args, '--config=', `--addr=127.0.0.1:${port}`, folder];
   const server = spawn('rclone', argv, { stdio: 'ignore', signal: timeLimit() });
   const closed = once(server, 'close');
-  await waitFor('rclone listens', async () => {
-    const socket = connect(port, '127.0.0.1');
-    await once(socket, 'connect');
-    return socket.destroy();
-  });
+  await waitFor('rclone listens', () => accepts(port));
   return {
     url: `http://127.0.0.1:${port}`,
     port,
@@ -94,11 +88,28 @@ test.serial.skipIf(RCLONE === undefined)(
   },
 );
 
-test.serial.skipIf(!hasS3)('S3', async (t) => {
+test.serial.skipIf(RCLONE === undefined)(
+  'a password that seems to end with a comment is taken whole',
+  async (t) => {
+    await using lab = new BackupLab();
+    await using server = await serve(lab, ['restic', '--user=ann', '--pass=horse #1']);
+    const keys = 'RESTIC_REST_USERNAME=ann\nRESTIC_REST_PASSWORD=horse #1\n';
+    lab.access = {
+      ...givenAccess({ repository: `rest:${server.url}`, password: 'horse', keys }),
+      clusterId: 'one',
+      mayCreate: true,
+    };
+    t.deepEqual([(await lab.backUp())?.id], await lab.ids());
+  },
+);
+
+test.serial('S3, with the fewest connections', async (t) => {
   await using lab = new BackupLab();
-  const env = { AWS_ACCESS_KEY_ID: 'accesskeyofann', AWS_SECRET_ACCESS_KEY: 'secretkeyofann' };
-  await using server = await serve(lab, ['s3', `--auth-key=${Object.values(env).join()}`]);
-  lab.access = { ...lab.access, repository: `s3:${server.url}/backups/shop`, env };
+  await using servers = new StorageServers();
+  await using _leader = lab.repositories.connections.shareThrough((runs) =>
+    Promise.resolve(runs.map((run) => ({ ...run, connections: HTTP_CONNECTIONS.min }))),
+  );
+  lab.access = { ...lab.access, repository: (await servers.startS3()).repository, env: S3_KEYS };
   await checkStorage(t, lab, 'AWS_SECRET_ACCESS_KEY');
 });
 
@@ -123,7 +134,7 @@ test.serial.skipIf(RCLONE === undefined)(
       });
       lab.access = { ...lab.access, repository: given.repository, env: given.env };
     };
-    // rclone ends a session without an exit status, which fails "restic init". whole-cluster.test.ts has OpenSSH's server.
+    // rclone ends a session without an exit status, which fails "restic init". storage-servers.test.ts has OpenSSH's server.
     await lab.repositories.prepare(
       () => ({ ...lab.access, repository: join(lab.folder, 'served', 'shop') }),
       timeLimit(),

@@ -5,7 +5,7 @@ import { refused, ShoalError } from '#proto/base/errors.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
-import { SSH_FILES } from '#proto/types/volumes/repository.ts';
+import { SSH_FILES } from '#proto/types/volumes/keys.ts';
 import {
   type ConfinedMount,
   type ConfinedSpec,

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { callApi } from '#proto/api/client.ts';
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
 import type { BodyOf } from '#proto/api/routes.ts';
+import { decodeText } from '#proto/base/env-file.ts';
 import { refused } from '#proto/base/errors.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
@@ -34,10 +35,10 @@ export async function enable(client: EngineClient, repository: string, opts: Ena
   };
   checkSettings('swarm', chosen);
   const { Labels: before = {} } = (await callApi(client, 'GET /swarm')).Spec;
-  const Keys = opts.keysFile && readFileSync(opts.keysFile, 'utf8');
+  const Keys = opts.keysFile && decodeText(readFileSync(opts.keysFile));
   const passwordFile =
     opts.passwordFile ?? (before[backupPasswordSecret.label] ? undefined : ownPasswordFile());
-  const Password = passwordFile && readFileSync(passwordFile, 'utf8');
+  const Password = passwordFile && decodeText(readFileSync(passwordFile));
   const tried = await tryOut(client, {
     Repository: repository,
     ...(Password !== undefined && { Password }),

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { parseEnv } from 'node:util';
 import { parseDocument } from 'yaml';
+import { envEntriesOf } from '#proto/base/env-file.ts';
 import type { Preview } from '#proto/types/previews.ts';
 import { interpolated } from './variables/interpolate.ts';
 
@@ -59,7 +59,7 @@ export function projectNameOf(given: Location): string | undefined {
   const envFiles = opts.envFiles?.length ? opts.envFiles : [join(directory, '.env')];
   const variables: NodeJS.ProcessEnv = Object.assign(
     {},
-    ...envFiles.map((path) => parseEnv(textOf(path))),
+    ...envFiles.flatMap((path) => envEntriesOf(textOf(path))).map(({ name, value }) => ({ [name]: value })),
     opts.env,
   );
   const listed = variables['COMPOSE_FILE']?.split(':').map((file) => resolve(opts.cwd, file));

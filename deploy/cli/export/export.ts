@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Command, Option } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ExportView } from '#proto/api/observing.ts';
+import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { EXPORT_SIGNALS } from '#proto/types/settings/export.ts';
 import { inputLines } from '../access/secret-input.ts';
@@ -49,7 +50,7 @@ export function exportCommand(): Command {
 
 /** Errors name no text of the file, because it may be a secret. */
 async function readHeaders(file: string): Promise<Record<string, string>> {
-  const lines = file === '-' ? await inputLines() : readFileSync(file, 'utf8').split(/\r?\n/);
+  const lines = file === '-' ? await inputLines() : decodeText(readFileSync(file)).split(/\r?\n/);
   const headers = lines.flatMap((line, index): [string, string][] => {
     if (line.trim() === '') return [];
     const colon = line.indexOf(':');

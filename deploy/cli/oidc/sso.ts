@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import type { Loose } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
 import type { ProviderJson, ProviderView } from '#proto/api/single-sign-on.ts';
+import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { rolesText } from '#proto/text/access.ts';
 import { addRoleCommands, parseLifetime } from '../access/roles.ts';
@@ -88,7 +89,7 @@ async function providerBody(opts: SetOpts): Promise<Loose<ProviderJson>> {
 }
 
 async function readSecret(file: string): Promise<string> {
-  const secret = (file === '-' ? (await inputLines()).join('\n') : readFileSync(file, 'utf8')).trim();
+  const secret = (file === '-' ? (await inputLines()).join('\n') : decodeText(readFileSync(file))).trim();
   if (secret === '') throw invalid(`--client-secret-file ${file} is empty: leave it out for a public client`);
   return secret;
 }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { callApi } from '#proto/api/client.ts';
 import type { RepositoryJson, RestoredManagersView } from '#proto/api/managers.ts';
+import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { askLine } from '../../cli/confirm.ts';
 import { type EngineClient, isUnknownRoute } from '../../cli/engine-client.ts';
@@ -26,8 +27,8 @@ export async function restoreFromRepository(
     throw invalid("--repository needs --password-file, a file with the repository's password");
   const given = {
     Repository: repository,
-    Password: readFileSync(passwordFile, 'utf8'),
-    ...(keysFile && { Keys: readFileSync(keysFile, 'utf8') }),
+    Password: decodeText(readFileSync(passwordFile)),
+    ...(keysFile && { Keys: decodeText(readFileSync(keysFile)) }),
   };
   const body = { ...given, BackupID: backup ?? (await chooseLine(client, given)), DryRun: dryRun };
   return await withProgress(

@@ -5,7 +5,7 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryCheck, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { writerName } from '#proto/types/volumes/lines.ts';
-import { lossesText } from '../../control/missing-backups.ts';
+import { lossesText } from '../../orchestrator/volumes/missing-backups.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from './time.ts';
 

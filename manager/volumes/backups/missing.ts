@@ -2,7 +2,11 @@ import { sameValue } from '#proto/types/same-value.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { withBackupState } from '../../control/backup-state.ts';
-import { correctedBackup, type RecordedBackup, recordedBackups } from '../../control/missing-backups.ts';
+import {
+  correctedBackup,
+  type RecordedBackup,
+  recordedBackups,
+} from '../../orchestrator/volumes/missing-backups.ts';
 import { put } from '../../orchestrator/volumes/operations/operation.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { Store } from '../../store/view.ts';

@@ -1,4 +1,5 @@
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
+import { decodeText } from '#proto/base/env-file.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { repositoryAccess } from '#proto/convert/volume.ts';
@@ -8,7 +9,8 @@ import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { refuseReadOnly } from '#proto/types/trial.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
-import { hasBackupsIn, parseKeys, parsePassword } from '#proto/types/volumes/repository.ts';
+import { parseKeys, parsePassword } from '#proto/types/volumes/keys.ts';
+import { hasBackupsIn } from '#proto/types/volumes/repository.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { runsRelease } from '../../store/releases.ts';
 import { compareTexts } from '../../store/tree.ts';
@@ -43,7 +45,7 @@ export function givenAccess({
   return {
     repository: parsed.location,
     password: parsePassword({ name: 'the password file', data: Buffer.from(password) }),
-    env: parseKeys({ name: 'the keys file', data: Buffer.from(keys) }, parsed.kind),
+    ...parseKeys({ name: 'the keys file', data: Buffer.from(keys) }, parsed.kind),
     ...{ clusterId: '', epoch: 0, hasBackups: false, mayCreate: false, rottenPacks: [] },
   };
 }
@@ -62,7 +64,7 @@ export async function tryRepository(
   const { backupPasswordSecret, backupKeysSecret, backupConnectionsMax } = swarmSettingsOf(
     view.cluster?.spec,
   );
-  const textOf = (name = ''): string => Buffer.from(view.secrets.byName(name)?.spec.data ?? []).toString();
+  const textOf = (name = ''): string => decodeText(view.secrets.byName(name)?.spec.data ?? new Uint8Array());
   const { password = textOf(backupPasswordSecret), keys = textOf(backupKeysSecret) } = given;
   const found = givenAccess({ ...given, password, keys });
   const hasBackups = hasBackupsIn(view, found.repository);

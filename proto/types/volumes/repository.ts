@@ -7,6 +7,7 @@ import type { LabelMap } from '../specs.ts';
 import { type ByName, findByNames, fullNamesOf } from '../stacks.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import type { RepositoryCheck } from './backup-state.ts';
+import { parseKeys, parsePassword, type SecretText } from './keys.ts';
 import type { Volume } from './volume.ts';
 
 /* From the labels `shoal.backup.*` and the secrets that they name to what restic needs. */
@@ -17,17 +18,6 @@ export interface RepositoryView {
   readonly secrets: ByName<SecretOrConfig>;
   readonly volumes: { get(name: string): Volume | undefined; all(): Iterable<Volume> };
 }
-
-/** The only variables that a secret may set for restic, which runs as root. */
-const STORAGE_VARIABLES: Readonly<Record<Repository['kind'], readonly string[]>> = {
-  folder: [],
-  sftp: [],
-  rest: ['RESTIC_REST_USERNAME', 'RESTIC_REST_PASSWORD'],
-  s3: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'],
-};
-
-/** Far below the 128 KiB that Linux allows for one environment variable. */
-const SECRET_BYTES_MAX = 16 * 1024;
 
 /** No volume has this name. */
 const MANAGERS = '';
@@ -100,7 +90,7 @@ export function repositoryAccessOf(view: RepositoryView, labels: LabelMap = {}):
   return {
     repository: location,
     password: parsePassword(password),
-    env: keys ? parseKeys(keys, kind) : {},
+    ...(keys ? parseKeys(keys, kind) : { env: {} }),
     clusterId: view.cluster?.id ?? '',
     epoch: view.cluster?.epoch ?? 0,
     ...(view.cluster?.line && { line: view.cluster.line }),
@@ -140,70 +130,11 @@ function missingLabel(label: string, value: string, what: string): ShoalError {
   );
 }
 
-/** The contents of a secret or file, and its name for messages. */
-export interface SecretText {
-  readonly name: string;
-  readonly data: Uint8Array;
-}
-
 function readSecret({ secrets }: RepositoryView, label: string, names: readonly string[]): SecretText {
   const secret = findByNames(secrets, names);
   if (secret !== undefined) return { name: `secret ${secret.spec.name}`, data: secret.spec.data };
   const name = names.at(-1);
   throw refused(
     `secret ${name}, which the label ${label} names, does not exist: run "shoal secret create ${name} FILE"`,
-  );
-}
-
-/** Returns the password without surrounding white space, as restic reads a password file. */
-export function parsePassword(secret: SecretText): string {
-  const password = textOf(secret).trim();
-  if (password === '') throw refused(`${secret.name} is empty: expected the password of the repository`);
-  return password;
-}
-
-/** Returns the variables for one kind of storage, from lines in the form of a shell's environment file. */
-export function parseKeys(secret: SecretText, kind: Repository['kind']): LabelMap {
-  const text = textOf(secret).replaceAll('\r', '');
-  if (kind === 'sftp') return sshKeysIn(text, secret.name);
-  const known = Object.values(STORAGE_VARIABLES).flat();
-  const entries = text
-    .replace(PRIVATE_KEY, (key) => key.replace(/.+/g, ''))
-    .split('\n')
-    .map((line) => line.trim())
-    .flatMap((line, index): [string, string][] => {
-      if (line === '' || line.startsWith('#') || HOST_KEY.test(line)) return [];
-      const [, name = '', value = ''] = /^(?:export\s+)?(\w+)\s*=\s*(.*)$/.exec(line) ?? [];
-      if (known.includes(name)) return [[name, value.replace(/^(["'])(.*)\1$/, '$2')]];
-      throw refused(
-        `${secret.name}, line ${index + 1}: expected NAME=VALUE with one of the names ${known.join(', ')}`,
-      );
-    });
-  // A volume with a repository of its own may inherit the swarm's keys for another kind of storage.
-  return Object.fromEntries(entries.filter(([name]) => STORAGE_VARIABLES[kind].includes(name)));
-}
-
-/** The names under which `RepositoryAccess.env` has the contents of ssh's files. */
-export const SSH_FILES = { key: 'SSH_KEY', knownHosts: 'SSH_KNOWN_HOSTS' } as const;
-
-const PRIVATE_KEY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----$.+?^-----END [A-Z ]*PRIVATE KEY-----$/ms;
-/** A line of ssh-keyscan or of known_hosts. */
-const HOST_KEY = /^(@cert-authority )?[^\s#]\S* (ssh|ecdsa|sk)-\S+ [\w+/=]+/;
-
-function sshKeysIn(text: string, name: string): LabelMap {
-  const [key] = PRIVATE_KEY.exec(text) ?? [];
-  const hosts = text.split('\n').filter((line) => HOST_KEY.test(line));
-  if (key !== undefined && hosts.length > 0)
-    return { [SSH_FILES.key]: `${key}\n`, [SSH_FILES.knownHosts]: `${hosts.join('\n')}\n` };
-  throw refused(
-    `${name} has no ${key === undefined ? 'private key' : 'key of the server'}: expected a private key without passphrase and the server's keys, as from "cat KEY; ssh-keyscan HOST"`,
-  );
-}
-
-function textOf({ name, data }: SecretText): string {
-  const text = data.length > SECRET_BYTES_MAX ? undefined : new TextDecoder().decode(data);
-  if (text !== undefined && !text.includes('\0') && !text.includes('\ufffd')) return text;
-  throw refused(
-    `${name} is binary or too long: expected text of at most ${SECRET_BYTES_MAX} bytes, such as the output of "openssl rand -base64 32"`,
   );
 }

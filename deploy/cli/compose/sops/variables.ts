@@ -1,12 +1,9 @@
+import { type EnvEntry, envEntriesOf } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { interpolated, type LookUp, type OnFault } from '../variables/interpolate.ts';
 
 /* Reads decrypted files of variables. Compose cannot, unless they were written to a disk. */
 
-const RAW_LINE = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*=(.*?)\r?$/gm;
-/** A value in quotes may have several lines. */
-const LINE =
-  /^[ \t]*(?:export[ \t]+)?([\w.[\]-]+)[ \t]*[=:]([ \t]*(?:'(?:\\[\s\S]|[^'\\])*'|"(?:\\[\s\S]|[^"\\])*")?.*?)\r?$/gm;
 const ESCAPES: Readonly<Record<string, string>> = {
   a: '\x07',
   b: '\b',
@@ -41,19 +38,18 @@ export function parseVariables(
   const before = new Map(earlier);
   const lookUp = (name: string): string | undefined =>
     (Object.hasOwn(outer, name) ? outer[name] : undefined) ?? values.get(name) ?? before.get(name);
-  for (const [, name = '', written = ''] of text.replace(/^\uFEFF/, '').matchAll(isRaw ? RAW_LINE : LINE)) {
+  for (const entry of envEntriesOf(text, isRaw)) {
+    const { name, written } = entry;
     const fail = (reason: string): never => {
       throw invalid(`${path}: ${name}: ${reason}`);
     };
-    values.set(name, isRaw ? written : parseValue(written.trim(), lookUp, fail));
+    values.set(name, isRaw ? written : parseValue(entry, lookUp, fail));
   }
   return values;
 }
 
-function parseValue(written: string, lookUp: LookUp, onFault: OnFault): string {
-  const single = /^'((?:\\'|[^'])*)'\s*(#.*)?$/.exec(written)?.[1];
-  if (single !== undefined) return single.replaceAll("\\'", "'");
-  const double = /^"((?:\\.|[^"\\])*)"\s*(#.*)?$/.exec(written)?.[1];
-  const unescaped = double?.replace(/\\(.)/g, (whole, char: string) => ESCAPES[char] ?? whole);
-  return interpolated(unescaped ?? written.replace(/ +#.*$/, ''), lookUp, onFault);
+function parseValue({ value, quotes }: EnvEntry, lookUp: LookUp, onFault: OnFault): string {
+  if (quotes === 'single') return value.replaceAll("\\'", "'");
+  const unescaped = quotes && value.replace(/\\(.)/g, (whole, char: string) => ESCAPES[char] ?? whole);
+  return interpolated(unescaped ?? value, lookUp, onFault);
 }

@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path';
 import type { UnsetVariableJson } from '#proto/api/stacks.ts';
+import { envEntriesOf } from '#proto/base/env-file.ts';
 import { isJsonObject } from '#proto/base/json.ts';
 import { unsetVariableText } from '#proto/text/deployment-problems.ts';
 import { type ComposeModel, entryOf } from '../model.ts';
@@ -174,8 +175,6 @@ export interface Assignment {
   readonly service?: string;
 }
 
-const ASSIGNMENT = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*(?![ \t'])(.*)$/gm;
-
 /**
  * Returns the assignments in a project's files of variables, because Compose does not say where it has met an unset variable.
  * `written` is the model before the interpolation.
@@ -207,5 +206,7 @@ export function envFilesOf(service: unknown): EnvFile[] {
 }
 
 function assignmentsIn(path: string): Assignment[] {
-  return [...textOf(path).matchAll(ASSIGNMENT)].map(([, name = '', text = '']) => ({ name, text }));
+  return envEntriesOf(textOf(path)).flatMap(({ name, value, quotes }) =>
+    quotes === 'single' ? [] : { name, text: value },
+  );
 }

@@ -1,6 +1,6 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem } from '#proto/types/problem.ts';
-import { recordedBackups } from '../../../control/missing-backups.ts';
+import { recordedBackups } from '../../../orchestrator/volumes/missing-backups.ts';
 import { type ProblemContext, timeText } from './context.ts';
 
 /** Returns a problem for each last backup that its repository has lost. */

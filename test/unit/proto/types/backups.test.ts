@@ -10,7 +10,8 @@ import {
   subjectOf,
   tagsOf,
 } from '#proto/types/volumes/backups.ts';
-import { backupModeOf, parseKeys, parsePassword, type SecretText } from '#proto/types/volumes/repository.ts';
+import { parseKeys, parsePassword, type SecretText } from '#proto/types/volumes/keys.ts';
+import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import fc from '#test/support/fast-check.ts';
 
 function secret(text: string | Uint8Array): SecretText {
@@ -63,8 +64,8 @@ test('mode: stop, unless the volume has a command or names the mode', (t) => {
 test('keys: an environment file is read, for one kind of storage', (t) => {
   const text =
     '\ufeff# S3\r\nexport AWS_ACCESS_KEY_ID="a b"\r\n\r\nAWS_SECRET_ACCESS_KEY = c=d\nRESTIC_REST_USERNAME=ann';
-  t.deepEqual(parseKeys(secret(text), 's3'), { AWS_ACCESS_KEY_ID: 'a b', AWS_SECRET_ACCESS_KEY: 'c=d' });
-  t.deepEqual(parseKeys(secret(text), 'rest'), { RESTIC_REST_USERNAME: 'ann' });
+  t.deepEqual(parseKeys(secret(text), 's3').env, { AWS_ACCESS_KEY_ID: 'a b', AWS_SECRET_ACCESS_KEY: 'c=d' });
+  t.deepEqual(parseKeys(secret(text), 'rest').env, { RESTIC_REST_USERNAME: 'ann' });
 });
 
 test('keys: other variables are refused, and the error does not quote the secret', (t) => {
@@ -92,7 +93,7 @@ test('any text: parsers accept or refuse it, and an accepted URL has no credenti
       t.true(kind === 'folder' || !location.includes('@'));
       t.true(Object.values(RETENTION.parse(text) ?? {}).every((count) => count >= 1));
       try {
-        t.true(Object.keys(parseKeys(secret(text), 's3')).every((name) => name.startsWith('AWS_')));
+        t.true(Object.keys(parseKeys(secret(text), 's3').env).every((name) => name.startsWith('AWS_')));
       } catch (error) {
         t.true(error instanceof ShoalError);
       }

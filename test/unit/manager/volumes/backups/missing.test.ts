@@ -1,8 +1,8 @@
 import test from 'ava';
 import { managersBackupView } from '#manager/api/convert/backup-replies.ts';
-import { lossesText } from '#manager/control/missing-backups.ts';
 import { usedRepositories } from '#manager/control/repository-checks.ts';
 import { missingBackupProblems } from '#manager/observe/status/problems/missing-backups.ts';
+import { lossesText } from '#manager/orchestrator/volumes/missing-backups.ts';
 import { recoveryText, waysOutOf } from '#manager/orchestrator/volumes/recovery.ts';
 import { markMissingBackups } from '#manager/volumes/backups/missing.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';

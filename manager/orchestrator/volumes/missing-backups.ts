@@ -3,10 +3,10 @@ import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { settingsOfVolume } from '../orchestrator/volumes/operations/operation.ts';
-import type { StoreView } from '../store/view.ts';
+import type { StoreView } from '../../store/view.ts';
+import { settingsOfVolume } from './operations/operation.ts';
 
-/* Compares the backups that the cluster has recorded with those that a repository has. Pure. */
+/* Compares the backups that the cluster has recorded with those that a repository has. */
 
 /** The last backup of a volume or of the managers. */
 export interface RecordedBackup {
