@@ -54,6 +54,7 @@ export const PARTS: readonly Part[] = [
   { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
   { name: 'databases', files: ['release/databases'] },
   { name: 'copies', files: ['release/data/copies'], isOnline: true },
+  { name: 'restore-tests', files: ['release/data/restore-tests'], prepare: fetchGalleryPackages },
   { name: 'failover', files: ['release/data/failover'] },
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], atOnce: 1, isOnline: true },
   {

@@ -1,5 +1,6 @@
 import { formatSubnet, isIpv6, macOf, subnet6Of, subnetOf, withoutPrefixLength } from '#proto/base/ip.ts';
 import { MESH_BUCKETS, meshContainerAddress } from '#proto/types/mesh.ts';
+import { ISOLATED_LABEL } from '#proto/types/volumes/restore-test.ts';
 import type { LocalNetwork, PortBinding } from '../../core/networks/node-network.ts';
 import type { MeshContext, PlanContext, RouterContext } from './context.ts';
 import { type Fragment, type FragmentPart, type NamespaceId, NODE_NAMESPACE } from './fragment.ts';
@@ -250,7 +251,10 @@ function meshLinkOutside(
     // By the source, a task's node recognizes the connections of HAProxy.
     route({ to: blockOf(exit), via: exit, device, onlink: true, source: mesh.address }),
   ];
-  return { items, elements: isInternalOnly(sandbox) ? [{ set: 'inside', key: blockOf(exit) }] : [] };
+  if (!isInternalOnly(sandbox)) return { items, elements: [] };
+  const isIsolated = sandbox.attachments.every((on) => on.overlay?.labels?.[ISOLATED_LABEL]);
+  const ofNode = isIsolated ? [{ set: 'dns_only', key: `"${device}"` }] : [];
+  return { items, elements: [{ set: 'inside', key: blockOf(exit) }, ...ofNode] };
 }
 
 /** Whether the container is only on internal overlay networks. */

@@ -4,13 +4,11 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import type { BackupOfVolume } from '#proto/types/volumes/moments.ts';
-import { RESTORE_TESTS } from '#proto/types/volumes/restore-test.ts';
 import { dataFolderOf } from '#proto/types/volumes/rules.ts';
 import { chooseNode } from '#scheduler/choose-node.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
 import { companyOf } from '../../orchestrator/volumes/operations/restores.ts';
-import { runsRelease } from '../../store/releases.ts';
 import { copyOfService, copyOfVolume } from './names.ts';
 import type { Test } from './services.ts';
 import { servicesToStart, slotsOf, volumesOfSlot } from './services.ts';
@@ -91,8 +89,6 @@ function whyNoRoom(search: Search, nodeId: NodeId, backups: Backups): string | u
   const { view, loads, run } = search;
   const node = `node ${nodeNameOf(view.nodes, nodeId)}`;
   const machine = loads.machineOf(nodeId);
-  if (!runsRelease(view.nodes.get(nodeId), RESTORE_TESTS.release))
-    return `${node} needs Shoal ${RESTORE_TESTS.release}`;
   if (machine === undefined) return `${node} has not reported its free disk and memory`;
   // Tasks without a restored volume may come to any node.
   const free = slotsWith(search, (names) => !names.some((name) => run.volumes.includes(name)));

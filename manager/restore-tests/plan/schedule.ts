@@ -1,6 +1,7 @@
 import { DAY_MS } from '#proto/base/duration.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import type { RestoreTest } from '#proto/types/volumes/restore-test.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import { nextTime } from '../../orchestrator/schedules/next-time.ts';
@@ -46,7 +47,7 @@ export function planSchedule(original: Original, context: CreationContext): Chan
 
 /** A preview has the labels of production, but no backups. */
 function rulesOf({ view, stack }: Original): string[] {
-  if (view.stacks.get(stack)?.preview) return [];
+  if (view.stacks.get(stack)?.preview || isTrial(view.cluster)) return [];
   const rules = servicesOfStack(view, stack).flatMap(({ spec }) => settingsOf(spec).testSchedule || []);
   return [...new Set(rules)].filter((rule) => rule !== 'never');
 }

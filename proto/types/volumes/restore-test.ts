@@ -2,6 +2,12 @@ import type { Stored } from '../objects.ts';
 
 export const RESTORE_TESTS = { release: '0.6.0', what: 'restore tests' };
 
+/**
+ * Marks the overlay network of a temporary stack, whose tasks get only DNS from their node. Those on other internal networks
+ * also reach its published ports, routes and programs.
+ */
+export const ISOLATED_LABEL = 'internal.shoal.isolated';
+
 /** The restore tests of one stack. The row goes with the stack's last service. */
 export interface RestoreTest extends Stored {
   /** The stack's name. */

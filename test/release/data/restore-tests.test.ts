@@ -147,11 +147,12 @@ async function goodBackup(t: ExecutionContext, shop: Shop): Promise<void> {
 
 async function noWayOut(t: ExecutionContext, shop: Shop): Promise<void> {
   const ofTask = await shop.exec('client', 'psql', '-Atc', 'select host(inet_server_addr())');
-  const { Swarm } = await shop.cluster.get<{ Swarm: { NodeAddr: string } }>('m1', '/info');
-  const addresses = [ofTask, Swarm.NodeAddr];
+  const nodes = await shop.cluster.get<{ Status: { Addr: string } }[]>('m1', '/nodes');
+  const addresses = [ofTask, ...nodes.map(({ Status }) => Status.Addr)];
   for (const address of addresses) await shop.exec('client', 'pg_isready', '-t', '30', '-h', address);
   const check = [
     ...addresses.map((address) => `! pg_isready -h ${address}`),
+    ...nodes.map(({ Status }) => `{ timeout 2 bash -c '</dev/tcp/${Status.Addr}/2377'; [ $? = 124 ]; }`),
     `psql -h shop-db-1 -Atc "select pg_read_file('/etc/hostname')" | grep -x shop-db-1`,
     `psql -h shop_db -c 'delete from users' | grep -x 'DELETE 1000'`,
   ];
@@ -222,7 +223,7 @@ async function shownInConsole(t: ExecutionContext, { cluster }: Shop): Promise<v
   const { page, visit } = await openAsAdministrator(browser, cluster.node('m1'));
   await visit('/volumes/shop_data');
   await page.getByText('Restore last worked').waitFor();
-  t.regex(await page.getByRole('main').innerText(), /took \w+, with a check.*was not restored/s);
+  t.regex((await page.getByRole('main').textContent()) ?? '', /took \w+, with a check.*was not restored/s);
   await page.getByRole('button', { name: 'Restore' }).first().click();
   await page.getByText(/Volume shop_data gets backup \w+\. The tasks of shop_db stop/).waitFor();
 }

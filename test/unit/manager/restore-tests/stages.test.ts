@@ -2,6 +2,7 @@ import test from 'ava';
 import { checkServiceLabels } from '#manager/control/service-labels.ts';
 import { checkTestable } from '#manager/restore-tests/plan/requests.ts';
 import { DAY_MS, HOUR_MS } from '#proto/base/duration.ts';
+import { clusterRow } from '../leader/rows.ts';
 import type { TestedCluster } from './tested-cluster.ts';
 import { GB, saved, shop } from './tested-cluster.ts';
 
@@ -90,6 +91,14 @@ test('restore test: fails for a dump that only a service which has ended could l
   t.regex(errorOf(cluster), /^no service could load the dump of volume shop_dump/);
 });
 
+test('restore test: fails while a node that could not isolate its tasks accepts some', (t) => {
+  const cluster = shop();
+  cluster.release('c', '0.5.0');
+  t.regex(errorOf(cluster), /^node c needs Shoal 0.6.0/);
+  cluster.node('c', { availability: 'pause' });
+  t.is(errorOf(cluster), '');
+});
+
 test('restore test: takes a node with room, and ends before its disk is full', (t) => {
   const cluster = shop({ task: { resources: { reservations: { memoryBytes: GB } } } });
   cluster.machines = { a: { diskBytes: 75 * GB }, b: { memoryBytes: 7 * GB }, c: { diskBytes: 75 * GB } };
@@ -144,6 +153,15 @@ test('schedule: missed times cause one test with the labelled check, and the row
   cluster.removeService(cluster.member('shop_db'));
   cluster.tick();
   t.is(cluster.row, undefined);
+});
+
+test('schedule: a trial cluster runs no test', (t) => {
+  const cluster = shop({ labels: { 'shoal.restore-test.schedule': '@daily' } });
+  cluster.tick();
+  cluster.commit([{ kind: 'putCluster', cluster: { ...clusterRow(), isTrial: true } }]);
+  cluster.advance(3 * DAY_MS);
+  cluster.tick();
+  t.like(cluster.row, { id: 'shop', run: undefined, schedule: undefined });
 });
 
 test('restore test: wrong requests and labels are refused', (t) => {
