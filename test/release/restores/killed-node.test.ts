@@ -1,12 +1,12 @@
 import test from 'ava';
-import { type Fault, killsOf, restoreThrough } from '#test/support/gallery/restore-gates.ts';
+import { type Fault, killsOf, restoreThrough, serversOf } from '#test/support/gallery/restore-gates.ts';
 import { kill } from '#test/support/gallery/stack.ts';
 
 const CRASHES = (['start', 'load'] as const).map(
   (step): Fault => ({
     step,
     name: 'the container is killed',
-    cause: async (stack) => kill(await stack.container('db')),
+    cause: async (stack) => (await serversOf(stack)).forEach(kill),
   }),
 );
 

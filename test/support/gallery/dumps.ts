@@ -100,6 +100,7 @@ export class DumpedDatabase {
   async #assertSaved(): Promise<void> {
     this.#t.is(await this.#run('describe'), this.#saved);
     const seen = await this.#untilSeen(SAVED);
+    this.#t.is(seen[0], 1, 'the client has run since the first start');
     const partial = seen.slice(seen.indexOf(SAVED)).filter((count) => count !== SAVED && count !== NEWEST);
     this.#t.deepEqual(partial, [], 'the client has never seen a part of the records');
   }

@@ -111,7 +111,7 @@ export async function restoreThrough(t: ExecutionContext, faults: readonly Fault
 /** Lets each first start go on, until a new task runs. */
 async function passFirstStarts(stack: Stack, old?: Container): Promise<void> {
   await waitFor('a new task runs', async () => {
-    const containers = await stack.containers('db');
+    const containers = await serversOf(stack);
     for (const container of containers) rmSync(pathIn(container, START_HELD), { force: true });
     return containers.some(({ id, state }) => state === 'running' && id !== old?.id);
   });
@@ -119,10 +119,19 @@ async function passFirstStarts(stack: Stack, old?: Container): Promise<void> {
 
 function containerWith(stack: Stack, file: string): Promise<Container> {
   return waitFor(`a starting task has ${file}`, async () =>
-    (await stack.containers('db')).find(
+    (await serversOf(stack)).find(
       (each) => each.state === 'starting' && existsSync(pathIn(each, file)),
     ),
   );
+}
+
+/** The status of a starting task has no process id, so this asks the node. */
+export async function serversOf(stack: Stack): Promise<Container[]> {
+  const withPid = async (container: Container): Promise<Container> => {
+    const { State } = await stack.cluster.get<{ State: { Pid: number } }>(container.node, `/containers/${container.id}/json`);
+    return { ...container, pid: State.Pid };
+  };
+  return await Promise.all((await stack.containers('db')).map(withPid));
 }
 
 function isPending(pid: number, signal: number): boolean {
