@@ -76,6 +76,8 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
   So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.
+- **An upload that you commit later stays**, through a rollback and through \`git rm\`, because the volume had it before a deployment sent it. Delete it in the container.
+  Likewise, a rollback to the version that a task had edited keeps the edit, even if you have committed it since.
 - **An incomplete checkout deletes nothing**: a directory that is missing or empty, as in CI, a submodule that is not checked out, or a sparse checkout.
   A file that Git has begun to ignore stays, too, if the deploying checkout still has it.
 - **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.

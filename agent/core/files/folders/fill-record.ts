@@ -15,7 +15,7 @@ import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import { type FolderManifest, MANIFEST, NO_MANIFEST } from '#proto/types/volumes/folders.ts';
 import { syncToDiskNow } from '../../linux/files/durable.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
-import { FOLDER, type Version } from './merge.ts';
+import { type Content, FOLDER, type Version } from './merge.ts';
 
 /** Beside `files` in the volume, where tasks do not see it. So it moves, and is backed up, with the data. */
 const RECORD = 'deployed.json';
@@ -29,6 +29,10 @@ export interface FillRecord {
   readonly tracked: Set<string>;
   /** What the project no longer has, and has stayed. Apart from `written`, whose files a node of 0.5.0 would delete. */
   readonly left: Map<string, readonly Version[]>;
+  /** The paths that the volume already had when a deployment added them. They never count as tracked. */
+  readonly found: Set<string>;
+  /** The paths that a task had written just as the project then sent them, with the contents that the task had replaced. */
+  readonly adopted: Map<string, readonly Content[]>;
   /** By mounted path: the id of the image that was applied there without a conflict. */
   readonly images: Map<string, string>;
 }
@@ -72,28 +76,32 @@ export function readRecord(volume: string): FillRecord {
     images,
     tracked = [],
     left = [],
+    found = [],
+    adopted = [],
   } = readObject(join(volume, RECORD)) ?? { written: [], images: [] };
-  if (Array.isArray(written) && Array.isArray(images) && isNames(tracked) && Array.isArray(left))
+  const hasMaps =
+    Array.isArray(written) && Array.isArray(images) && Array.isArray(left) && Array.isArray(adopted);
+  if (hasMaps && isNames(tracked) && isNames(found))
     return {
       written: new Map(written),
       images: new Map(images),
       tracked: new Set(tracked),
       left: new Map(left),
+      found: new Set(found),
+      adopted: new Map(adopted),
     };
   throw refused(
     `${join(volume, RECORD)} is damaged: delete it. Files that differ from the project's then count as written by tasks`,
   );
 }
 
-export function writeRecord(volume: string, { written, images, tracked, left }: FillRecord): void {
+export function writeRecord(volume: string, record: FillRecord): void {
+  const lists = Object.entries(record).map(([key, entries]) => [key, [...entries]]);
   const next = join(volume, `${RECORD}.new`);
   rmSync(next, { force: true });
   const fd = openSync(next, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, 0o600);
   try {
-    writeFileSync(
-      fd,
-      JSON.stringify({ written: [...written], images: [...images], tracked: [...tracked], left: [...left] }),
-    );
+    writeFileSync(fd, JSON.stringify(Object.fromEntries(lists)));
     fsyncSync(fd);
   } finally {
     closeSync(fd);

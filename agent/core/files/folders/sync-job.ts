@@ -93,8 +93,10 @@ function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): Merged 
   const { volume, subpath, record } = merging;
   const [versions, manifest] = [versionsOf(merging, image.root), readManifest(image.root)];
   const changes = changesOf(merging, versions, manifest);
+  for (const change of changes) noteOrigin(merging, change);
   for (const name of versions.keys()) record.tracked.delete(name);
-  for (const name of manifest.tracked) record.tracked.add(subpath + name);
+  for (const name of manifest.tracked)
+    if (!record.found.has(subpath + name)) record.tracked.add(subpath + name);
   const writes = changes.filter(({ action }) => action === 'write');
   const incoming = join(volume, INCOMING);
   rmSync(incoming, { recursive: true, force: true });
@@ -118,6 +120,26 @@ function merge(merging: Merging, image: NonNullable<SyncArgs['image']>): Merged 
 
 function writtenAt({ written, left }: FillRecord, name: string): readonly Version[] {
   return written.get(name) ?? left.get(name) ?? [];
+}
+
+/** Records what the volume had before the project sent it, so that a rollback leaves it there. */
+function noteOrigin({ subpath, tree, record }: Merging, { name, wanted, action }: Change): void {
+  if (wanted === undefined || action === 'conflict') return;
+  // The data that a new volume starts with brings all folders of the project.
+  if (wanted[0] === FOLDER && !record.written.has(subpath)) return;
+  const exists = tree.at(name, (_, stats) => stats) !== undefined;
+  if (!exists) record.found.delete(name);
+  else if (!record.written.has(name)) record.found.add(name);
+  const earlier = writtenAt(record, name).map(([content]) => content);
+  if (exists && earlier.includes(wanted[0])) return;
+  if (action === 'record') record.adopted.set(name, earlier);
+  else record.adopted.delete(name);
+}
+
+/** Whether the project returns to what it had before a task wrote the path. The path then counts as the task's again. */
+function undoesTask({ adopted }: FillRecord, name: string, wanted: Version | undefined): boolean {
+  const replaced = adopted.get(name);
+  return replaced !== undefined && (wanted === undefined || replaced.includes(wanted[0]));
 }
 
 function leftFilesOf({ tree }: Merging, changes: readonly Change[]): string[] {
@@ -155,7 +177,7 @@ function changesOf(
   const changeOf = (name: string): Change => {
     const facts = {
       wanted: versions.get(name),
-      written: writtenAt(record, name),
+      written: undoesTask(record, name, versions.get(name)) ? [] : writtenAt(record, name),
       wasLeft: record.left.has(name) && !record.written.has(name),
       mayDelete: () => deletes(name.slice(subpath.length), record.tracked.has(name)),
       current: () => tree.content(name),
@@ -221,7 +243,8 @@ function note(record: FillRecord, { name, wanted, action }: Change): void {
   if (action === 'leave' && record.left.size < LEFT_MAX) record.left.set(name, writtenAt(record, name));
   else record.left.delete(name);
   if (wanted !== undefined) record.written.set(name, [wanted]);
-  else for (const names of [record.written, record.tracked]) names.delete(name);
+  else for (const names of [record.written, record.tracked, record.found]) names.delete(name);
+  if (writtenAt(record, name).length === 0) record.adopted.delete(name);
 }
 
 /** Reads the volume again: a running task may have written while the files were staged. */

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { sentFiles } from '#agent/core/files/folders/fill-record.ts';
@@ -79,6 +79,51 @@ test('removed files: a deployment and a rollback delete only what Git tracked', 
   t.is(volume.names, 'keep new photo');
   t.deepEqual(volume.apply(first.root).left.first, ['/photo']);
   t.is(volume.names, 'keep old old/a photo');
+});
+
+for (const [kind, opts] of Object.entries({ Git: {}, 'x-shoal-path: files': AS_FILES }))
+  test(`rollback: what a task wrote before the project sent it stays, with ${kind}`, async (t) => {
+    const volume = new Volume(t);
+    const first = await volume.deploy(committed(t, KEEP), opts);
+    writeFileSync(join(volume.path, 'files/photo'), 'upload');
+    mkdirSync(join(volume.path, 'files/inbox'));
+    const files = { ...KEEP, 'up/photo': 'upload', 'up/inbox/new': '' };
+    for (const deployments of [1, 2]) {
+      for (let count = 0; count < deployments; count++) await volume.deploy(committed(t, files), opts);
+      volume.apply(first.root);
+      t.is(volume.names, 'inbox keep photo');
+    }
+  });
+
+test('rollback: a file that had stayed before it was committed stays again, as plans say', async (t) => {
+  const [volume, files] = [new Volume(t), { ...KEEP, 'up/photo': '' }];
+  await volume.deploy(checkout(t, files));
+  const { root } = await volume.deploy(committed(t, KEEP));
+  await volume.deploy(committed(t, files));
+  t.deepEqual(volume.apply(root).left.first, ['/photo']);
+  await volume.deploy(committed(t, files));
+  t.regex((await volume.deploy(committed(t, KEEP))).said, /photo: .* stay in the volume/);
+  t.is(volume.names, 'keep photo');
+});
+
+test("rollback: a task's change that was then committed stays, and a new version replaces it", async (t) => {
+  const volume = new Volume(t);
+  const page = join(volume.path, 'files/page');
+  const first = await volume.deploy(committed(t, { 'up/page': 'first' }));
+  writeFileSync(page, 'edited');
+  await volume.deploy(committed(t, { 'up/page': 'edited' }));
+  t.deepEqual(volume.apply(first.root).conflicts.first, ['/page']);
+  t.is(readFileSync(page, 'utf8'), 'edited');
+  await volume.deploy(committed(t, { 'up/page': 'new' }));
+  t.is(readFileSync(page, 'utf8'), 'new');
+});
+
+test("removed files: the project's folders that came with the first data are deleted", async (t) => {
+  const volume = new Volume(t);
+  mkdirSync(join(volume.path, 'files/old'), { recursive: true });
+  await volume.deploy(committed(t, { ...KEEP, 'up/old/a': '' }));
+  await volume.deploy(committed(t, KEEP));
+  t.is(volume.names, 'keep');
 });
 
 test('removed files: what Git begins to ignore stays, also if it was tracked, and also in later checkouts', async (t) => {
