@@ -6,7 +6,7 @@ import type { Network, Revision, Task, TaskStatus } from '#proto/types/objects.t
 import { type IpamConfig, isJob } from '#proto/types/specs.ts';
 import { taskStateName } from '#proto/types/states.ts';
 import { withIpv6 } from '../../allocator/dual-stack.ts';
-import { restartDelayMessage, unconfirmedStateMessage } from '../../orchestrator/explain/task-reason.ts';
+import { shownErrorOf } from '../../orchestrator/explain/task-reason.ts';
 import { iterationOfTasks } from '../../orchestrator/schedules/iteration.ts';
 import type { StoreView } from '../../store/view.ts';
 import { DRIVER_DEFAULT, optionsOf } from './network.ts';
@@ -26,7 +26,7 @@ export function taskView(view: StoreView, task: Task): TaskJson {
     ServiceID: task.serviceId,
     ...slotView(view, task),
     ...(task.nodeId !== undefined && { NodeID: task.nodeId }),
-    Status: statusView(task.status, unconfirmedStateMessage(task, view.nodes) ?? restartDelayMessage(task)),
+    Status: statusView(task.status, shownErrorOf(view, task)),
     DesiredState: taskStateName(task.desired),
     ...(attachments.length > 0 && { NetworksAttachments: attachments }),
     Volumes: null,
@@ -51,9 +51,8 @@ function specView(revision: Revision | undefined): TaskJson['Spec'] {
   return spec;
 }
 
-/** `note` is shown as the error if the task has none. */
-function statusView(status: TaskStatus, note: string | undefined): TaskJson['Status'] {
-  const { container, error = note } = status;
+function statusView(status: TaskStatus, error: string | undefined): TaskJson['Status'] {
+  const { container } = status;
   return {
     Timestamp: timestamp(status.atMs),
     State: taskStateName(status.state),

@@ -3,6 +3,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
+import type { StoreView } from '../../store/view.ts';
 import { hasLostHost } from '../dependencies/joins.ts';
 import { isUnhealthy } from '../lifecycle.ts';
 import { activityOf } from '../rollout/causes.ts';
@@ -19,6 +20,8 @@ import {
 import { decideRestart } from '../succession.ts';
 import { isReplaceable } from '../update-progress.ts';
 import { ASLEEP } from '../updates/shown-status.ts';
+import { mountsOf } from '../volumes/bindings.ts';
+import { hostFolderPinOf } from '../volumes/host-folders.ts';
 import { pinReason } from './volumes.ts';
 
 /**
@@ -50,6 +53,18 @@ export function unconfirmedStateMessage(task: Task, nodes: NodeLookup): string |
   const node = nodeId && nodes.get(nodeId);
   if (!node) return 'its node was removed';
   return `its node ${node.status.state === 'down' ? 'is down' : 'has not reported'}: this is the last known state`;
+}
+
+/**
+ * Returns the error that users see for a task. The reason why a task waits is not renewed once it is asked to stop. For a task
+ * with data, that reason may advise giving up data that is available again.
+ */
+export function shownErrorOf(view: StoreView, task: Task): string | undefined {
+  const { error, state } = task.status;
+  if (error === undefined) return unconfirmedStateMessage(task, view.nodes) ?? restartDelayMessage(task);
+  if (state >= TaskState.Assigned || !isAskedToStop(task)) return error;
+  const hasData = mountsOf(view, task).length > 0 || hostFolderPinOf(view, task) !== undefined;
+  return hasData ? 'no longer needed: it was cancelled before it got a node' : error;
 }
 
 /** Whether the shown task of a slot has ended, and the restart policy starts no other. */
@@ -109,7 +124,7 @@ function startReason(slot: Slot, task: Task): string {
 }
 
 /** Returns a message with the end of a task's restart delay. Docker clients show only the first 30 characters. */
-export function restartDelayMessage({ desired, startAfterMs }: Task): string | undefined {
+function restartDelayMessage({ desired, startAfterMs }: Task): string | undefined {
   if (desired !== TaskState.Ready || startAfterMs === undefined) return undefined;
   const [date, time] = new Date(startAfterMs).toISOString().split(/[T.]/);
   return `next try at ${time} UTC, ${date}`;

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { taskView } from '#manager/api/convert/task-view.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { mount, ReportingCluster } from './reporting-cluster.ts';
@@ -34,6 +35,18 @@ test('pin: while its node is down, a task waits with the ways out, and starts th
   sim.report(first as Task, { state: TaskState.Failed });
   sim.advance(60_000);
   t.is(sim.describeTasks(db), '1:db:1@a');
+});
+
+test('pin: once its node has returned, no listed task advises to reset the volume', (t) => {
+  const sim = new ReportingCluster();
+  const db = sim.deploy('db', DATA);
+  const errors = (): string[] => sim.tasks(db).flatMap((task) => taskView(sim.view, task).Status.Err ?? []);
+  sim.nodeState('a', 'down');
+  sim.advance(60_000);
+  t.regex(errors().join(), /volume reset data/);
+  sim.nodeState('a', 'ready');
+  sim.settle();
+  t.deepEqual(errors(), ['no longer needed: it was cancelled before it got a node']);
 });
 
 test('pin: after a partition of days, the task that has kept running is the only one', (t) => {
