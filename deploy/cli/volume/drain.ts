@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { callApi } from '#proto/api/client.ts';
-import type { VolumeView } from '#proto/api/volumes.ts';
+import type { OperationView, VolumeView } from '#proto/api/volumes.ts';
 import { refused } from '#proto/base/errors.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { ProgressDisplay } from '../progress/display.ts';
@@ -11,10 +11,13 @@ import { followTasks } from './tasks.ts';
 import { statusText } from './text.ts';
 
 /**
- * The leader begins a move in its next pass. If this many answers in a row show none, the remaining volumes stay. An election
- * or a busy machine delays the answers, too.
+ * The leader begins a move in its next pass. If this many answers in a row show none, and nothing to wait behind, the remaining
+ * volumes stay. An election or a busy machine delays the answers, too.
  */
 const IDLE_POLLS_MAX = 5_000 / POLL_MS;
+
+/** A node receives one of these at a time, so a move may wait behind those of any other node. */
+const TRANSFERS: readonly OperationView['Kind'][] = ['move', 'restore', 'reset'];
 
 /** Returns the volumes whose data is on a node. */
 export async function volumesOn(client: Client, nodeId: string): Promise<VolumeView[]> {
@@ -23,7 +26,7 @@ export async function volumesOn(client: Client, nodeId: string): Promise<VolumeV
 
 /**
  * Shows how volumes leave a drained node, and waits for their tasks. `before` are the node's volumes from before the drain.
- * Throws if one of them could not move.
+ * Throws if one that a service uses could not move.
  */
 export async function followDrain(client: Client, before: readonly VolumeView[]): Promise<void> {
   const drain = new DrainWatch(before);
@@ -35,11 +38,9 @@ export async function followDrain(client: Client, before: readonly VolumeView[])
   for (const volume of volumes.filter((each) => !drain.hasLeft(each))) {
     const { Name, Node } = volume;
     const obstacle = drain.obstacleOf(volume) ?? (await whyInUse(patient(client), volume));
-    if (obstacle !== undefined) obstacles.push(`volume ${Name} is still on ${Node}: ${obstacle}`);
-    else
-      console.log(
-        `Volume ${Name} stays on ${Node}, because no task uses it. To move it: shoal volume move ${Name}`,
-      );
+    if (obstacle === undefined) console.log(`Volume ${Name} is still on ${Node}. No task uses it.`);
+    else if (isUsed(volume)) obstacles.push(`volume ${Name} is still on ${Node}: ${obstacle}`);
+    else console.error(`Warning: volume ${Name}, which no task uses, is still on ${Node}: ${obstacle}`);
   }
   if (obstacles.length > 0)
     throw refused(
@@ -61,14 +62,23 @@ async function whyInUse(client: Client, { Users, NodeID = '' }: VolumeView): Pro
 async function waitForMoves(client: Client, drain: DrainWatch): Promise<VolumeView[]> {
   using display = new ProgressDisplay();
   for (let idlePolls = 0; ; await sleep(POLL_MS)) {
-    const volumes = (await readKnownVolumes(client)).filter((volume) => drain.concerns(volume));
+    const all = await readKnownVolumes(client);
+    const volumes = all.filter((volume) => drain.concerns(volume));
     const awaited = volumes.filter((volume) => drain.isAwaited(volume));
     const active = awaited.filter(({ Operation }) => Operation !== undefined);
-    idlePolls = active.length > 0 ? 0 : idlePolls + 1;
+    const ahead = all.filter(({ Operation }) => Operation && TRANSFERS.includes(Operation.Kind));
+    idlePolls = active.length + ahead.length > 0 ? 0 : idlePolls + 1;
     if (awaited.length === 0 || idlePolls > IDLE_POLLS_MAX) return volumes;
-    const lines = active.flatMap((volume) => statusText(volume) ?? []);
+    const lines =
+      active.length > 0
+        ? statusLines(active)
+        : [...awaited.flatMap(({ CannotMove }) => CannotMove ?? []), ...statusLines(ahead)];
     display.show(lines.length > 0 ? lines : ['waiting for the volumes to begin their moves']);
   }
+}
+
+function statusLines(volumes: readonly VolumeView[]): string[] {
+  return volumes.flatMap((volume) => statusText(volume) ?? []);
 }
 
 /** Compares volumes with their state before a drain. */
@@ -88,12 +98,12 @@ class DrainWatch {
   }
 
   isAwaited(volume: VolumeView): boolean {
-    return isUsed(volume) && !this.hasLeft(volume) && this.#failureOf(volume) === undefined;
+    const mayMove = isUsed(volume) || (volume.State !== 'new' && !isLost(volume));
+    return mayMove && !this.hasLeft(volume) && this.#failureOf(volume) === undefined;
   }
 
-  /** Returns why a volume that tasks use has not moved. */
+  /** Returns why a volume has not moved. */
   obstacleOf(volume: VolumeView): string | undefined {
-    if (!isUsed(volume)) return undefined;
     return (
       this.#failureOf(volume) ?? (isLost(volume) ? volume.Message : (volume.CannotMove ?? volume.Message))
     );

@@ -107,7 +107,7 @@ function actions(volume: VolumeView, project: string): Content {
 function notices(volume: VolumeView): Content {
   const { Message, Operation, CannotMove, Users, LastBackup } = volume;
   const warnings = [
-    CannotMove && `The data cannot leave its node: ${CannotMove}`,
+    CannotMove && `The data has not left its node: ${CannotMove}`,
     volume.Standby?.Error && `The standby copy is not renewed: ${volume.Standby.Error}`,
     LastBackup?.Warning,
     volume.RepositoryCheck?.Damage && `Its repository is damaged: ${volume.RepositoryCheck.Damage}`,

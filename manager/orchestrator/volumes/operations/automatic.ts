@@ -4,6 +4,7 @@ import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
 import { volumesInScope } from '../../in-scope.ts';
 import { indivisible, joinPlans, waitUntil } from '../../plans.ts';
+import { boundTasksOf } from '../bindings.ts';
 import { hasData, hasLiveData } from './begin.ts';
 import { reasonToMove } from './causes.ts';
 import { type Decision, type DecisionContext, Transfers } from './decision.ts';
@@ -18,7 +19,7 @@ export const volumeRelocationController: Controller = {
     const transfers = new Transfers(view);
     const planned = new Set<string>();
     const plans: Plan[] = [];
-    for (const volume of volumesInScope(view, scope)) {
+    for (const volume of usedFirst(view, volumesInScope(view, scope))) {
       const decision = planned.has(volume.id) ? undefined : decide(view, volume, { nowMs, usage, transfers });
       if (decision?.kind === 'wait') plans.push(waitUntil(decision.untilMs ?? Number.POSITIVE_INFINITY));
       if (decision?.kind !== 'begin' || decision.changes.some(({ volume: { id } }) => planned.has(id)))
@@ -32,6 +33,11 @@ export const volumeRelocationController: Controller = {
     return joinPlans(plans);
   },
 };
+
+/** Few moves run at a time, and services should not wait behind data that no task uses. */
+function usedFirst(view: StoreView, volumes: readonly Volume[]): Set<Volume> {
+  return new Set([...volumes.filter((volume) => boundTasksOf(view, volume).length > 0), ...volumes]);
+}
 
 function decide(view: StoreView, volume: Volume, context: DecisionContext): Decision | undefined {
   if (!hasData(volume) || majorOperationOf(volume) !== undefined) return undefined;

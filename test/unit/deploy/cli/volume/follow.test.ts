@@ -1,12 +1,24 @@
 import test from 'ava';
 import { followDrain } from '#deploy/cli/volume/drain.ts';
 import { followOperation, followRemoval } from '#deploy/cli/volume/follow.ts';
+import { readKnownVolumes } from '#deploy/cli/volume/requests.ts';
 import { chooseBackup } from '#deploy/cli/volume/restore.ts';
 import { ApiError } from '#proto/api/client.ts';
-import type { BackupView } from '#proto/api/volumes.ts';
+import type { BackupView, OperationView } from '#proto/api/volumes.ts';
 import { AT, outcome, replying, volumeView } from './support.ts';
 
 const STARTED = { Volume: 'data', OperationID: 7, Together: [] };
+const MOVE: OperationView = {
+  ID: 1,
+  Kind: 'move',
+  Step: 'copy',
+  Node: 'w2',
+  Reason: 'node w3 is drained',
+  StartedAt: AT,
+  StepStartedAt: AT,
+  CopiedBytes: 0,
+  TotalBytes: 0,
+};
 
 test('operation: the command waits through an election and a restart of the daemon', async (t) => {
   const moved = volumeView({ Outcomes: [outcome('move')] });
@@ -29,13 +41,24 @@ test('removal: succeeds when the volume is gone, and fails with the error of its
   await t.throwsAsync(followRemoval(replying(kept), STARTED), { message: /a container uses it$/ });
 });
 
-test('drain: a move that fails is an error; a volume without users stays without one', async (t) => {
+test('drain: a move that fails is an error, unless no service uses the volume', async (t) => {
   const failed = volumeView({ Outcomes: [outcome('move', 'no room')] });
   await t.throwsAsync(followDrain(replying([failed]), [volumeView()]), {
     message: /^volume data is still on w1: no room/,
   });
   const unused = volumeView({ Users: [] });
-  await t.notThrowsAsync(followDrain(replying([unused]), [unused]));
+  await t.notThrowsAsync(followDrain(replying([{ ...failed, Users: [] }]), [unused]));
+});
+
+test('drain: waits for a volume that is queued behind a long move from another node, also an unused one', async (t) => {
+  const other = volumeView({ Name: 'other', NodeID: 'id-w3', Operation: MOVE });
+  const drains = [volumeView(), volumeView({ Users: [] })].map(async (before) => {
+    const queued = Array(30).fill([other, { ...before, CannotMove: 'other volumes move first' }]);
+    const client = replying(...queued, [volumeView({ Node: 'w2', NodeID: 'id-w2', Users: [] })], []);
+    await followDrain(client, [before]);
+    t.deepEqual(await readKnownVolumes(client), [], 'the drain has read all replies up to the move');
+  });
+  await Promise.all(drains);
 });
 
 test('restore: chooses the newest backup of this cluster, or the one whose id starts as given', (t) => {

@@ -181,6 +181,24 @@ test('drain: the volumes of a removed service move, and stay together', (t) => {
   t.deepEqual([cluster.describe('data'), cluster.describe('wal')], ['b 2 ready', 'b 2 ready']);
 });
 
+test('drain: the volumes of running services move before unused ones', (t) => {
+  const cluster = new OperatedCluster();
+  for (const node of ['b', 'c']) cluster.node(node, { availability: 'pause' });
+  const names = ['abandoned', 'data', 'uploads'];
+  cluster.removeService(cluster.deploy('old', [mount('abandoned')]));
+  for (const name of names.slice(1)) cluster.deploy(name, [mount(name)]);
+  cluster.node('b', { availability: 'active' });
+  cluster.stall('copy');
+  cluster.drain('a');
+  for (const next of ['data', 'uploads', 'abandoned']) {
+    t.deepEqual(
+      names.filter((name) => cluster.volume(name).operation),
+      [next],
+    );
+    cluster.answer(next);
+  }
+});
+
 test('drain: the volume of a service without replicas moves to a node that its constraints allow', (t) => {
   const cluster = new OperatedCluster();
   const db = cluster.database();
