@@ -11,6 +11,7 @@ import { addList, type ListOpts, printList } from './list.ts';
 import { addNodeLoad } from './load/chart.ts';
 import { availabilityOption } from './option-values.ts';
 import { printJson } from './output.ts';
+import { followSteps } from './progress/steps.ts';
 import { printTasks } from './tasks.ts';
 import { followDrain, volumesOn } from './volume/drain.ts';
 import { tiedServiceLines } from './volume/host-folders.ts';
@@ -48,7 +49,7 @@ function addChanges(node: Command): void {
     .addOption(new Option('--role <role>').choices(['worker', 'manager']))
     .option('--label-add <key=value>', 'add or change a label', collectValues, [])
     .option('--label-rm <key>', 'remove a label', collectValues, [])
-    .option('-d, --detach', 'do not wait until the volumes of a drained node have moved', false)
+    .option('-d, --detach', 'do not wait for the jobs and volumes of a drained node', false)
     .action(async (name: string, opts: UpdateOpts & { detach: boolean }, command: Command) => {
       const client = clientFor(command);
       const id = opts.availability === 'drain' ? (await find(client, name)).ID : undefined;
@@ -57,6 +58,7 @@ function addChanges(node: Command): void {
       await update(client, name, opts);
       console.log(name);
       for (const line of tied) console.error(`Warning: ${line}`);
+      if (id && !opts.detach) await followSteps(client, id);
       if (volumes.length > 0) await followDrain(client, volumes);
       if (tied.length > 0 && !opts.detach)
         throw refused(`${name} is drained, but host folders keep services there`);

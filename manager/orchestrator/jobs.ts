@@ -9,6 +9,7 @@ import { jobStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import type { ServiceState } from './service-state.ts';
 import { endedByItself, isAccepting, isUnplaced, newestOf, type Slot } from './slots.ts';
+import { finishesUntilMs } from './steps.ts';
 import { decideRestart, mayStartAtMs, replacementTask, successorTask } from './succession.ts';
 
 /**
@@ -29,7 +30,7 @@ function planJob(state: ServiceState, nowMs: number): Plan {
   const wanted = new Set(slots);
   return joinPlans([
     { changes: state.slots.filter((slot) => !wanted.has(slot) && !state.isGlobal).flatMap(removeSlot) },
-    { changes: state.slots.flatMap(({ tasks }) => tasks).flatMap((task) => stopTask(state, task)) },
+    ...state.slots.flatMap(({ tasks }) => tasks).map((task) => planStop(state, task, nowMs)),
     ...slots.map((slot) => startHeld(state, slot, nowMs)),
     runOf(state.service) === undefined ? EMPTY_PLAN : fillSlots(state, slots, nowMs),
   ]);
@@ -112,6 +113,11 @@ function jobSlots(state: ServiceState): Slot[] {
 
 function removeSlot({ tasks }: Slot): Change[] {
   return tasks.map((task) => ({ kind: 'setDesired', taskId: task.id, desired: TaskState.Remove }));
+}
+
+function planStop(state: ServiceState, task: Task, nowMs: number): Plan {
+  const untilMs = isOfCurrentRun(state, task) ? finishesUntilMs(state, task) : 0;
+  return untilMs > nowMs ? waitUntil(untilMs) : { changes: stopTask(state, task) };
 }
 
 /** Stops a task of an earlier run or on an unsuitable node. Also sets the desired state of a failed task to Shutdown. */

@@ -4,7 +4,7 @@ import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
-import { isActive } from '#scheduler/slots.ts';
+import { compareAge, endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
 import { isStarting } from './slots.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
@@ -72,6 +72,27 @@ export function hasFirstStart(view: StoreView, service: Service): boolean {
   );
 }
 
+/** The managers do not know the check of an image. */
+export function hasHealthCheck({ task }: ServiceSpec): boolean {
+  return (task.container.healthcheck?.test?.[0] ?? 'NONE') !== 'NONE';
+}
+
+/** Whether a task of the service has crashed in a first start since this time, and its successor has what it had written. */
+export function hasCrashedFirstStart(view: StoreView, service: Service, sinceMs: number): boolean {
+  const { id, spec } = service;
+  if (!keepsData(view, service) || view.tasks.serviceTaskCount(id) > TASKS_MAX) return false;
+  const tasks = view.tasks.byService(id).filter(({ createdAtMs }) => createdAtMs >= sinceMs);
+  const wasStarting = (task: Task): boolean =>
+    task.status.startedAtMs === undefined ||
+    (!hasHealthCheck(spec) && endedAtMs(task) - task.createdAtMs < settingsOf(spec).updateDeadlineMs);
+  const follows = (task: Task, before: Task): boolean =>
+    task.slot === before.slot && compareAge(before, task) < 0 && hasDataOf(view, task, before);
+  return tasks
+    .filter((task) => task.status.state === TaskState.Failed && wasStarting(task))
+    .filter((task) => !predecessorsOf(view, task).some((before) => follows(task, before)))
+    .some((task) => tasks.some((later) => follows(later, task)));
+}
+
 /** Whether a task continues with the data of one that was healthy. */
 export function replacesHealthy(view: StoreView, task: Task): boolean {
   return predecessorsOf(view, task).some((other) => hasDataOf(view, task, other));
@@ -105,8 +126,10 @@ function hasVolumesOf(view: StoreView, task: Task, before: Task): boolean {
     const volume = bound.find(({ id }) => id === source);
     if (volume === undefined) return task.nodeId === before.nodeId;
     const isReplaced = volume.outcomes.some(
-      ({ kind, error, endedAtMs }) =>
-        (kind === 'reset' || kind === 'restore') && !error && endedAtMs >= (before.status.startedAtMs ?? 0),
+      ({ kind, error, endedAtMs: atMs }) =>
+        (kind === 'reset' || kind === 'restore') &&
+        !error &&
+        atMs >= (before.status.startedAtMs ?? before.status.atMs),
     );
     return volume.data?.state === 'ready' && !volume.data.isUnused && !isReplaced;
   });

@@ -12,6 +12,7 @@ import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
+import { finishesUntilMs } from './steps.ts';
 import { decideRestart, successorTask } from './succession.ts';
 import {
   blocksUpdateUntilMs,
@@ -48,9 +49,17 @@ function planService(state: ServiceState, context: ReconcileContext): Plan {
 }
 
 function planMoves(progress: Progress): Plan {
-  if (progress.state.isGlobal) return EMPTY_PLAN;
-  const misplaced = progress.state.slotsToCheck.filter((slot) => isMisplaced(progress.state, slot));
-  return replaceSlots(progress, inOrder(misplaced), false, (slot) => inMoveUntilMs(progress, slot));
+  const { state, nowMs } = progress;
+  if (state.isGlobal) return EMPTY_PLAN;
+  const misplaced = state.slotsToCheck.filter((slot) => isMisplaced(state, slot));
+  const dueAtMs = (slot: Slot): number => finishesUntilMs(state, newestOf(slot));
+  const { due = [], later = [] } = Object.groupBy(misplaced, (slot) =>
+    dueAtMs(slot) > nowMs ? 'later' : 'due',
+  );
+  return joinPlans([
+    replaceSlots(progress, inOrder(due), false, (slot) => inMoveUntilMs(progress, slot)),
+    ...later.map((slot) => waitUntil(dueAtMs(slot))),
+  ]);
 }
 
 /** Interval at which the task spread of an automatically rebalanced service is checked. */

@@ -44,3 +44,20 @@ export function keptDeployments(view: ReadonlyTables, stack: string): Deployment
   const restorable = servicesOfStack(view, stack).length > 0 ? good.slice(-GOOD_KEPT) : [];
   return [...restorable, ...view.deployments.unfinishedOf(stack)];
 }
+
+/** Returns the deployments of a stack that have followed its last success, up to the one before `number`. */
+export function deploymentsSinceSuccess(
+  view: ReadonlyTables,
+  stack: string,
+  number = Number.POSITIVE_INFINITY,
+): Deployment[] {
+  const earlier = view.deployments.byStack(stack).filter((each) => each.number < number);
+  return earlier.slice(earlier.findLastIndex(({ status }) => status.result === 'succeeded') + 1);
+}
+
+/** Returns the failed deployment that has left a service running, if none has succeeded since. */
+export function keeperOf(view: ReadonlyTables, service: Service): Deployment | undefined {
+  return deploymentsSinceSuccess(view, stackOf(service) ?? '').findLast(({ status }) =>
+    status.changed.some(({ serviceId, isKept }) => isKept && serviceId === service.id),
+  );
+}

@@ -243,6 +243,7 @@ function hashed(table: TableName, row: object): object {
       hasRun: undefined,
       isKept: undefined,
       isDeferred: undefined,
+      isCutShort: undefined,
     }));
     return { ...row, status: { ...status, changed } };
   }

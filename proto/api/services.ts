@@ -88,6 +88,8 @@ export interface TaskExplanation {
   readonly Reason: string;
   /** The task has ended, and the restart policy starts no other. */
   readonly Final?: true;
+  /** The task is a job or step that is left to finish on a drained node. */
+  readonly Finishing?: true;
 }
 
 export interface RefusalView {

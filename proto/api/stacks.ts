@@ -180,7 +180,7 @@ export interface DeploymentStatusView {
   readonly Kept?: readonly string[];
   /** Why the result is `failed` instead of `rolled-back`. */
   readonly RollbackError?: string;
-  /** After a success: what the nodes have remarked on the new tasks, if anything. */
+  /** After the end: data that may be incomplete, and what the nodes have remarked on the tasks of a success. */
   readonly Warnings?: readonly string[];
 }
 

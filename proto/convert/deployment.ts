@@ -74,6 +74,7 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   hasRun: optional(flag),
   isKept: optional(flag),
   isDeferred: optional(flag),
+  isCutShort: optional(flag),
   requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });
 

@@ -109,6 +109,8 @@ export interface ChangedService {
   readonly isKept?: boolean;
   /** The service gets its old spec when its tasks have finished their work on data. */
   readonly isDeferred?: boolean;
+  /** A task was stopped that may not have finished its work on data. */
+  readonly isCutShort?: boolean;
   /** The requests of the old tasks, if those of the new ones are compared with them. Dropped when the deployment has ended. */
   readonly requestsBefore?: ErrorCounts;
 }

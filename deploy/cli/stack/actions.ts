@@ -10,7 +10,7 @@ import { catchInterrupt } from './interrupt.ts';
 import { requireManager } from './manager-check.ts';
 import { isRefusal } from './retry.ts';
 import { StackClient, tooOld } from './stack-client.ts';
-import { noteOf, outcomeLines, serviceRow } from './status-text.ts';
+import { noteOf, outcomeLines, serviceRow, warningLines } from './status-text.ts';
 import { harmless } from './terminal.ts';
 import { EXIT, exitWith, type WatchModules, watchDeployment, watchModules, withLog } from './watch.ts';
 
@@ -103,6 +103,7 @@ export async function showStatus(
   const note = noteOf(status);
   modules.out.print([
     ...outcomeLines(status),
+    ...warningLines(status),
     `Started ${ago(status.CreatedAt).toLowerCase()}${note && `: ${note}`}`,
     '',
   ]);

@@ -54,6 +54,10 @@ export function outcomeLines(status: StatusReport): string[] {
   ];
 }
 
+export function warningLines({ Warnings = [] }: StatusReport): string[] {
+  return Warnings.map((text) => `Warning: ${harmless(text)}`);
+}
+
 function undoneLines({ WentBack, RemovedAgain = [], Kept = [], JobsRun }: StatusReport): string[] {
   const lists = {
     'Went back': WentBack.filter((name) => !RemovedAgain.includes(name)),

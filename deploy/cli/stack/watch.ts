@@ -3,8 +3,8 @@ import type { DeploymentResult } from '#proto/types/deployment.ts';
 import { errorText } from '../context.ts';
 import { openBoard, type Row } from './board.ts';
 import { type StackClient, UnknownOutcomeError, type WaitOpts } from './stack-client.ts';
-import { outcomeLines, type StatusReport, serviceRow } from './status-text.ts';
-import { harmless, outputFor, Terminal } from './terminal.ts';
+import { outcomeLines, type StatusReport, serviceRow, warningLines } from './status-text.ts';
+import { outputFor, Terminal } from './terminal.ts';
 
 /** The exit statuses of the commands that deploy or wait. */
 export const EXIT = {
@@ -73,9 +73,9 @@ export async function watchDeployment(
   try {
     const { status, result } = await untilEnded(number, modules, signal);
     const report = await withLog(status, modules);
-    for (const text of status.Warnings ?? []) errors.print([`Warning: ${harmless(text)}`], 'yellow');
+    if (result !== 'succeeded') errors.print(outcomeLines(report));
+    for (const line of warningLines(report)) errors.print([line], 'yellow');
     if (result === 'succeeded') out.print(outcomeLines(report), 'green');
-    else errors.print(outcomeLines(report));
     return { exitCode: EXIT_OF[result], status: report };
   } catch (error) {
     if (signal.aborted) {

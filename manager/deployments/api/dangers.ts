@@ -5,6 +5,7 @@ import type { Service } from '#proto/types/objects.ts';
 import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { currentPinWithPlatforms } from '../../control/image-pin.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
+import { keeperOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
 import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
@@ -32,7 +33,7 @@ export function dangersOf(
       ...at('volumes', [...lostMounts(view, before.spec, spec), ...leftFolders(view, before.spec, spec)]),
       ...at('deploy.placement.constraints', lostConstraints(before.spec, spec)),
       ...at('image', deployment.spec.restores === undefined ? movedTags(before.spec, spec) : []),
-      ...at('volumes', cutFirstStarts(view, stack, before, spec)),
+      ...at('volumes', cutFirstStarts(view, before, spec)),
       ...at('ports', lostPorts(before.spec, spec)),
     ];
   });
@@ -40,13 +41,14 @@ export function dangersOf(
   return [...ofChanged, ...ofRemoved];
 }
 
-/** Without a health check, only a failed deployment that has just spared the service tells of a first start. */
-function cutFirstStarts(view: StoreView, stack: string, before: Service, spec: ServiceSpec): string[] {
-  const last = view.deployments
-    .byStack(stack)
-    .at(-1)
-    ?.status.changed.find(({ name }) => name === spec.name);
-  const wasSpared = last?.isKept && !last.hasRun && keepsData(view, before);
+/**
+ * Without a health check, only a failed deployment that has spared the service tells of a first start. If it has failed because
+ * the service was not ready, the task's state tells.
+ */
+function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
+  const { changed, failure } = keeperOf(view, before)?.status ?? {};
+  const entry = changed?.find(({ name }) => name === spec.name);
+  const wasSpared = entry && !entry.hasRun && failure?.service !== spec.name && keepsData(view, before);
   if (!(wasSpared || hasFirstStart(view, before)) || !changesTasks(before, spec)) return [];
   return [
     `this change stops a task that may not have finished its first start. An import that is cut short is not repeated: if "shoal logs ${spec.name}" shows one, wait for its end`,

@@ -27,7 +27,7 @@ export interface ServiceWrite {
 export interface Outline {
   readonly writes: readonly ServiceWrite[];
   readonly removed: readonly Service[];
-  /** The names of unchanged services that do not run as their specs say. */
+  /** The names of unchanged services that do not run as their specs say, or that a failed deployment has left running. */
   readonly down: readonly string[];
   readonly objects: readonly ObjectPlan[];
   /** The deployment that would be stored, with an id and a number that only the plan uses. */

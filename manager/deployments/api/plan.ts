@@ -11,6 +11,8 @@ import { certificateWarnings } from '../../control/certificates/status.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
 import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
+import { keeperOf } from '../../orchestrator/stacks.ts';
+import { repeatsUnasked } from '../../orchestrator/steps.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
 import { groupOf, nextTasksOf } from '../../orchestrator/volumes/operations/group.ts';
 import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
@@ -78,7 +80,9 @@ export async function planStack(
     ...noticeFields([
       ...notices,
       ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning),
-      ...waitsOf(before, outline).map((Text): Notice => ({ Level: 'note', Text })),
+      ...[...repeatNotes(copy.view(), outline), ...waitsOf(before, outline)].map(
+        (Text): Notice => ({ Level: 'note', Text }),
+      ),
     ]),
     Unchanged: isIdle,
     ...expiryOf(prepared),
@@ -203,10 +207,28 @@ function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string
   ]);
 }
 
+function repeatNotes(after: StoreView, { writes, deployment }: Outline): string[] {
+  const names = writes.flatMap(({ id, before, spec }) => {
+    const service = before ? undefined : after.services.get(id);
+    // The forecast's spec lacks the dependencies.
+    return service && repeatsUnasked(after, { ...service, spec })
+      ? shortName(deployment.stack, spec.name)
+      : [];
+  });
+  if (names.length === 0) return [];
+  return [
+    `restarted after a failure, unlike with Compose: ${names.join(', ')}. For a step that must not run twice, write restart: "no"`,
+  ];
+}
+
 function waitsOf(view: StoreView, { deployment, down }: Outline): string[] {
-  const ofDown = down.map(
-    (name) => `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`,
-  );
+  const ofDown = down.map((name) => {
+    const service = view.services.byName(name);
+    const keeper = service && keeperOf(view, service);
+    return keeper
+      ? `service ${name} stays as deployment ${keeper.number} has left it: this one waits until it is ready`
+      : `service ${name} is unchanged, but not all of its tasks run: the deployment waits for them`;
+  });
   const last = view.deployments.unfinishedOf(deployment.stack).at(-1);
   if (last === undefined) return ofDown;
   const effect = deployment.spec.replaces ? 'replaces it' : 'waits for it';

@@ -33,7 +33,7 @@ export function findDeployment({ deployments }: StoreView, stack: string, ref: s
 function statusView(view: StoreView, deployment: Deployment): DeploymentStatusView {
   const { stack, number, spec, status, createdAtMs } = deployment;
   const { summary, services, jobsRun, wentBack, removedAgain, kept } = progressOf(view, deployment);
-  const warnings = status.result === 'succeeded' ? taskWarningsOf(view, deployment) : [];
+  const warnings = status.result === undefined ? [] : taskWarningsOf(view, deployment);
   const shown = {
     Stack: stack,
     Deployment: number,

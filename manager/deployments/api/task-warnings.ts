@@ -1,30 +1,36 @@
-import type { Deployment } from '#proto/types/deployment.ts';
+import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { keepsData } from '../../orchestrator/lifecycle.ts';
+import { hasCrashedFirstStart } from '../../orchestrator/lifecycle.ts';
+import { deploymentsSinceSuccess } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
-/* The warnings with which a successful deployment ends. */
+/* The warnings with which a deployment ends. */
+
+export function taskWarningsOf(view: StoreView, deployment: Deployment): string[] {
+  const { stack, number, status } = deployment;
+  // What failed deployments have done to data shows only when a later one succeeds with it.
+  const attempts = [...deploymentsSinceSuccess(view, stack, number), deployment];
+  return status.changed.flatMap((entry) => {
+    const service = view.services.get(entry.serviceId);
+    const warnings = [
+      ...(service && status.result === 'succeeded' ? remarksOn(view, service) : []),
+      service && crashWarning(view, service, attempts),
+      cutWarning(deployment, entry, attempts),
+    ];
+    return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
+  });
+}
 
 /** A task that runs or has succeeded has only warnings in its `error`. One task stands for each service. */
-export function taskWarningsOf(view: StoreView, { status }: Deployment): string[] {
-  return status.changed.flatMap(({ name, action }) => {
-    const service = view.services.byName(name);
-    const isWell = ({ state, specVersion }: LazyTask): boolean =>
-      specVersion === service?.specVersion && (state === TaskState.Running || state === TaskState.Complete);
-    const task = service && view.tasks.lazyByService(service.id).find(isWell)?.task;
-    const warnings = task
-      ? [
-          task.status.error?.replace(/^WARNING: /, ''),
-          closedPortsWarning(view, task),
-          action === 'create' && crashWarning(view, service, task),
-        ]
-      : [];
-    return warnings.flatMap((warning) => (warning ? `${name}: ${warning}` : []));
-  });
+function remarksOn(view: StoreView, service: Service): (string | undefined)[] {
+  const isWell = ({ state, specVersion }: LazyTask): boolean =>
+    specVersion === service.specVersion && (state === TaskState.Running || state === TaskState.Complete);
+  const task = view.tasks.lazyByService(service.id).find(isWell)?.task;
+  return task ? [task.status.error?.replace(/^WARNING: /, ''), closedPortsWarning(view, task)] : [];
 }
 
 function closedPortsWarning(view: StoreView, { serviceId, specVersion, status }: Task): string | undefined {
@@ -37,10 +43,36 @@ function closedPortsWarning(view: StoreView, { serviceId, specVersion, status }:
     : `nothing listens on port ${[...closed].join(', ')} yet. If that lasts, compare "ports" with "shoal logs ${revision.serviceName}"`;
 }
 
-/** A service with dependencies often exits until they answer, before it has written anything. */
-function crashWarning(view: StoreView, service: Service, task: Task): string | undefined {
-  const hasCrashed =
-    task.attempt && view.tasks.lazyByService(service.id).some(({ state }) => state === TaskState.Failed);
-  if (!hasCrashed || !keepsData(view, service) || settingsOf(service.spec).dependsOn) return undefined;
+function crashWarning(
+  view: StoreView,
+  service: Service,
+  attempts: readonly Deployment[],
+): string | undefined {
+  const first = attempts.find(({ status }) => {
+    const entry = status.changed.find(({ serviceId }) => serviceId === service.id);
+    return (
+      entry?.isKept ||
+      (status.stage !== 'going-back' && (entry?.action === 'create' || entry?.action === 'update'))
+    );
+  });
+  if (first === undefined || !hasCrashedFirstStart(view, service, first.createdAtMs)) return undefined;
   return `it crashed in its first start, so its data may be incomplete. If "shoal logs ${service.spec.name}" shows a failed import, correct that, and begin again with "shoal volume reset"`;
+}
+
+/** If the same program succeeds at a later attempt, it may have skipped the rest of its work. */
+function cutWarning(
+  deployment: Deployment,
+  { name }: ChangedService,
+  attempts: readonly Deployment[],
+): string | undefined {
+  const programIn = ({ spec }: Deployment): unknown[] => {
+    const { image, command, args, env } =
+      spec.services.find((each) => each.name === name)?.task.container ?? {};
+    return [image, command, args, env];
+  };
+  const cut = attempts.findLast(({ status }) =>
+    status.changed.some((entry) => entry.name === name && entry.isCutShort),
+  );
+  if (cut === undefined || !sameValue(programIn(cut), programIn(deployment))) return undefined;
+  return `deployment ${cut.number} stopped its task before it was ever healthy or had finished. If "shoal logs ${name}" shows an import or a migration, check the data: a later start may succeed with half of it. Remove what it has written, and allow more time with the label shoal.update.deadline and the health check's start_period`;
 }

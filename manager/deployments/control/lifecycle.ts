@@ -1,10 +1,10 @@
 import { formatProblem, problemAt } from '#proto/text/deployment-problems.ts';
-import { routesOf } from '#proto/types/ingress/labels.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { hasFirstStart } from '../../orchestrator/lifecycle.ts';
+import { isServer } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import type { StackRequest } from './request.ts';
@@ -20,14 +20,10 @@ export function withRunOnce(
   spec: ServiceSpec,
 ): ServiceSpec {
   const running = services.byName(spec.name)?.spec;
+  // A server that has ended is down, and must not count as done.
   if (!mayEnd?.includes(spec.name) || isServer(spec)) return spec;
   if (running !== undefined && !settingsOf(running).runsOnce) return spec;
   return { ...spec, labels: { ...spec.labels, [SERVICE_SETTINGS.runsOnce.label]: 'true' } };
-}
-
-/** A server that has ended is down, and must not count as done. */
-function isServer(spec: ServiceSpec): boolean {
-  return Boolean(spec.endpoint?.ports?.length || settingsOf(spec).loopbackPorts || routesOf(spec).length);
 }
 
 /**

@@ -14,7 +14,7 @@ import type { Change } from '../../store/changes.ts';
 import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
 import { removalsOfLaterRuns } from './finished-steps.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
-import { busyUntilMs, mayFillData, newService } from './spared.ts';
+import { busyUntilMs, markedIfCutShort, mayFillData, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
 import type { Cause } from './verdicts.ts';
 import { changesTasks, specToWrite } from './wanted-spec.ts';
@@ -135,7 +135,7 @@ function restorePresent(
     readinessOf(state).isUp &&
     changesTasks(service, before);
   const changes = [...removalsOfLaterRuns(input, entry), ...changesToRestore(input, state, before)];
-  return { entry: { ...entry, ...(hasRun && { hasRun }) }, changes };
+  return { entry: { ...markedIfCutShort(input, entry, service), ...(hasRun && { hasRun }) }, changes };
 }
 
 function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | undefined {

@@ -10,6 +10,7 @@ import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
+import { keeperOf } from '../../orchestrator/stacks.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import type { StoreView } from '../../store/view.ts';
 import { changesTasks, isUnchanged } from './wanted-spec.ts';
@@ -58,7 +59,10 @@ export class Members {
     // Nor must one that is down block a rollback, which would return to the version that the user wants to leave.
     const isDown = ({ readiness }: Member): boolean =>
       !readiness?.isUp && (isIdle || (readiness?.ready === 0 && spec.restores === undefined));
-    this.#unwritten = changing.union(new Set(open.filter(isDown)));
+    // What a failed deployment has left running has yet to be judged, so that the stack gets a good deployment.
+    const isUnjudged = ({ state, readiness }: Member): boolean =>
+      spec.restores === undefined && Boolean(state && readiness?.isUp && keeperOf(view, state.service));
+    this.#unwritten = changing.union(new Set(open.filter((member) => isDown(member) || isUnjudged(member))));
   }
 
   byName(name: string): Member | undefined {

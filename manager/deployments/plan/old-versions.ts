@@ -10,6 +10,7 @@ import type { RolloutPolicy } from '../../orchestrator/rollout/policies.ts';
 import { startPolicy } from '../../orchestrator/rollout/policies.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { isPaused, type ServiceState } from '../../orchestrator/service-state.ts';
+import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { isUp } from '../../orchestrator/update-progress.ts';
 import { surroundingsOf, whyUnwritable } from './conflicts.ts';
 import {
@@ -25,7 +26,7 @@ import {
 } from './going-back.ts';
 import { interferenceMessage } from './interference.ts';
 import { restartsOf } from './restarts.ts';
-import { busyUntilMs, newService, stayingServices, withPrerequisites } from './spared.ts';
+import { busyUntilMs, markedIfCutShort, newService, stayingServices } from './spared.ts';
 import { finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
 import { causeOfStoppedUpdate } from './verdicts.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
@@ -41,7 +42,11 @@ export function awaitOldVersions(given: StepInput): Step {
   const watched = status.changed.map((entry) => watch(input, entry));
   const isBack = watched.every(({ dueAtMs }) => dueAtMs === undefined);
   const staying = stayingServices(withStatus(input, stepOf(status, watched).status));
-  const outcomes = watched.map((outcome) => settleNew(input, outcome.entry, isBack, staying) ?? outcome);
+  const needed = neededBySteps(input, staying);
+  const outcomes = watched.map(
+    (outcome) =>
+      settleNew(input, outcome.entry, isBack && !needed.has(outcome.entry.name), staying) ?? outcome,
+  );
   const step = stepOf(status, outcomes);
   if (step.changes.length > 0) return step;
   const untilMs = [logsDueAtMs(input), isBack ? stoppingUntilMs(input) : 0].find((ms) => ms > input.nowMs);
@@ -49,6 +54,15 @@ export function awaitOldVersions(given: StepInput): Step {
   if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return step;
   const result = step.status.goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
   return finish(withStatus(input, step.status), result);
+}
+
+/** Returns the names of the services on which new ones depend that are left to finish. */
+function neededBySteps(input: StepInput, staying: ReadonlySet<string>): Set<string> {
+  const steps = input.deployment.status.changed
+    .filter((entry) => !staying.has(entry.name) && busyUntilMs(input, entry) > input.nowMs)
+    .flatMap((entry) => newService(input, entry) ?? []);
+  const needed = withPrerequisites(input.view, steps).difference(new Set(steps));
+  return new Set([...needed].map(({ spec }) => spec.name));
 }
 
 /** Removes a new service once the old versions run, unless it stays. A new job is removed sooner, so that it does no more. */
@@ -65,7 +79,10 @@ function settleNew(
   const dueAtMs = hasFailedItself ? logsDueAtMs(input) : busyUntilMs(input, entry);
   if (dueAtMs > input.nowMs)
     return { entry: { ...entry, ...(!hasFailedItself && { isDeferred: true }) }, dueAtMs };
-  return { entry: { ...entry, atMs: input.nowMs }, changes: [removal(service.id)] };
+  return {
+    entry: { ...markedIfCutShort(input, entry, service), atMs: input.nowMs },
+    changes: [removal(service.id)],
+  };
 }
 
 function watch(input: StepInput, entry: ChangedService): Outcome {

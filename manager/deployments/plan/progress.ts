@@ -1,5 +1,6 @@
 import type { ChangedService, Deployment, ServiceStep } from '#proto/types/deployment.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { isActive } from '#scheduler/slots.ts';
 import { AWAITED } from '../../orchestrator/dependencies/conditions.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts';
@@ -28,7 +29,7 @@ export interface DeploymentProgress {
   readonly wentBack: readonly string[];
   /** Those of `wentBack` that were new. */
   readonly removedAgain: readonly string[];
-  /** The services that keep their new spec for the sake of data. */
+  /** The services that keep their new spec for the sake of data, without the steps that have finished. */
   readonly kept: readonly string[];
 }
 
@@ -49,12 +50,32 @@ export function progressOf(view: StoreView, deployment: Deployment): DeploymentP
     jobsRun: namesOf(changed.filter(({ action }) => action === 'run')),
     wentBack: namesOf(undone),
     removedAgain: namesOf(undone.filter(({ action }) => action === 'create')),
-    kept: keptNamesOf(deployment),
+    kept: namesOf(changed.filter((entry) => entry.isKept && !hasFinished(view, entry))),
   };
 }
 
 function keptNamesOf({ status }: Deployment): string[] {
   return status.changed.flatMap(({ name, isKept }) => (isKept ? name : []));
+}
+
+function hasFinished(view: StoreView, { serviceId }: ChangedService): boolean {
+  const service = view.services.get(serviceId);
+  return (
+    service !== undefined &&
+    readinessOf(stateOf(view, service)).isUp &&
+    !view.tasks.byService(serviceId).some(isActive)
+  );
+}
+
+function stepOfKept(
+  view: StoreView,
+  entry: ChangedService,
+  { ready, desired }: Counts,
+): Pick<ServiceProgress, 'step' | 'detail'> {
+  if (hasFinished(view, entry)) return { step: 'done' };
+  return ready < desired
+    ? { step: 'waiting', detail: 'left running, not ready yet' }
+    : { step: 'done', detail: 'left running' };
 }
 
 function isUndone({ status }: Deployment): boolean {
@@ -130,7 +151,7 @@ function progressBack(
       detail: `first finishes its work on data; "shoal stack abort ${stack}" stops it now`,
     };
   if (entry.isKept && status.failure?.service !== name)
-    return { ...counts, step: 'done', detail: 'left running' };
+    return { ...counts, ...stepOfKept(view, entry, counts) };
   if (!goesBack(entry)) {
     const isFailed = entry.isLeft === true || status.failure?.service === name;
     return { ...counts, step: isFailed ? 'failed' : action === 'run' ? 'done' : 'unchanged' };

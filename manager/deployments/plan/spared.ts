@@ -1,10 +1,9 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import type { ChangedService } from '#proto/types/deployment.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
-import { findByNames } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isFirstWithData, keepsData, writtenDataOf } from '../../orchestrator/lifecycle.ts';
@@ -12,9 +11,11 @@ import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isCurrent } from '../../orchestrator/rollout/readiness.ts';
 import { activeOf } from '../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
+import { mayEnd, stepMsMaxOf, withPrerequisites } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
 import { mustMakeWay } from './conflicts.ts';
 import type { StepInput } from './step.ts';
+import { changesTasks } from './wanted-spec.ts';
 
 /* Decides which tasks a rollback spares, because stopping them could leave data half written. Compose stops none. */
 
@@ -79,20 +80,53 @@ function workingTasksOf({ view, deployment }: StepInput, service: Service): Task
 
 /**
  * Returns until when a service is left to finish its work on data after another one has failed: a new version may convert its
- * volume while it starts, and a job may migrate a database. Returns 0 if it has no such work, or the user has aborted.
+ * volume while it starts, and a step may migrate a database. Returns 0 if it has no such work, or the user has aborted.
  */
 export function busyUntilMs(input: StepInput, entry: ChangedService): number {
   const { view, deployment } = input;
   const { failure, abortRequested, stageSinceMs } = deployment.status;
   const service = presentService(view, entry.serviceId);
-  if (service === undefined || abortRequested) return 0;
+  if (service === undefined || abortRequested || !stopsTasks(entry, service)) return 0;
   const involved = [...withPrerequisites(view, [service])];
   if (involved.some(({ spec }) => spec.name === failure?.service)) return 0;
-  const tasks = workingTasksOf(input, service).filter(({ attempt }) => !attempt);
-  const isBusy = isJob(service.spec.mode)
-    ? tasks.length > 0 && involved.some((each) => keepsData(view, each))
-    : keepsData(view, service) && tasks.some(({ status }) => status.state < TaskState.Running);
-  return isBusy ? stageSinceMs + settingsOf(service.spec).updateDeadlineMs : 0;
+  const limitMs = workingTasksOf(input, service).reduce(
+    (ms, task) => Math.max(ms, workMsMaxOf(view, service, task)),
+    0,
+  );
+  return limitMs && stageSinceMs + limitMs;
+}
+
+function stopsTasks({ before }: ChangedService, service: Service): boolean {
+  return (
+    before === undefined ||
+    isJob(service.spec.mode) ||
+    changesTasks(service, before) ||
+    !sameValue(before.mode, service.spec.mode)
+  );
+}
+
+function workMsMaxOf(view: StoreView, service: Service, task: Task): number {
+  const mayConvert = !task.attempt && task.status.state < TaskState.Running && keepsData(view, service);
+  return mayConvert ? settingsOf(service.spec).updateDeadlineMs : stepMsMaxOf(view, service, task);
+}
+
+/** Returns the entry of a service whose new tasks are stopped now, marked if that may leave data half written. */
+export function markedIfCutShort(input: StepInput, entry: ChangedService, service: Service): ChangedService {
+  const { view, deployment } = input;
+  const { failure } = deployment.status;
+  const failed =
+    failure?.service === entry.name && failure.task ? view.tasks.get(failure.task.id)?.status : undefined;
+  // Its node or its update may have stopped the failed task already.
+  const wasStarting =
+    failed !== undefined &&
+    failed.startedAtMs === undefined &&
+    (failed.fault === 'unhealthy' || failed.state === TaskState.Starting);
+  const works = (task: Task): boolean =>
+    task.status.state >= TaskState.Starting && workMsMaxOf(view, service, task) > 0;
+  const isCutShort =
+    (wasStarting && keepsData(view, service)) ||
+    (stopsTasks(entry, service) && workingTasksOf(input, service).some(works));
+  return isCutShort ? { ...entry, isCutShort } : entry;
 }
 
 /** Returns the services that a rollback does not remove: those with new data, the steps that load it, and what they all need. */
@@ -113,21 +147,5 @@ export function stayingServices(input: StepInput): ReadonlySet<string> {
 }
 
 function isStep(spec: ServiceSpec): boolean {
-  const { condition } = { ...RESTART_DEFAULTS, ...spec.task.restart };
-  return (
-    routesOf(spec).length === 0 && (isJob(spec.mode) || condition !== 'any' || settingsOf(spec).runsOnce)
-  );
-}
-
-/** Returns these services, and all that they depend on directly or indirectly. */
-export function withPrerequisites(view: StoreView, services: readonly Service[]): Set<Service> {
-  const all = new Set(services);
-  for (const { spec } of all) {
-    const { dependsOn = [], joins = [] } = settingsOf(spec);
-    for (const { fullNames } of [dependsOn, joins].flat()) {
-      const service = findByNames(view.services, fullNames);
-      if (service !== undefined) all.add(service);
-    }
-  }
-  return all;
+  return routesOf(spec).length === 0 && mayEnd(spec);
 }

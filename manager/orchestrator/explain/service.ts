@@ -10,6 +10,7 @@ import type { StoreView } from '../../store/view.ts';
 import { scalingView } from '../autoscale/view.ts';
 import { openCanaryOf, ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
+import { finishesUntilMs } from '../steps.ts';
 import { explainSlot, isFinal, shownTask } from './task-reason.ts';
 import { explainVolumes } from './volumes.ts';
 
@@ -32,6 +33,7 @@ export function explainService(
       ...(task.nodeId && { Node: nameOf(node, task) }),
       Reason: typeof found === 'string' ? found : explainSlot(state, slot, found),
       ...(isFinal(state, slot) && { Final: true }),
+      ...finishingView(finishesUntilMs(state, task), nowMs),
     };
   };
   return {
@@ -45,6 +47,15 @@ export function explainService(
     ...(openCanaryOf(service) && { Canaries: canariesOf(state) }),
     ...scalingView(service),
   };
+}
+
+function finishingView(
+  untilMs: number,
+  nowMs: number,
+): Pick<TaskExplanation, 'Reason' | 'Finishing'> | undefined {
+  if (untilMs <= nowMs) return undefined;
+  const time = new Date(untilMs).toISOString().slice(11, 19);
+  return { Reason: `it may finish on its drained node until ${time} UTC`, Finishing: true };
 }
 
 function canariesOf(state: ServiceState): string[] {

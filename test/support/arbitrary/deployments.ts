@@ -42,6 +42,7 @@ const changedService = object<types.ChangedService>(
     hasRun: flag,
     isKept: flag,
     isDeferred: flag,
+    isCutShort: flag,
     requestsBefore: object({ requests: count, serverErrors: count }, {}),
   },
 );

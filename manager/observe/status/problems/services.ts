@@ -27,6 +27,9 @@ const ERRORS_OF_LOSS_MS = 2 * 60_000;
 /** While a database changes its primary, no task passes. */
 const ELECTION_MS_MAX = 15_000;
 
+const REPEATED_STEP =
+  'each restart repeats its work: for a step that must not run twice, write restart: "no"';
+
 /** Returns the problems of a service that is no job. */
 export function serviceProblems(state: ServiceState, context: ProblemContext): Problem[] {
   const ofTasks = state.service.asleep ? undefined : taskProblemOf(state, context.nowMs);
@@ -83,15 +86,18 @@ function fateOfUnhealthy({ view, service }: ServiceState, task: Task): string {
     : `its task is replaced if that lasts ${limitMs / 1_000} s`;
 }
 
-function crashLoopProblem(state: ServiceState, { task, sinceMs, restarts }: CrashLoop): Problem {
+function crashLoopProblem(
+  state: ServiceState,
+  { task, sinceMs, restarts, isRepeatedStep }: CrashLoop,
+): Problem {
   const { view, service } = state;
   const { name } = service.spec;
   return {
     ...{ key: `tasks/${service.id}`, kind: 'crash-loop', level: 'error' },
     ...(sinceMs !== undefined && { sinceMs }),
     subject: serviceSubject(view, service),
-    summary: `service ${name} keeps failing: ${restarts} restarts`,
-    cause: taskText(state, task),
+    summary: `service ${name} keeps failing: ${restarts} restart${restarts === 1 ? '' : 's'}`,
+    cause: `${taskText(state, task)}${isRepeatedStep ? `; ${REPEATED_STEP}` : ''}`,
     next: nextAfterFailure(state, task),
   };
 }

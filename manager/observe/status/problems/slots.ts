@@ -18,6 +18,7 @@ import {
   newestOf,
   type Slot,
 } from '../../../orchestrator/slots.ts';
+import { repeatsUnasked } from '../../../orchestrator/steps.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
 import { obstacleKeyOf } from './nodes.ts';
@@ -42,6 +43,8 @@ export interface CrashLoop extends Pick<SlotFault, 'task'> {
   /** Undefined if the first failure has left the task history. */
   readonly sinceMs: number | undefined;
   readonly restarts: number;
+  /** Each restart may write the same data again, so the first one counts. */
+  readonly isRepeatedStep: boolean;
 }
 
 export interface Vacancy extends SlotFault {
@@ -64,7 +67,8 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
   const { service } = state;
   const newest = newestOf(slot);
   const { attempt: restarts = 0 } = newest;
-  if (restarts < FAILURES_MIN || hasSucceeded(service, newest)) return undefined;
+  const isRepeatedStep = restarts > 0 && slot.tasks.some(hasGivenUp) && repeatsUnasked(state.view, service);
+  if ((restarts < FAILURES_MIN && !isRepeatedStep) || hasSucceeded(service, newest)) return undefined;
   const listed = slot.tasks.filter((task) => endedByItself(task) && task.specVersion === newest.specVersion);
   const failed = listed.slice(-FAILURES_MIN);
   // With a short task history, the successor's creation dates the last failure.
@@ -75,7 +79,12 @@ export function crashLoopOf(state: ServiceState, slot: Slot, nowMs: number): Cra
   if (nowMs - fromMs > FAILURES_WINDOW_MS || !goesOn) return undefined;
   const neededMs = Math.max(RECOVERED_MS, ...failed.map((task) => 2 * ranMs(task, endedAtMs(task))));
   if (ranMs(newest, nowMs) >= neededMs) return undefined;
-  return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts };
+  return { task: failed.at(-1) ?? newest, sinceMs: firstFailureMs(listed), restarts, isRepeatedStep };
+}
+
+/** Whether a program has exited with an error of its own. Codes from 128 stand for signals. */
+function hasGivenUp({ status }: Task): boolean {
+  return status.state === TaskState.Failed && (status.container?.exitCode ?? 128) < 128;
 }
 
 function ranMs(task: Task, untilMs: number): number {

@@ -1,53 +1,15 @@
 import test from 'ava';
-import { volumeReports } from '#manager/deployments/forecast/volumes.ts';
-import { lifecycleOf } from '#manager/dispatcher/plan/lifecycle.ts';
 import { balancedAs } from '#manager/dispatcher/plan/rows.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
-import type { Task } from '#proto/types/objects.ts';
-import { FAULT_WORDS, TaskState } from '#proto/types/states.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { pick } from '#test/support/sim/cluster/random-specs.ts';
 import { sized } from '#test/support/suite.ts';
-import { JOB, type Parts, SimulatedStack, spec } from './simulated-stack.ts';
+import { app, db, MINUTE_MS, ONCE, running, Stack } from './compose-stack.ts';
+import { JOB, type Parts, spec } from './simulated-stack.ts';
 
 /* Services that live by the rules of Compose. */
-
-const MINUTE_MS = 60_000;
-const ONCE = { task: { restart: { condition: 'none' } } } as const;
-
-const app = (image: string, parts: Parts = {}) =>
-  spec(image, { ...parts, labels: { 'shoal.names': 'compose', ...parts.labels } });
-const db = (tag: string | number, parts: Parts = {}) => app(`db:${tag}`, { volume: 'data', ...parts });
-
-class Stack extends SimulatedStack {
-  override agentsStep(): boolean {
-    const reports = volumeReports(this.view);
-    this.commit(reports);
-    return super.agentsStep() || reports.length > 0;
-  }
-
-  task(name: string): Task {
-    return this.tasksOf(name).findLast(isActive) as Task;
-  }
-
-  turnUnhealthy(name: string): void {
-    this.settle();
-    const task = this.task(name);
-    this.report(task, { ...task.status, fault: 'unhealthy', error: `${FAULT_WORDS.unhealthy}: no response` });
-  }
-
-  rulesOf(name: string) {
-    return lifecycleOf(this.view, this.task(name)).lifecycle;
-  }
-}
-
-function running(...services: ReturnType<typeof spec>[]): Stack {
-  const sim = new Stack();
-  sim.deploy(services);
-  sim.advance(MINUTE_MS);
-  return sim;
-}
 
 test('first start: an unhealthy one fails its deployment and runs on, and a later deployment waits for it', (t) => {
   const sim = new Stack();

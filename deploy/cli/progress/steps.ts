@@ -1,0 +1,56 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { callApi } from '#proto/api/client.ts';
+import type { TaskExplanation } from '#proto/api/services.ts';
+import { patient, unlessNotFound } from '../stack/retry.ts';
+import type { Client } from '../volume/requests.ts';
+import { ProgressDisplay } from './display.ts';
+
+const POLL_MS = 1_000;
+
+interface Step extends TaskExplanation {
+  readonly serviceId: string;
+}
+
+/** Waits for the jobs and steps that the managers let finish on a drained node, for a limited time. */
+export async function followSteps(given: Client, nodeId: string): Promise<void> {
+  const client = patient(given);
+  const listTasks = () => callApi(client, 'GET /tasks', { query: { filters: { node: [nodeId] } } });
+  const tasks = (await listTasks()).filter(({ DesiredState }) => DesiredState !== 'shutdown');
+  const steps = await finishingOf(
+    client,
+    tasks.map(({ ID, ServiceID }) => ({ ID, serviceId: ServiceID })),
+  );
+  if (steps.length === 0) return;
+  await waitForSteps(client, steps);
+  const states = new Map((await listTasks()).map(({ ID, Status }) => [ID, Status.State]));
+  for (const { ID, Name } of steps) {
+    if (states.get(ID) === 'complete') console.log(`Task ${Name} has finished.`);
+    else
+      console.error(
+        `Warning: task ${Name} has not finished. If it loads or migrates data, check them: shoal logs ${Name}`,
+      );
+  }
+}
+
+async function waitForSteps(client: Client, steps: readonly Step[]): Promise<void> {
+  using display = new ProgressDisplay();
+  for (let open = steps; open.length > 0; open = await finishingOf(client, open)) {
+    display.show(open.map(({ Name, Reason }) => `waiting for task ${Name}: ${Reason}`));
+    await sleep(POLL_MS);
+  }
+}
+
+async function finishingOf(
+  client: Client,
+  tasks: readonly Pick<Step, 'ID' | 'serviceId'>[],
+): Promise<Step[]> {
+  const steps: Step[] = [];
+  for (const [serviceId, own] of Map.groupBy(tasks, (task) => task.serviceId)) {
+    const explained = await unlessNotFound(
+      callApi(client, 'GET /shoal/services/{id}/explain', { id: serviceId }),
+    );
+    for (const task of explained?.Tasks ?? [])
+      if (task.Finishing && own.some(({ ID }) => ID === task.ID)) steps.push({ ...task, serviceId });
+  }
+  return steps;
+}

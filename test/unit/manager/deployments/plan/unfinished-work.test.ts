@@ -1,0 +1,158 @@
+import test from 'ava';
+import { taskWarningsOf } from '#manager/deployments/api/task-warnings.ts';
+import { rollbackTargetOf } from '#manager/deployments/history/rollback-target.ts';
+import { countedUsage } from '#manager/leader/usage-counters.ts';
+import { findProblems } from '#manager/observe/status/problems/find.ts';
+import { explainService } from '#manager/orchestrator/explain/service.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { app, db, MINUTE_MS, ONCE, running, Stack } from './compose-stack.ts';
+import { JOB, type Parts } from './simulated-stack.ts';
+
+/* Steps and first starts that a rollback, a drain or a crash meets halfway. */
+
+const NO_RESTART = { labels: { 'shoal.run-once': 'true' } };
+
+const seed = (parts: Parts, tag = 'long') => app(`seed:${tag}`, { after: 'db', ...parts });
+const warningsOf = (sim: Stack) => taskWarningsOf(sim.view, sim.deployment()).join('\n');
+const problemsOf = ({ view, nowMs }: Stack) => findProblems({ view, nowMs });
+
+function failBeside(sim: Stack, ...services: ReturnType<typeof app>[]): void {
+  sim.submit([db(1), ...services, app('web:1', ONCE)]);
+  sim.settle();
+  sim.crash('web');
+}
+
+for (const [kind, parts] of Object.entries({
+  'restart "no"': ONCE,
+  'no restart': NO_RESTART,
+  'a job': JOB,
+})) {
+  test(`rollback: a new step with ${kind} finishes, and has its new dependency until then`, (t) => {
+    const sim = running(db(1));
+    failBeside(sim, app('cache:1'), seed({ ...parts, after: 'db,cache' }));
+    sim.advance(50_000);
+    t.is(sim.images(), 'cache:1 db:1 seed:long');
+    sim.actsAs.set('seed:long', 'ends');
+    t.deepEqual([sim.finish(), sim.specs(), warningsOf(sim)], ['rolled-back', 'db:1', '']);
+  });
+
+  for (const ends of [true, false])
+    test(`drain: a step with ${kind} ${ends ? 'finishes and runs once' : 'moves at its limit'}`, async (t) => {
+      const sim = running(db(1));
+      sim.submit([db(1), seed(parts)]);
+      sim.settle();
+      const { id, nodeId = '', serviceId } = sim.task('seed');
+      sim.node(nodeId, { availability: 'drain' });
+      sim.advance(50_000);
+      const service = sim.view.services.get(serviceId) as Service;
+      const { Tasks } = explainService(sim.view, await countedUsage(sim.view), service, sim.nowMs);
+      t.like(Tasks, [{ ID: id, Finishing: true }]);
+      if (ends) sim.actsAs.set('seed:long', 'ends');
+      sim.advance(10 * MINUTE_MS);
+      const states = sim.tasksOf('seed').map(({ status }) => status.state);
+      t.deepEqual(states.sort(), ends ? [TaskState.Complete] : [TaskState.Running, TaskState.Shutdown]);
+    });
+}
+
+test("drain: neither a job with Swarm's lifecycle nor an old worker delays it", (t) => {
+  for (const parts of [{ ...JOB, labels: { 'shoal.lifecycle': 'swarm' } }, NO_RESTART]) {
+    const sim = running(db(1));
+    sim.submit([db(1), seed(parts)]);
+    sim.advance(2 * MINUTE_MS);
+    const { nodeId = '' } = sim.task('seed');
+    sim.node(nodeId, { availability: 'drain' });
+    sim.settle();
+    t.not(sim.task('seed').nodeId, nodeId);
+  }
+});
+
+for (const [what, old, next, minutes] of [
+  ['a new step', [], seed(ONCE), 10],
+  ['a step that has ended before', [seed(NO_RESTART, 'ends')], seed(NO_RESTART), 10],
+  ['a new worker', [], seed(NO_RESTART), 1],
+  ['a changed worker', [seed(NO_RESTART, '1')], seed(NO_RESTART), 0],
+  ['a server', [], seed({ ...ONCE, port: 80 }), 0],
+] as const)
+  test(`rollback: ${what} holds it for ${minutes} minutes at most`, (t) => {
+    const sim = running(db(1), ...old);
+    failBeside(sim, next);
+    t.is(sim.finish(), 'rolled-back');
+    t.is(Math.round(sim.seconds() / 60), minutes);
+    t.is(/^shop_seed: deployment 2 stopped its task/.test(warningsOf(sim)), minutes > 0);
+  });
+
+for (const failureAction of ['pause', 'rollback'] as const) {
+  const update = { failureAction };
+
+  test(`a writer that was stopped in its start is named, also when it succeeds later (${failureAction})`, (t) => {
+    const sim = running(db(1));
+    for (const result of ['rolled-back', 'succeeded']) {
+      t.is(sim.deploy([db('stuck', { update })]), result);
+      t.regex(warningsOf(sim), /^shop_db: deployment 2 stopped its task before it was ever healthy/);
+      sim.actsAs.set('db:stuck', 'works');
+    }
+    sim.deploy([db(3)]);
+    t.is(warningsOf(sim), '');
+  });
+
+  for (const old of [[], [db(0, { volume: 'old' })]])
+    test(`a late first start of a ${old[0] ? 'changed' : 'new'} service becomes a good deployment (${failureAction})`, (t) => {
+      const sim = running(...old);
+      const stack = [db('stuck', { update })];
+      sim.deploy(stack);
+      const { id } = sim.task('db');
+      sim.actsAs.set('db:stuck', 'works');
+      sim.advance(MINUTE_MS);
+      t.deepEqual(sim.unwritten(), ['shop_db']);
+      t.is(sim.deploy(stack), 'succeeded');
+      t.deepEqual([sim.task('db').id, sim.unwritten(), problemsOf(sim), warningsOf(sim)], [id, [], [], '']);
+      t.deepEqual([sim.deploy([db('bad', { update })]), sim.images()], ['rolled-back', 'db:stuck']);
+      sim.deploy([db(2)]);
+      t.is(rollbackTargetOf(sim.view, 'shop').number, 3);
+    });
+}
+
+for (const when of ['during', 'after'])
+  test(`a first start with a dependency that crashes ${when} its deployment is named until one has succeeded`, (t) => {
+    const sim = new Stack();
+    const stack = [app('perm:1', JOB), db('stuck', { after: 'perm:completed' })];
+    sim.submit(stack);
+    sim.advance((when === 'after' ? 20 : 1) * MINUTE_MS);
+    sim.report(sim.task('db'), { state: TaskState.Failed, container: { id: 'c', exitCode: 3 } });
+    sim.actsAs.set('db:stuck', 'works');
+    sim.advance(MINUTE_MS);
+    t.regex(warningsOf(sim), /^shop_db: it crashed in its first start/);
+    t.is(sim.deploy(stack), 'succeeded');
+    t.is(/crashed in its first start/.test(warningsOf(sim)), when === 'after');
+  });
+
+test('a crash with data that an earlier version has used is not that of a first start', (t) => {
+  const sim = running(db(1));
+  sim.deploy([db(2)]);
+  sim.crash('db');
+  sim.advance(MINUTE_MS);
+  t.is(warningsOf(sim), '');
+});
+
+test('the first repetition of a step without restart is a problem', (t) => {
+  const sim = running(db(1), seed(NO_RESTART));
+  for (const name of ['db', 'seed']) sim.crash(name);
+  sim.advance(10_000);
+  t.deepEqual(
+    problemsOf(sim).map(({ summary }) => summary),
+    ['service shop_seed keeps failing: 1 restart'],
+  );
+  t.regex(problemsOf(sim)[0]?.cause ?? '', /write restart: "no"/);
+});
+
+test('after a failure, a finished job is not shown as running, nor a first start as done', (t) => {
+  const sim = new Stack();
+  sim.deploy([
+    app('perm:1', JOB),
+    db('stuck', { after: 'perm:completed' }),
+    app('web:crash', { ...ONCE, after: 'db' }),
+  ]);
+  t.deepEqual(sim.progress().kept, ['shop_db']);
+  t.deepEqual(sim.steps().slice(0, 2), ['perm done 1/1', 'db waiting 0/1']);
+});
