@@ -28,7 +28,7 @@ export function mayEnd(spec: ServiceSpec): boolean {
 }
 
 /** Whether a service writes data or depends on one that does, and shows no sign of being a server. */
-export function mayBeDataStep(view: StoreView, service: Service): boolean {
+function mayBeDataStep(view: StoreView, service: Service): boolean {
   const { spec } = service;
   if (!isJob(spec.mode) && (!followsCompose(spec) || isServer(spec) || hasHealthCheck(spec))) return false;
   return [...withPrerequisites(view, [service])].some((each) => keepsData(view, each));
