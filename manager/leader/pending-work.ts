@@ -193,6 +193,8 @@ export class PendingWork {
     const nodes = left === undefined || left === row?.data?.nodeId ? [] : [left];
     this.#queue.add([row, previous].flatMap(usersOf), nodes, [id]);
     if (previous?.createdBy !== undefined) this.#queue.addStacks([previous.createdBy]);
+    // A deployment may wait for the backup of a volume that no service uses yet.
+    this.#areDeploymentsChanged ||= row?.users.length === 0;
     if (previous?.operation?.kind === 'backup' && row?.operation?.id !== previous.operation.id)
       this.#nodesAfterBackup.add(previous.operation.nodeId);
   }

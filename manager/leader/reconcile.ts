@@ -48,8 +48,8 @@ export function reconcile(
     const services = changed.services.intersection(context.scope.services);
     if (pass.isTruncated) return pass.result('truncated');
     const tasks = [...services].reduce((sum, id) => sum + draft.tasks.serviceTaskCount(id), 0);
-    // The specs that a deployment writes get their versions with the commit, which also queues their services.
-    if (pass.changes.length === changesBefore || tasks > opts.tasksMax || changed.hasDeployment)
+    // The specs that a controller writes get their versions with the commit, which also queues their services.
+    if (pass.changes.length === changesBefore || tasks > opts.tasksMax || changed.needsCommit)
       return pass.result('done');
     scope = {
       services,
@@ -64,7 +64,7 @@ export function reconcile(
 interface Changed {
   readonly services: Set<ServiceId>;
   readonly volumes: Set<string>;
-  hasDeployment: boolean;
+  needsCommit: boolean;
 }
 
 class Pass {
@@ -84,11 +84,12 @@ class Pass {
 
   /** Runs every controller once. Returns the services and volumes that the round has changed. */
   runRound(context: ReconcileContext): Changed {
-    const changed: Changed = { services: new Set(), volumes: new Set(), hasDeployment: false };
+    const changed: Changed = { services: new Set(), volumes: new Set(), needsCommit: false };
     for (const controller of this.#opts.controllers) {
       try {
         for (const group of this.#plan(controller, context)) {
           for (const event of this.#draft.apply(...group)) addChanged(event, changed);
+          changed.needsCommit ||= group.some(({ kind }) => kind === 'putService');
           this.changes.push(...group);
         }
       } catch (error) {
@@ -116,7 +117,7 @@ class Pass {
 
 function addChanged(event: StoreEvent, changed: Changed): void {
   const { services, volumes } = changed;
-  changed.hasDeployment ||= event.table === 'deployment';
+  changed.needsCommit ||= event.table === 'deployment';
   if (event.table === 'volume') {
     volumes.add(event.id);
     for (const { serviceId } of event.row?.users ?? []) services.add(serviceId);

@@ -41,6 +41,8 @@ export interface PlannedRestore extends RestoreSource {
 
 export interface RestorePlan {
   readonly Volumes: readonly PlannedRestore[];
+  /** The jobs whose run the restored data lacks. They run with the next deployment. Absent if there is none. */
+  readonly DueJobs?: readonly string[];
   /** What stays as it is, or may not fit together. */
   readonly Warnings: readonly string[];
 }

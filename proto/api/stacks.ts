@@ -76,6 +76,10 @@ export interface DeploymentRequest extends StackJson {
   readonly Observe?: number;
   /** The deployment does not go back if its new tasks fail more requests than the old ones. */
   readonly IgnoreRequests?: boolean;
+  /** Backs the stack's volumes up before anything changes, except in a preview. */
+  readonly Backup?: boolean;
+  /** Makes no backup, although a service has the label `shoal.deploy.backup`. */
+  readonly NoBackup?: boolean;
   readonly Message?: string;
   readonly GitCommit?: string;
   /** Nanoseconds after which the stack is removed with its volumes, unless it is deployed again; 0 for never. Default: as before. */
@@ -102,6 +106,8 @@ export interface StackPlanView extends Omit<PlanView, 'Replies'> {
   readonly NewContainers?: readonly string[];
   /** The full names of the jobs that would run. */
   readonly Jobs: readonly string[];
+  /** The volumes that would be backed up first. Absent if no backup is asked for. */
+  readonly Backups?: readonly string[];
   /** All hosts and paths of the stack's services, also unchanged ones. Absent if there is none. */
   readonly Routes?: readonly RoutePlan[];
   /** A line for each volume or host folder that keeps services on one node, or that they do not share. */
@@ -173,6 +179,8 @@ export interface DeploymentStatusView {
   readonly Failure?: FailureView;
   /** Full names. */
   readonly JobsRun: readonly string[];
+  /** The command that brings back the data from before the deployment, if that has made backups. */
+  readonly RestoreCommand?: string;
   readonly WentBack: readonly string[];
   /** Those of `WentBack` that were new, if there are any. */
   readonly RemovedAgain?: readonly string[];

@@ -19,9 +19,12 @@ import {
   word,
 } from './shape.ts';
 
+const BACKUPS: Need = { release: '0.6.0', what: 'backups before a deployment' };
+
 const stage = word<types.DeploymentStage>('stage of a deployment', {
   waiting: true,
   fetching: true,
+  'backing-up': true,
   updating: true,
   observing: true,
   removing: true,
@@ -49,6 +52,7 @@ const spec = messageConverter<types.DeploymentSpec, wire.DeploymentSpec>('deploy
   // Without `since`: an older leader restarts such a task and takes the deployment back, as it always has.
   mayEnd: optional(optionalTextList),
   ignoresRequests: optional(flag),
+  backsUp: optional(since(BACKUPS, flag)),
   replaces: flag,
   observeMs: uint64,
   restores: optional(uint64),
@@ -93,6 +97,7 @@ export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.De
     result: optional(result),
     endedAtMs: optional(uint64),
     changed: list(changedService),
+    backedUpAtMs: optional(since(BACKUPS, uint64)),
     abortRequested: optional(flag),
     failure: optional(failure),
     existing: optional(optionalTextList),

@@ -91,15 +91,23 @@ const former = messageConverter<NonNullable<types.Replacement['former']>, wire.F
   },
 );
 
-const replacement = messageConverter<types.Replacement, wire.Replacement>('replacement of data', {
+const rewindFields = {
   kind: word<types.Replacement['kind']>('replacement of data', {
     restore: true,
     failover: true,
     reset: true,
   }),
-  operationId: uint64,
   atMs: uint64,
   asOfMs: uint64,
+  isAutomatic: optional(flag),
+};
+
+const replacement = messageConverter<types.Replacement, wire.Replacement>('replacement of data', {
+  ...rewindFields,
+  operationId: uint64,
+  earlier: optional(
+    optionalList(messageConverter<types.Rewind, wire.Rewind>('earlier replacement', rewindFields)),
+  ),
   former: optional(former),
 });
 

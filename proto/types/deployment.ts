@@ -8,7 +8,14 @@ import type { FailedTask } from './verdict.ts';
 export type DeploymentId = Id<'deployment'>;
 
 /** The stages of a deployment in their order. `going-back` follows the stage that has failed or was aborted. */
-export type DeploymentStage = 'waiting' | 'fetching' | 'updating' | 'observing' | 'removing' | 'going-back';
+export type DeploymentStage =
+  | 'waiting'
+  | 'fetching'
+  | 'backing-up'
+  | 'updating'
+  | 'observing'
+  | 'removing'
+  | 'going-back';
 
 /**
  * How a deployment has ended. `rolled-back` and `aborted`: the stack is as it was before, apart from new services that stay
@@ -66,6 +73,8 @@ export interface DeploymentSpec {
   readonly observeMs: number;
   /** Whether it succeeds however many requests its new tasks fail. */
   readonly ignoresRequests?: boolean;
+  /** Whether it backs the stack's volumes up before it changes a service. */
+  readonly backsUp?: boolean;
   /** The number of the deployment that it restores. All its services then change at once, and no job runs. */
   readonly restores?: number;
   readonly message?: string;
@@ -83,6 +92,8 @@ export interface DeploymentStatus {
   /** The services that it has changed so far, in that order. */
   readonly changed: readonly ChangedService[];
   readonly abortRequested?: boolean;
+  /** The newest backups up to this time are its own, or those of the deployment that it has replaced. */
+  readonly backedUpAtMs?: number;
   readonly failure?: DeploymentFailure;
   /** The wanted services that existed when the deployment began, so that it does not create one that a user removes. */
   readonly existing?: readonly string[];

@@ -16,6 +16,7 @@ export const PROBLEM_KINDS = [
   'rolled-back',
   'job-failed',
   'job-overdue',
+  'job-due',
   'volume-lost',
   'volume-split',
   'move-failed',

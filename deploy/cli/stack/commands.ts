@@ -37,6 +37,8 @@ export function deployCommand(): Command {
       'how long changed services must run without a failure (default: 5s)',
       parseNanoseconds,
     )
+    .option('--backup', "back up the stack's volumes before anything changes")
+    .option('--no-backup', 'make no backup, although a service has the label shoal.deploy.backup')
     .option('--ignore-requests', 'do not go back if the new tasks fail more requests than the old ones')
     .addHelpText('after', EXIT_HELP)
     .action(async (name: string | undefined, opts: DeployOpts) => {

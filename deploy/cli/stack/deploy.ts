@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Command } from 'commander';
 import type { DeploymentRequest, StackPlanView, StackProblem } from '#proto/api/stacks.ts';
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { asWarning, noticeFields, noticesOf } from '#proto/text/plans/notices.ts';
 import { expiryLine } from '#proto/text/plans/stack-plan-lines.ts';
@@ -66,6 +66,7 @@ export interface DeployOpts extends PullOpts {
   /** Nanoseconds. */
   readonly observe?: number;
   readonly ignoreRequests?: boolean;
+  readonly backup?: boolean;
   /** Nanoseconds; 0 for never. */
   readonly expires?: number;
 }
@@ -238,13 +239,17 @@ async function planOf(
 ): Promise<StackPlanView> {
   const plan = await stack.plan(request);
   if (request.Expires && plan.Expires === undefined && plan.Problems.length === 0) throw tooOldForExpiry();
+  if (request.Backup && !request.Preview && plan.Backups === undefined && plan.Problems.length === 0)
+    throw refused(
+      '--backup needs Shoal 0.6.0 on all managers: upgrade them, or run "shoal volume backup" first',
+    );
   notices.add(checkPoliciesObeyed(request, plan, opts));
   return loaded.decrypted.hideInPlan(plan);
 }
 
 async function requestOf(run: Run): Promise<DeploymentRequest> {
   const { stack, builds, directory } = run.loaded;
-  const { keepOrphans, replace = false, observe, ignoreRequests, message, expires } = run.opts;
+  const { keepOrphans, replace = false, observe, ignoreRequests, backup, message, expires } = run.opts;
   const pulled = stack.Services.filter((service) => buildFor(service, builds) === undefined);
   const [credentials, commit] = await Promise.all([
     credentialsFor(pulled.map(imageOf)),
@@ -263,6 +268,7 @@ async function requestOf(run: Run): Promise<DeploymentRequest> {
     Replace: replace,
     ...(observe !== undefined && { Observe: observe }),
     ...(ignoreRequests && { IgnoreRequests: true }),
+    ...(backup !== undefined && (backup ? { Backup: true } : { NoBackup: true })),
     ...(message && { Message: message }),
     ...(commit && { GitCommit: commit }),
     ...(expires !== undefined && { Expires: expires }),

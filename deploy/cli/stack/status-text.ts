@@ -51,6 +51,9 @@ export function outcomeLines(status: StatusReport): string[] {
     ...undoneLines(status),
     ...(status.RollbackError ? [`Not rolled back: ${status.RollbackError}`] : []),
     stateSentence(Result, status),
+    ...(status.RestoreCommand && Result !== 'replaced'
+      ? [`To bring back the data from before the deployment: ${status.RestoreCommand}`]
+      : []),
   ];
 }
 

@@ -35,6 +35,7 @@ export async function showPlan(client: Client, wish: RestoreWish, opts: PlanOpts
       console.error(`WARNING: ${line}`);
   }
   if (opts.as === undefined && !opts.isLost) for (const line of effectLines(wish, plan)) console.log(line);
+  if (opts.as === undefined && plan.DueJobs) console.log(dueJobsText(plan.DueJobs));
   for (const line of plan.Warnings) console.error(`WARNING: ${line}`);
   return plan;
 }
@@ -82,6 +83,13 @@ function effectLines({ Stack }: RestoreWish, { Volumes }: RestorePlan): string[]
     ...(services.length > 0 ? [`Restarts:  ${services.join(', ')}`] : []),
     `To undo:   shoal ${undo} --undo`,
   ];
+}
+
+function dueJobsText(jobs: readonly string[]): string {
+  return [
+    `Due again: ${jobs.join(', ')}. The data is older than the last run, which the next "shoal deploy" repeats.`,
+    '           To undo a migration instead, follow the restore with "shoal stack rollback".',
+  ].join('\n');
 }
 
 /** The standby copy, and the folder that a move has left on its source, may have more than the backup. */

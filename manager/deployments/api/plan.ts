@@ -26,6 +26,7 @@ import { newObstacles } from '../forecast/volumes.ts';
 import { withSourcesOf } from '../history/built-images.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import { dangersOf } from './dangers.ts';
+import { backupsOf, dataNotices } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
@@ -67,6 +68,7 @@ export async function planStack(
     Fields,
     ...(NewContainers.length > 0 && { NewContainers }),
     Jobs: writes.filter(({ runsJob }) => runsJob).map(({ spec }) => spec.name),
+    ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
     ...(Places.length > 0 && { Places }),
     Dangers: [
@@ -77,6 +79,7 @@ export async function planStack(
     ],
     ...noticeFields([
       ...notices,
+      ...dataNotices(before, outline, isIdle),
       ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning),
       ...waitsOf(before, outline).map((Text): Notice => ({ Level: 'note', Text })),
     ]),

@@ -84,6 +84,8 @@ const bodyField = objectField<Body, BodyOf<'POST /shoal/stacks/{name}/plan'>>({
   KeepOthers: ['KeepOthers', booleanField],
   Replace: ['Replace', booleanField],
   IgnoreRequests: ['IgnoreRequests', booleanField],
+  Backup: ['Backup', booleanField],
+  NoBackup: ['NoBackup', booleanField],
   Observe: ['Observe', givenIntegerField],
   Message: ['Message', textField],
   GitCommit: ['GitCommit', textField],
@@ -135,6 +137,7 @@ export function decodeStackRequest(stack: string, json: unknown): StackRequest {
     lifetimeMs: lifetimeOf(body),
     preview: previewOf(body),
     settings: settingsOf(body),
+    ...backupOf(body),
     problems: decoder.findings.problems,
     warnings: [],
   };
@@ -174,6 +177,11 @@ function serviceOf(stack: string, json: unknown, credentials: unknown): ServiceS
 function authOf(json: unknown): RegistryAuth | undefined {
   const auth = isJsonObject(json) ? parseAuthObject(json) : {};
   return Object.keys(auth).length === 0 ? undefined : auth;
+}
+
+function backupOf({ Backup = false, NoBackup = false }: Body): Pick<StackRequest, 'backsUp'> {
+  if (Backup && NoBackup) throw invalid('expected Backup or NoBackup, found both');
+  return Backup || NoBackup ? { backsUp: Backup } : {};
 }
 
 function settingsOf({

@@ -6,6 +6,7 @@ import type { Deployment, DeploymentFailure } from '#proto/types/deployment.ts';
 import { deriveId } from '#proto/types/ids.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import type { Store, StoreView } from '../../store/view.ts';
+import { restoreCommandOf } from '../plan/backups.ts';
 import { progressOf } from '../plan/progress.ts';
 import { taskWarningsOf } from './task-warnings.ts';
 
@@ -34,6 +35,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
   const { stack, number, spec, status, createdAtMs } = deployment;
   const { summary, services, jobsRun, wentBack, removedAgain, kept } = progressOf(view, deployment);
   const warnings = status.result === 'succeeded' ? taskWarningsOf(view, deployment) : [];
+  const RestoreCommand = restoreCommandOf(deployment);
   const shown = {
     Stack: stack,
     Deployment: number,
@@ -53,6 +55,7 @@ function statusView(view: StoreView, deployment: Deployment): DeploymentStatusVi
     })),
     ...(status.failure && { Failure: failureView(status.failure) }),
     JobsRun: jobsRun,
+    ...(RestoreCommand && { RestoreCommand }),
     WentBack: wentBack,
     ...(removedAgain.length > 0 && { RemovedAgain: removedAgain }),
     ...(kept.length > 0 && { Kept: kept }),

@@ -15,6 +15,7 @@ import { checkIngress } from '../../control/service-networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
 import { withBackgroundOrder } from './background.ts';
+import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
 import { withFirstStartSpared } from './lifecycle.ts';
 import { prepareNetworks } from './networks.ts';
@@ -89,7 +90,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
       findings.add(problem, problem.message);
   return {
     stack,
-    spec,
+    spec: withBackups(draft, request, spec),
     changes: draft.changes,
     problems: [...request.problems, ...findings.problems],
     warnings: [...request.warnings, ...findings.warnings],

@@ -34,6 +34,8 @@ export interface StackRequest {
   /** By the name and digest of each image; absent until the images are pinned. */
   readonly imageVolumes?: ReadonlyMap<string, ImageVolumes>;
   readonly requestId?: string;
+  /** Whether the stack's volumes are backed up first. If absent, the labels of the services decide. */
+  readonly backsUp?: boolean;
   /** 0 removes the stack's expiry. If absent, an expiry is renewed. */
   readonly lifetimeMs?: number | undefined;
   readonly preview?: Preview | undefined;

@@ -11,6 +11,7 @@ import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../orchestrato
 import { keptDeployments, servicesOfStack, stackOf } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft, StoreView } from '../../store/view.ts';
+import { awaitBackups } from './backups.ts';
 import { restore } from './going-back.ts';
 import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
 import { awaitOldVersions } from './old-versions.ts';
@@ -68,6 +69,7 @@ export function changesToBegin(draft: Draft, stack: string, nowMs: number): Chan
 const STAGES: Readonly<Record<DeploymentStage, (input: StepInput) => Step>> = {
   waiting: begin,
   fetching: awaitImages,
+  'backing-up': awaitBackups,
   updating: update,
   observing: update,
   removing: awaitRemoval,
@@ -98,9 +100,10 @@ function replace(replaced: readonly Deployment[], successor: Deployment, nowMs: 
     .flatMap(({ status }) => status.changed)
     .filter(({ action, isLeft }) => action !== 'restart' && !isLeft)
     .map((entry) => ({ ...entry, isPending: true }));
+  const { backedUpAtMs } = replaced[0]?.status ?? {};
   return indivisible([
     ...replaced.map((each) => setStatus(each, endedStatus(each.status, 'replaced', nowMs))),
-    setStatus(successor, { ...successor.status, changed }),
+    setStatus(successor, { ...successor.status, changed, ...(backedUpAtMs && { backedUpAtMs }) }),
   ]);
 }
 

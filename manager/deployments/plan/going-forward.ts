@@ -10,6 +10,7 @@ import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
 import { fail } from './going-back.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
+import { causeOfLostRun } from './lost-runs.ts';
 import { isWritten, Members, type WrittenMember } from './members.ts';
 import { restartsOf } from './restarts.ts';
 import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
@@ -42,7 +43,8 @@ export function awaitImages(input: StepInput): Step {
   const cause =
     fetch?.state === 'failed' ? { service: fetch.service, message: fetch.message } : causeOfRemoval(input);
   if (cause !== undefined) return fail(input, cause);
-  return { status: fetch?.state === 'done' ? enter(input, 'updating') : deployment.status };
+  const next = deployment.spec.backsUp ? 'backing-up' : 'updating';
+  return { status: fetch?.state === 'done' ? enter(input, next) : deployment.status };
 }
 
 function causeOfRemoval({ view, deployment }: StepInput): Cause | undefined {
@@ -59,7 +61,7 @@ export function update(given: StepInput): Step {
   const written = members.all.filter(isWritten);
   const checks = written.map((member) => check(input, members, member));
   const failed = checks.find(({ cause }) => cause);
-  const cause = causeOfRemoval(input) ?? failed?.cause;
+  const cause = causeOfRemoval(input) ?? failed?.cause ?? causeOfLostRun(input, members);
   if (cause !== undefined) return after(failed?.changes ?? [], fail(input, cause));
   const writes = status.stage === 'updating' ? planWrites(input, members) : undefined;
   if (writes !== undefined) return 'status' in writes ? writes : fail(input, writes);

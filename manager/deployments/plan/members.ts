@@ -6,6 +6,7 @@ import type { Dependency } from '#proto/types/settings/value-types.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
@@ -72,7 +73,9 @@ export class Members {
 
   /** Whether the deployment starts a run when it writes a member. */
   runsJob({ wanted, state }: Member): boolean {
-    if (!isJob(wanted.mode) || isScheduled(wanted) || this.#spec.restores !== undefined) return false;
+    if (isScheduled(wanted) || this.#spec.restores !== undefined) return false;
+    if (state && lostRunOf(state) && !changesTasks(state.service, wanted)) return true;
+    if (!isJob(wanted.mode)) return false;
     if (state === undefined || settingsOf(wanted).deployRun === 'always') return true;
     const { service } = state;
     if (changesTasks(service, wanted) || !sameValue(service.spec.mode, wanted.mode)) return true;
@@ -125,7 +128,7 @@ export class Members {
   #needsChange(member: Member): boolean {
     const { state, wanted, entry } = member;
     if (state === undefined || entry !== undefined || !isUnchanged(state.service, wanted)) return true;
-    return isJob(wanted.mode) ? this.runsJob(member) : outdatedSlots(state).length > 0;
+    return this.runsJob(member) || (!isJob(wanted.mode) && outdatedSlots(state).length > 0);
   }
 }
 

@@ -5,6 +5,7 @@ import { stateOf } from '../../orchestrator/in-scope.ts';
 import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
 import type { StoreView } from '../../store/view.ts';
+import { backupSummaryOf } from './backups.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
 
@@ -86,6 +87,8 @@ function progressOfMember(
   if (isWritten(member)) return { ...counts, ...stepOfWritten(member) };
   if (!members.isUnwritten(member)) return { ...counts, step: 'unchanged' };
   if (stage === 'fetching') return { ...counts, step: 'fetching' };
+  if (stage === 'backing-up')
+    return { ...counts, step: 'waiting', detail: backupSummaryOf(view, deployment) };
   const awaited = stage === 'updating' ? members.awaitedBy(member) : undefined;
   const detail = awaited && `waits for ${awaited.member.wanted.name} ${AWAITED[awaited.condition]}`;
   return { ...counts, step: 'waiting', ...(detail && { detail }) };
@@ -156,6 +159,8 @@ function summaryOf(view: StoreView, deployment: Deployment, services: readonly S
     }
     case 'fetching':
       return 'the nodes fetch the images';
+    case 'backing-up':
+      return backupSummaryOf(view, deployment);
     case 'updating':
       return awaited ?? 'the services are being updated';
     case 'observing':

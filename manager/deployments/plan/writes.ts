@@ -4,6 +4,7 @@ import { deriveId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { newTasksOf } from '../../orchestrator/due-jobs/controller.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../orchestrator/service-state.ts';
@@ -120,6 +121,7 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
             withoutRun: !runs,
           })),
       ...(state === undefined ? [] : resumeChanges(state)),
+      ...(state && runs && !isJob(spec.mode) ? newTasksOf(state) : []),
     ],
   };
 }

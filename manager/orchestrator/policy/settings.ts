@@ -64,6 +64,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   suspended: allowed,
   dependsOn: owned('services'),
   deployRun: allowed,
+  deployBackup: allowed,
   oneOffOf: owned('a service'),
   oneOffOverlaps: allowed,
   apiRole: rule("at most the caller's own role", (text, { caller, project }) => {

@@ -1,6 +1,6 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
-import type { Replacement, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { Replacement, Rewind, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
 
@@ -86,7 +86,13 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
 
 /** These times are compared with those of tasks. */
 function shiftedReplacement(replacement: Replacement, shift: Shift): Replacement {
-  return { ...replacement, atMs: shift(replacement.atMs), asOfMs: shift(replacement.asOfMs) };
+  const shifted = <Each extends Rewind>(each: Each): Each => ({
+    ...each,
+    atMs: shift(each.atMs),
+    asOfMs: shift(each.asOfMs),
+  });
+  const { earlier } = replacement;
+  return { ...shifted(replacement), ...(earlier && { earlier: earlier.map(shifted) }) };
 }
 
 function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {

@@ -9,6 +9,7 @@ import { newerInOtherLines } from '#proto/types/volumes/forks.ts';
 import { isOfCluster, writerName } from '#proto/types/volumes/lines.ts';
 import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
+import { formerAsOfMs } from '#proto/types/volumes/replacements.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { timestamp } from '../../api/convert/time.ts';
@@ -21,6 +22,7 @@ import type { Catalog } from './catalog.ts';
 import { rowsOf, volumesOfStack } from './catalog.ts';
 import type { Choice } from './choice.ts';
 import { chooseBackups } from './choice.ts';
+import { dueJobsAfter } from './due-jobs.ts';
 
 /* Says what a restore would replace, and by what. Pure. */
 
@@ -32,8 +34,12 @@ export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog
   const ofDumps = choice.sets
     .flatMap(({ backups }) => backups)
     .flatMap((backup) => dumpWarningsOf(view, backup));
+  const times = choice.sets
+    .flatMap(({ backups }) => backups)
+    .map(({ volume, moment, atMs }) => [volume.name, moment?.beganAtMs ?? atMs] as const);
   return {
     Volumes,
+    ...dueJobsAfter(view, new Map(times)),
     Warnings: [...fitWarningsOf(view, wish, choice), ...ofDumps, ...lineWarningsOf(choice, catalog)],
   };
 }
@@ -128,7 +134,10 @@ export function planUndo(view: StoreView, wish: RestoreWish): RestorePlan {
   const Warnings = named.flatMap((row) =>
     rows.includes(row) ? [] : `Volume ${row.id} was not in the last restore, and stays as it is.`,
   );
-  return { Volumes: rows.map((row) => formerDataOf(view, row)), Warnings };
+  const times = new Map(
+    rows.map(({ id, data }) => [id, data?.replacement ? formerAsOfMs(data.replacement) : 0]),
+  );
+  return { Volumes: rows.map((row) => formerDataOf(view, row)), ...dueJobsAfter(view, times), Warnings };
 }
 
 /** The files of a cancelled restore may have been set aside earlier with the same generation. */

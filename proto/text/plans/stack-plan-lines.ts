@@ -18,6 +18,7 @@ export function changeLines(plan: StackPlanView): string[] {
   const { Objects, Services, Volumes = [], Routes = [], Complete, Jobs } = plan;
   const listed = new Set(Services.map(({ Name }) => Name));
   const lines = [
+    ...(plan.Backups ? [`backup first: ${plan.Backups.join(', ') || 'no volume has data yet'}`] : []),
     ...Objects.map(objectLine),
     ...Services.flatMap((service) => serviceLines(service, plan)),
     ...Jobs.filter((name) => !listed.has(name)).map((name) => `job ${name}: run`),

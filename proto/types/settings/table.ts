@@ -239,6 +239,13 @@ export const SERVICE_SETTINGS = {
     since: '0.4.0',
     modes: ['replicated-job', 'global-job'],
   },
+  deployBackup: {
+    label: 'shoal.deploy.backup',
+    type: types.BOOLEAN,
+    fallback: 'false',
+    help: "`shoal deploy` first backs up the stack's volumes if it runs this job, or changes the containers of this service.",
+    since: '0.6.0',
+  },
   oneOffOf: {
     label: 'shoal.one-off-of',
     type: types.plainText('the name of a service'),

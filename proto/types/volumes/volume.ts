@@ -98,14 +98,22 @@ export interface VolumeData {
   readonly isUnconfirmed?: boolean;
 }
 
-/** The last restore, failover or reset of a volume. */
-export interface Replacement {
+/** A restore, failover or reset, as a step of the data back in time. */
+export interface Rewind {
   readonly kind: 'restore' | 'failover' | 'reset';
-  /** Volumes that were replaced together share it. */
-  readonly operationId: number;
   readonly atMs: number;
   /** The new data had all writes from before this time, and may lack later ones; 0 after a reset. */
   readonly asOfMs: number;
+  /** The leader began it, because the data's node was lost. */
+  readonly isAutomatic?: boolean;
+}
+
+/** The last restore, failover or reset of a volume. */
+export interface Replacement extends Rewind {
+  /** Volumes that were replaced together share it. */
+  readonly operationId: number;
+  /** The replacements before this one, the newest first. */
+  readonly earlier?: readonly Rewind[];
   /** The folder that was set aside for it; absent for a new volume. */
   readonly former?: { readonly nodeId: NodeId; readonly generation: number };
 }

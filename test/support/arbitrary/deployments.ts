@@ -3,7 +3,15 @@ import type { FailedTask } from '#proto/types/verdict.ts';
 import fc from '#test/support/fast-check.ts';
 import { anyId, anyInteger, anyServiceSpec, count, flag, object, shortList, text, texts } from './specs.ts';
 
-const stage = fc.constantFrom('waiting', 'fetching', 'updating', 'observing', 'removing', 'going-back');
+const stage = fc.constantFrom(
+  'waiting',
+  'fetching',
+  'backing-up',
+  'updating',
+  'observing',
+  'removing',
+  'going-back',
+);
 const fileIds = shortList(anyId<'secret or config'>());
 
 const spec = object<types.DeploymentSpec>(
@@ -21,6 +29,7 @@ const spec = object<types.DeploymentSpec>(
     inactive: texts,
     mayEnd: texts,
     ignoresRequests: flag,
+    backsUp: flag,
     restores: count,
     message: text,
     gitCommit: text,
@@ -56,6 +65,7 @@ export const anyDeploymentStatus = object<types.DeploymentStatus>(
   {
     result: fc.constantFrom('succeeded', 'rolled-back', 'aborted', 'failed', 'replaced'),
     endedAtMs: fc.nat(),
+    backedUpAtMs: count,
     abortRequested: flag,
     failure: object<types.DeploymentFailure>(
       { stage, message: text },

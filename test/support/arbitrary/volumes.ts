@@ -23,9 +23,14 @@ const users = shortList(
   ),
 );
 const restoreFrom = object<types.BackupChoice>({ volume: text }, { backupId: text, asidePath: text });
+const rewind = { kind: fc.constantFrom('restore', 'failover', 'reset'), atMs: count, asOfMs: count };
 const replacement = object<types.Replacement>(
-  { kind: fc.constantFrom('restore', 'failover', 'reset'), operationId: count, atMs: count, asOfMs: count },
-  { former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}) },
+  { ...rewind, operationId: count },
+  {
+    isAutomatic: flag,
+    earlier: shortList(object<types.Rewind>(rewind, { isAutomatic: flag })),
+    former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}),
+  },
 );
 const pendingLoad = object<types.PendingLoad>(
   { from: restoreFrom, interruptions: uint32 },

@@ -8,6 +8,7 @@ import type { State, Tone } from '../tones.ts';
 const STAGES: Readonly<Record<DeploymentStage, string>> = {
   waiting: 'Wait for its turn',
   fetching: 'Fetch images',
+  'backing-up': 'Back up volumes',
   updating: 'Update services',
   observing: 'Observe',
   removing: 'Clean up',
@@ -36,7 +37,8 @@ export interface StageMark {
 
 /** Returns the stages of a running deployment. The API does not tell in which one a deployment that goes back has failed. */
 export function stagesOf(stage: DeploymentStage): StageMark[] {
-  const forward: readonly DeploymentStage[] = ['fetching', 'updating', 'observing', 'removing'];
+  const backup = stage === 'backing-up' ? [stage] : [];
+  const forward: readonly DeploymentStage[] = ['fetching', ...backup, 'updating', 'observing', 'removing'];
   const stages = stage === 'going-back' ? [stage] : stage === 'waiting' ? [stage, ...forward] : forward;
   const now = stages.indexOf(stage);
   return stages.map((each, at) => ({
@@ -72,7 +74,7 @@ export function tookText({ Result, CreatedAt, EndedAt }: DeploymentView): string
 }
 
 /** Returns what a deployment that has not succeeded leaves behind, as sentences. */
-export function aftermathOf({ Result, JobsRun, Kept }: DeploymentStatusView): string[] {
+export function aftermathOf({ Result, JobsRun, Kept, RestoreCommand }: DeploymentStatusView): string[] {
   if (Result === undefined || Result === 'succeeded') return [];
   const states = {
     'rolled-back': 'The services went back to how they were before.',
@@ -84,7 +86,8 @@ export function aftermathOf({ Result, JobsRun, Kept }: DeploymentStatusView): st
   const kept = Kept
     ? [`These still run in the new version, so that no data is lost: ${Kept.join(', ')}.`]
     : [];
-  return [states[Result], ...kept, ...jobs];
+  const restore = RestoreCommand ? [`"${RestoreCommand}" brings back the data from before it.`] : [];
+  return [states[Result], ...kept, ...jobs, ...restore];
 }
 
 /** Returns the state of a stack's worst service; while a deployment runs, only a failure comes before that. */

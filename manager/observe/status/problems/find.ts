@@ -6,6 +6,7 @@ import { isJob } from '#proto/types/specs.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
+import { dueJobProblemOf } from './due-jobs.ts';
 import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
@@ -64,7 +65,7 @@ function problemsOfService(context: ProblemContext, service: Service): Problem[]
   const named = [own ?? []]
     .flat()
     .map((problem) => withDeployment(context, service, withRefusedLogin(state, problem)));
-  return [named, updateProblemOf(context, service) ?? []].flat();
+  return [named, dueJobProblemOf(state) ?? [], updateProblemOf(context, service) ?? []].flat();
 }
 
 /** A node that is drained or was removed has no problem, so its effects stand alone. */

@@ -1,5 +1,6 @@
 import { assert } from '#proto/base/assert.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import { EARLIER_REWINDS_MAX, formerAsOfMs, rewindsOf } from '#proto/types/volumes/replacements.ts';
 import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { nextStepOf } from '#proto/types/volumes/steps.ts';
 import type {
@@ -73,13 +74,23 @@ function historyOf(
 
 function replacementOf(volume: Operating, kind: Replacement['kind'], nowMs: number): Replacement {
   const { data, operation } = volume;
-  const { id: operationId, standby, status } = operation;
+  const { id: operationId, isAutomatic } = operation;
   if (data?.replacement && repeatsLoad(volume)) return data.replacement;
   const own = data?.nodeId && { nodeId: data.nodeId, generation: data.stamp.generation };
   // Files whose dump was never loaded are nothing to go back to.
   const former = data?.pendingLoad ? data.replacement?.former : own;
-  const asOfMs = standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
-  return { kind, operationId, atMs: nowMs, asOfMs, ...(former && { former }) };
+  const earlier = rewindsOf(data?.replacement).slice(data?.pendingLoad ? 1 : 0, EARLIER_REWINDS_MAX);
+  return {
+    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(volume) },
+    ...(former && { former }),
+    ...(isAutomatic && { isAutomatic }),
+    ...(earlier.length > 0 && { earlier }),
+  };
+}
+
+function asOfMsOf({ data, operation: { standby, status, restoreFrom } }: Operating): number {
+  if (restoreFrom?.asidePath !== undefined && data?.replacement) return formerAsOfMs(data.replacement);
+  return standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
 }
 
 function repeatsLoad({ data, operation }: Operating): boolean {

@@ -1,4 +1,5 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
+import type { ChangedService } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { dataFolderOf, PAUSES, standbyIntervalOf } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -6,9 +7,11 @@ import type { NodeChoice } from '#scheduler/choose-node.ts';
 import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { Controller, Plan } from '../../controller.ts';
-import { volumesInScope } from '../../in-scope.ts';
+import { hasFinished } from '../../due-jobs/due.ts';
+import { stateOf, volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { servicesOfStack, stackOf } from '../../stacks.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
 import { whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
@@ -37,13 +40,17 @@ const FAILURES_MAX = 3;
 /** A node that reboots keeps its copy, because another node would need all files. */
 const DOWN_MS_MAX = 5 * MINUTE_MS;
 
-/** Begins a round of each standby copy at its interval. A round that cannot begin is recorded as failed. */
+/** Begins a round of each standby copy at its interval, and after a deployment's jobs. A round that cannot begin is recorded as failed. */
 export const standbyController: Controller = {
   name: 'volume-standby',
   plan(view, { nowMs, scope, usage }) {
     const planned = new Set<string>();
     const plans: Plan[] = [];
-    for (const volume of volumesInScope(view, scope)) {
+    const deployed = [...scope.stacks].flatMap((stack) => servicesOfStack(view, stack)).map(({ id }) => id);
+    for (const volume of volumesInScope(view, {
+      ...scope,
+      services: scope.services.union(new Set(deployed)),
+    })) {
       if (planned.has(volume.id) || volume.operation !== undefined) continue;
       const row = withoutUnwanted(view, volume);
       const plan = row ? { changes: [put(row)] } : planRound(view, volume, { nowMs, usage });
@@ -117,7 +124,24 @@ function dueAtMs(view: StoreView, volume: Placed): number {
     return Math.min(retryAtMs(last, FIRST_RETRY_MS), last.endedAtMs + Math.max(everyMs, MINUTE_MS));
   const { standby } = volume;
   if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
-  return standby.atMs + everyMs;
+  return Math.min(
+    standby.atMs + everyMs,
+    ...migrationTimesOf(view, volume).filter((atMs) => atMs > standby.atMs),
+  );
+}
+
+/** Returns when deployments that ran jobs in the stacks of a volume have ended. A failover to an older copy repeats these. */
+function migrationTimesOf(view: StoreView, { users }: Volume): number[] {
+  const stacks = users
+    .flatMap(({ serviceId }) => view.services.get(serviceId) ?? [])
+    .flatMap((service) => stackOf(service) ?? []);
+  const hasRun = ({ action, serviceId }: ChangedService): boolean => {
+    const service = view.services.get(serviceId);
+    return action === 'run' || (service !== undefined && hasFinished(stateOf(view, service)));
+  };
+  return [...new Set(stacks)]
+    .flatMap((stack) => view.deployments.byStack(stack).findLast(({ status }) => status.result) ?? [])
+    .flatMap(({ status }) => (status.changed.some(hasRun) && status.endedAtMs) || []);
 }
 
 function startRound(view: StoreView, volumes: readonly Placed[], target: NodeId, nowMs: number): VolumeRow[] {

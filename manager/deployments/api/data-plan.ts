@@ -1,0 +1,32 @@
+import type { Notice, StackPlanView } from '#proto/api/stacks.ts';
+import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
+import { stateOf } from '../../orchestrator/in-scope.ts';
+import type { StoreView } from '../../store/view.ts';
+import { volumesToBackUp } from '../plan/backups.ts';
+import { changesTasks } from '../plan/wanted-spec.ts';
+import type { Outline } from './outline.ts';
+
+/* What a plan says about backups, and about jobs that run because their data has gone back. */
+
+export function backupsOf(
+  view: StoreView,
+  { deployment }: Outline,
+  isIdle: boolean,
+): Pick<StackPlanView, 'Backups'> {
+  if (!deployment.spec.backsUp) return {};
+  return { Backups: isIdle ? [] : volumesToBackUp(view, deployment).map(({ id }) => id) };
+}
+
+export function dataNotices(view: StoreView, { writes, deployment }: Outline, isIdle: boolean): Notice[] {
+  if (isIdle && deployment.spec.backsUp)
+    return [
+      {
+        Level: 'warning',
+        Text: 'nothing is deployed, so no backup is made: "shoal volume backup" makes one',
+      },
+    ];
+  return writes.flatMap(({ before, spec, runsJob }): Notice[] => {
+    const lost = runsJob && before && !changesTasks(before, spec) && lostRunOf(stateOf(view, before));
+    return lost ? [{ Level: 'note', Text: `job ${spec.name} is due again: ${lostRunText(lost)}` }] : [];
+  });
+}

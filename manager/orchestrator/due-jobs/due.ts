@@ -1,0 +1,111 @@
+import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { followsCompose, isOneOff, settingsOf } from '#proto/types/settings/read.ts';
+import type { TaskSpec } from '#proto/types/specs.ts';
+import { isJob } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
+import type { Period } from '#proto/types/volumes/replacements.ts';
+import { rewindsWithout } from '#proto/types/volumes/replacements.ts';
+import type { Replacement, Rewind, Volume } from '#proto/types/volumes/volume.ts';
+import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
+import { resultOfRun } from '../jobs.ts';
+import type { ServiceState } from '../service-state.ts';
+import type { Slot } from '../slots.ts';
+import { hasSucceeded, newestOf } from '../slots.ts';
+import { stackOf } from '../stacks.ts';
+import { dataOfSlots, sourcesOf } from './sources.ts';
+
+/* A job of `shoal deploy`, or a service that has exited with 0, is due again when its data has gone back to before its run. */
+
+export interface LostRun {
+  readonly volume: string;
+  /** The replacement since which the volume lacks the run. */
+  readonly rewind: Rewind;
+  /** The leader repeats the run by itself. Otherwise the next deployment does. */
+  readonly isRepeatedAtOnce: boolean;
+}
+
+/** Lets a plan ask about replacements that have not happened yet. */
+type ReplacementOf = (volume: Volume) => Replacement | undefined;
+
+/** Returns why a service is due again; undefined if it is not. */
+export function lostRunOf(
+  state: ServiceState,
+  replacementOf: ReplacementOf = ({ data }) => data?.replacement,
+): LostRun | undefined {
+  const { view, service } = state;
+  if (view.volumes.size === 0 || !hasFinished(state)) return undefined;
+  const { known, guessed } = sourcesOf(view, service);
+  const losses = [...known, ...guessed].flatMap((source) => {
+    const mayRepeat =
+      known.includes(source) && stackOf(source) === stackOf(service) && endsOutsideDeployments(service);
+    const ofSlots = dataOfSlots(view, source).map((volumes) =>
+      volumes.flatMap((volume) => lossIn(state, volume.id, replacementOf(volume), mayRepeat) ?? []),
+    );
+    // A member of a replicated database gets the writes back from the others.
+    return ofSlots.every(({ length }) => length > 0) ? ofSlots.flat() : [];
+  });
+  return losses.find(({ isRepeatedAtOnce }) => !isRepeatedAtOnce) ?? losses[0];
+}
+
+/** Returns a clause such as `a restore has taken volume data back to before its run`. */
+export function lostRunText({ volume, rewind }: LostRun): string {
+  return `a ${rewind.kind} has taken volume ${volume} back to before its run`;
+}
+
+/** Whether a service of `shoal deploy` has done its work, and gets no further task. */
+export function hasFinished(state: ServiceState): boolean {
+  const { service } = state;
+  const { spec, pendingDelete } = service;
+  if (pendingDelete || !followsCompose(spec) || isScheduled(spec) || isOneOff(spec)) return false;
+  if (!state.tasks.some((task) => task.state === TaskState.Complete)) return false;
+  if (isJob(spec.mode)) return resultOfRun(state, 0) === 'completed';
+  return state.slots.every((slot) => hasSucceeded(service, newestOf(slot)));
+}
+
+/** Only a deployment keeps the restart policy from starting any other service again and again. */
+function endsOutsideDeployments({ spec }: Service): boolean {
+  const { condition = RESTART_DEFAULTS.condition } = spec.task.restart ?? {};
+  return isJob(spec.mode) || condition !== 'any' || settingsOf(spec).runsOnce;
+}
+
+/** A run that a user has undone stays undone, whatever failovers follow. */
+function lossIn(
+  state: ServiceState,
+  volume: string,
+  replacement: Replacement | undefined,
+  mayRepeat: boolean,
+): LostRun | undefined {
+  const rewinds = replacement ? state.slots.flatMap((slot) => rewindsOfSlot(state, slot, replacement)) : [];
+  const rewind = rewinds.at(-1);
+  const isUnattended = rewinds.every(({ kind, isAutomatic }) => kind === 'failover' || isAutomatic);
+  return rewind && { volume, rewind, isRepeatedAtOnce: mayRepeat && isUnattended };
+}
+
+/** Only runs of the present spec count: after a rollback, the lost run of a later one is not wanted. */
+function rewindsOfSlot(state: ServiceState, { tasks }: Slot, replacement: Replacement): Rewind[] {
+  const runs = tasks.filter(({ status }) => status.state === TaskState.Complete);
+  const lostBy = (task: Task): Rewind[] => rewindsWithout(replacement, periodOf(task));
+  const kept = runs.findLast((task) => lostBy(task).length === 0);
+  const isOnceEnough = settingsOf(state.service.spec).deployRun !== 'always';
+  if (kept !== undefined && isOnceEnough && runsPresentSpec(state, kept)) return [];
+  const last = runs.findLast((task) => runsPresentSpec(state, task));
+  return last === undefined ? [] : lostBy(last);
+}
+
+function periodOf(task: Task): Period {
+  return { fromMs: runningSinceMs(task) ?? task.createdAtMs, untilMs: endedAtMs(task) };
+}
+
+/** A deployment stores a new placement or login without a run. */
+function runsPresentSpec({ view, service }: ServiceState, { specVersion }: Task): boolean {
+  const workOf = (task: TaskSpec): object => {
+    const { registryAuth: _, ...container } = withoutLiveLabels(task).container;
+    return { container, forceUpdate: task.forceUpdate ?? 0 };
+  };
+  const revision = view.revision(service.id, specVersion);
+  return revision !== undefined && sameValue(workOf(revision.task), workOf(service.spec.task));
+}

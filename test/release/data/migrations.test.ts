@@ -1,0 +1,89 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import type { DockerAnswer } from '#test/support/docker-cli.ts';
+import { JOURNAL_IMAGE, VolumeLab } from '#test/support/e2e/volume-lab.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* A database that appends each migration to its journal, so the journal is its schema and counts the runs. */
+
+const COMMON = `image: "${JOURNAL_IMAGE}", init: true, stop_grace_period: 1s`;
+const FAILOVER_MS_MAX = 180_000;
+
+function composeFile(repository: string, version: string): string {
+  return `services:
+  db: {${COMMON}, volumes: ["data:/data"], deploy: {placement: {constraints: [node.role==worker]}},
+    command: [sh, -c, "touch /started; exec nc -ll -p 5000 -e sh -c 'head -n1 >>/data/journal'"]}
+  migrate: {${COMMON}, depends_on: [db],
+    command: [sh, -c, "until echo ${version} | nc db 5000; do sleep 1; done; [ ${version} != bad ]"]}
+  web: {${COMMON}, depends_on: {migrate: {condition: service_completed_successfully}}}
+volumes:
+  data:
+    labels: {shoal.backup.repository: ${repository}, shoal.backup.password-secret: password,
+      shoal.backup.mode: pause, shoal.volume.standby: 1h}
+`;
+}
+
+function deploy(lab: VolumeLab, version: string, ...flags: string[]): Promise<DockerAnswer> {
+  const file = join(lab.folder, 'compose.yaml');
+  writeFileSync(file, composeFile(join(lab.folder, 'repository'), version));
+  return lab.swarm.shoal('m1', 'deploy', 'shop', '--yes', '--observe=1s', '-f', file, ...flags);
+}
+
+async function schemaOf(lab: VolumeLab): Promise<string> {
+  return (await lab.running('shop_db')).journal.join(' ');
+}
+
+async function runsOf(lab: VolumeLab): Promise<Set<string>> {
+  return new Set((await lab.docker('m1', 'service', 'ps', '-q', 'shop_migrate')).split('\n'));
+}
+
+test('migrations: the schema fits the code after a failed deployment, a restore and a failover', async (t) => {
+  t.timeout(15 * 60_000);
+  await using lab = await VolumeLab.open('migrations');
+  await lab.buildImage();
+  writeFileSync(join(lab.folder, 'password'), 'secret');
+  await lab.docker('m1', 'secret', 'create', 'password', join(lab.folder, 'password'));
+  const succeed = async (version: string, ...flags: string[]): Promise<string> => {
+    const { code, out, err } = await deploy(lab, version, ...flags);
+    t.is(code, 0, out + err);
+    return out + err;
+  };
+  await succeed('1', '--backup');
+
+  const { out, err } = await deploy(lab, 'bad', '--backup');
+  const [restore = ''] = /backup restore shop --at \S+/.exec(out + err) ?? [];
+  t.is(await schemaOf(lab), '1 bad', out + err);
+  await lab.shoal('volume backup shop_data');
+  t.notRegex(await lab.shoal(`${restore} --yes`), /Due again/);
+  t.is(await schemaOf(lab), '1', 'the command takes the backup of the deployment, not the newest');
+
+  await succeed('2', '--backup');
+  t.regex(await lab.shoal('backup restore shop --yes'), /Due again: shop_migrate/);
+  t.regex((await lab.swarm.shoal('m1', 'status')).out, /job shop_migrate is due again/);
+  t.is(await schemaOf(lab), '1');
+  const beforeMs = Date.now();
+  t.regex(await succeed('2'), /job shop_migrate is due again/);
+  t.is(await schemaOf(lab), '1 2');
+  const copy = await waitFor('a standby round follows the deployment', async () => {
+    const { At = '', Operation, Node } = (await lab.volume('shop_data')).Standby ?? {};
+    return Date.parse(At) > beforeMs && !Operation ? Node : undefined;
+  });
+
+  // While its node is down, the copy misses the next migration.
+  const { node } = await lab.running('shop_db');
+  await lab.swarm.stop(copy);
+  await lab.swarm.untilNode('m1', copy, 'is down', ({ Status }) => Status.State === 'down');
+  await succeed('3');
+  const runs = await runsOf(lab);
+  await lab.swarm.kill(node);
+  await lab.swarm.start(copy);
+  await waitFor('the failover is done', () => lab.shoal('volume failover shop_data'), FAILOVER_MS_MAX);
+  await waitFor('the migration has run again', async () => (await schemaOf(lab)) !== '1 2');
+  await lab.swarm.kill('m1');
+  await lab.swarm.start('m1');
+  await succeed('3');
+  t.like(await lab.running('shop_db'), { node: copy });
+  t.is(await schemaOf(lab), '1 2 3');
+  t.is((await runsOf(lab)).difference(runs).size, 1);
+});
