@@ -101,8 +101,6 @@ function dutiesOfTerm(
     callReceiver: httpCaller(modules.sendHttp),
     requests: dispatcher.requests,
   };
-  const reachOutside = (): Promise<unknown> =>
-    Promise.all([modules.keepBackedUp?.(signal), keepAlerts(alerting, signal)]);
   return async () => {
     const unsubscribe = store.subscribe(deploymentResultRecorder(modules.log, modules.metrics));
     await Promise.all([
@@ -112,7 +110,8 @@ function dutiesOfTerm(
       keeper?.run(signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),
       keepNodes({ ...modules, store, consensus, membership }, signal),
-      afterTrial(reachOutside, { ...modules, store }, signal),
+      modules.keepBackedUp?.(signal),
+      afterTrial(() => keepAlerts(alerting, signal), alerting, signal),
       keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
       removeExpiredCredentials({ ...modules, store }, signal),
       advanceRootRotations({ ...modules, store }, signal),

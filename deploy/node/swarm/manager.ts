@@ -16,6 +16,7 @@ import { keptImagesInUse } from '#manager/deployments/images/kept.ts';
 import { openDispatcher, type RunningDispatcher } from '#manager/dispatcher/open.ts';
 import { pacingFor } from '#manager/dispatcher/plan/pacing.ts';
 import { type LeaderDutyModules, leadWhenElected } from '#manager/features/duties.ts';
+import { afterTrial } from '#manager/leader/after-trial.ts';
 import { Feed } from '#manager/observe/dashboard/feed.ts';
 import { type ClusterEvent, ClusterEvents } from '#manager/observe/events/events.ts';
 import type { SharedEvents } from '#manager/observe/history/copies.ts';
@@ -191,8 +192,8 @@ function backupDuty(
   };
   return async (signal) => {
     await Promise.all([
-      keepManagersBackedUp(modules, signal),
-      keepRepositoriesChecked(modules, signal),
+      afterTrial(() => keepManagersBackedUp(modules, signal), modules, signal),
+      afterTrial(() => keepRepositoriesChecked(modules, signal), modules, signal),
       keepRestoresTested({ ...modules, store, repositories, random, loads: manager.loads }, signal),
     ]);
   };

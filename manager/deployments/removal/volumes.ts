@@ -49,7 +49,8 @@ function nextStep(
   nowMs: number,
 ): Omit<PendingVolume, 'name'> | undefined {
   const { id, data, operation, outcomes } = volume;
-  const users = volume.users.filter((user) => !hasOnlyLostTasks(view, user));
+  // A user with a lost task, as after a failover, stays until that node returns. The step `stop` awaits the other tasks.
+  const users = volume.users.some((user) => hasLostTask(view, user)) ? [] : volume.users;
   if (nodes.length + users.length === 0 && data === undefined && operation === undefined) return undefined;
   // A node that has left the swarm does not return, so its folder is given up.
   const obstacleOf = (node: NodeId): string | undefined =>
@@ -68,10 +69,8 @@ function nextStep(
   return { plan: { changes: beginRemove(view, id, request, { nowMs }).changes } };
 }
 
-/** Such a user stays until its node returns, as after a failover. It uses only that node's folder. */
-function hasOnlyLostTasks({ tasks, nodes }: StoreView, { serviceId }: VolumeUser): boolean {
-  const left = tasks.lazyByService(serviceId).filter((task) => !isOver(task));
-  return left.length > 0 && left.every((task) => isLost(task, nodes));
+function hasLostTask({ tasks, nodes }: StoreView, { serviceId }: VolumeUser): boolean {
+  return tasks.lazyByService(serviceId).some((task) => !isOver(task) && isLost(task, nodes));
 }
 
 /** A folder without the stack's label was not made for it: its node may have joined with it later. */

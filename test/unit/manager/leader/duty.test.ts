@@ -1,6 +1,8 @@
 import test from 'ava';
+import { afterTrial } from '#manager/leader/after-trial.ts';
 import { type Duty, runDuty } from '#manager/leader/duty.ts';
 import { nullLog } from '#proto/base/log.ts';
+import { clusterRow, testCa } from '#test/support/certificates.ts';
 import { openTestStoreWith } from '#test/support/local-log.ts';
 import { createOverlay, service } from '#test/support/store-changes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
@@ -56,4 +58,24 @@ test('duty: a step that throws is repeated', async (t) => {
   });
   await lab.clock.advance(100);
   t.deepEqual(lab.done, ['barrier', 'step', 'step']);
+});
+
+test('duty: one that reaches outside the cluster begins when a trial ends', async (t) => {
+  const cluster = clusterRow(await testCa());
+  await using opened = await openTestStoreWith([
+    { kind: 'putCluster', cluster: { ...cluster, isTrial: true } },
+  ]);
+  const [{ store }, clock, term] = [opened, new VirtualClock(), new AbortController()];
+  t.teardown(() => term.abort());
+  const seen: (boolean | undefined)[] = [];
+  const running = afterTrial(
+    async () => seen.push(store.view().cluster?.isTrial),
+    { store, clock, log: nullLog },
+    term.signal,
+  );
+  await store.readBarrier(term.signal);
+  await clock.advance(600_000);
+  await store.update({ changes: [{ kind: 'putCluster', cluster }] });
+  await running;
+  t.deepEqual(seen, [undefined]);
 });

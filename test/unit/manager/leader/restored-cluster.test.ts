@@ -108,10 +108,11 @@ test('trial: forgets the other nodes, and backs nothing up, also after a recover
 
 test('trial: a scheduled job neither continues its run nor begins one', async (t) => {
   const cluster = await open();
+  cluster.outcome = () => 'works';
   const mode = { kind: 'replicated-job', maxConcurrent: 1, totalCompletions: 1 } as const;
   const job = cluster.deploy('mail', [], { mode, labels: { 'shoal.schedule': '* * * * *' } });
   cluster.advance(MINUTE_MS);
-  t.is(cluster.running(job).length, 1);
+  t.like(cluster.get(job).schedule?.runs, [{ endedAtMs: undefined }]);
   cluster.node('spare');
   cluster.commit(restoring(cluster, 'spare', true));
   cluster.advance(10 * MINUTE_MS);
@@ -128,10 +129,7 @@ test('stack rm after a failover: deletes the data, and names the node that has t
   cluster.folder('data', 'a', { labels });
   cluster.commit([REMOVAL, { kind: 'delete', table: 'service', id }]);
   cluster.advance(5 * MINUTE_MS);
-  const pending = () =>
-    pendingVolumesOf(cluster.view, cluster.view.stacks.get('shop') as Stack, cluster.nowMs);
-  cluster.commit(pending().flatMap(({ plan }) => plan.changes));
-  cluster.settle();
+  const pending = pendingVolumesOf(cluster.view, cluster.view.stacks.get('shop') as Stack, cluster.nowMs);
   t.is(cluster.describe('data'), 'no data');
-  t.like(pending(), [{ obstacle: 'node a is down' }]);
+  t.like(pending, [{ obstacle: 'node a is down' }]);
 });
