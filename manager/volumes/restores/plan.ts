@@ -10,6 +10,7 @@ import { isOfCluster, writerName } from '#proto/types/volumes/lines.ts';
 import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
 import { formerAsOfMs } from '#proto/types/volumes/replacements.ts';
+import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { volumeBackupViews } from '../../api/convert/backup-replies.ts';
 import { timestamp } from '../../api/convert/time.ts';
@@ -111,12 +112,14 @@ function dumpWarningsOf(view: StoreView, { id, volume: { name }, hasDump }: Back
           `Backup ${id} has a dump, which is loaded only if volume ${name} has the label ${label} when its task starts.`,
         ]
       : [];
-  return boundSpecsOf(view, row)
+  const ofClients = boundSpecsOf(view, row)
     .flatMap((spec) => whySharedNetwork(view, spec) ?? [])
     .map(
       (reason) =>
         `Stop the clients first. They can connect while the dump of ${name} is loaded, because ${reason}.`,
     );
+  const unsafe = whyRestoreIgnoresErrors(row?.labels);
+  return unsafe === undefined ? ofClients : [`Volume ${name}: ${unsafe} first.`, ...ofClients];
 }
 
 /** Takes back the last restore of the wish's volumes, with all volumes that it has replaced. */

@@ -119,16 +119,17 @@ async function passFirstStarts(stack: Stack, old?: Container): Promise<void> {
 
 function containerWith(stack: Stack, file: string): Promise<Container> {
   return waitFor(`a starting task has ${file}`, async () =>
-    (await serversOf(stack)).find(
-      (each) => each.state === 'starting' && existsSync(pathIn(each, file)),
-    ),
+    (await serversOf(stack)).find((each) => each.state === 'starting' && existsSync(pathIn(each, file))),
   );
 }
 
 /** The status of a starting task has no process id, so this asks the node. */
 export async function serversOf(stack: Stack): Promise<Container[]> {
   const withPid = async (container: Container): Promise<Container> => {
-    const { State } = await stack.cluster.get<{ State: { Pid: number } }>(container.node, `/containers/${container.id}/json`);
+    const { State } = await stack.cluster.get<{ State: { Pid: number } }>(
+      container.node,
+      `/containers/${container.id}/json`,
+    );
     return { ...container, pid: State.Pid };
   };
   return await Promise.all((await stack.containers('db')).map(withPid));
