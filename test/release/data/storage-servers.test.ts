@@ -14,9 +14,9 @@ const COMPOSE = `services:
     build: .
     command: sleep 9999
     stop_signal: SIGKILL
-    volumes: ['a:/a', 'b:/b', 'c:/c']
+    volumes: ['data:/a', 'files:/b', 'wal:/c']
     deploy: { placement: { constraints: [node.role==worker] } }
-volumes: { a: {}, b: {}, c: {} }
+volumes: { data: {}, files: {}, wal: {} }
 `;
 const TEST_MS_MAX = 15 * 60_000;
 
@@ -58,9 +58,9 @@ async function backUpAndRestore(
 async function checkAllMissing(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
   const { code, out } = await cluster.tryShoal('m1', ['backup', 'verify']);
   t.is(code, 1);
-  t.regex(out, /no longer has backup \w+ of the managers, backup \w+ of volume shop_a/);
-  t.regex((await cluster.tryShoal('m1', ['status'])).out, /volume shop_c: its last backup is missing/);
-  t.is((await cluster.get<VolumeView>('m1', '/shoal/volumes/shop_a')).LastBackup, undefined);
+  t.regex(out, /no longer has backup \w+ of the managers, backup \w+ of volume shop_data/);
+  t.regex((await cluster.tryShoal('m1', ['status'])).out, /volume shop_wal: its last backup is missing/);
+  t.is((await cluster.get<VolumeView>('m1', '/shoal/volumes/shop_data')).LastBackup, undefined);
 }
 
 test.serial('S3: wrong keys are refused, and a stack is backed up, verified and restored', async (t) => {
