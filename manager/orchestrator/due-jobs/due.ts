@@ -15,7 +15,7 @@ import { resultOfRun } from '../jobs.ts';
 import type { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { hasSucceeded, newestOf } from '../slots.ts';
-import { stackOf } from '../stacks.ts';
+import { servicesOfStack, stackOf } from '../stacks.ts';
 import { dataOfSlots, sourcesOf } from './sources.ts';
 
 /* A job of `shoal deploy`, or a service that has exited with 0, is due again when its data has gone back to before its run. */
@@ -60,10 +60,21 @@ export function lostRunText({ volume, rewind }: LostRun): string {
 export function hasFinished(state: ServiceState): boolean {
   const { service } = state;
   const { spec, pendingDelete } = service;
-  if (pendingDelete || !followsCompose(spec) || isScheduled(spec) || isOneOff(spec)) return false;
+  if (pendingDelete || isScheduled(spec) || isOneOff(spec)) return false;
   if (!state.tasks.some((task) => task.state === TaskState.Complete)) return false;
-  if (isJob(spec.mode)) return resultOfRun(state, 0) === 'completed';
-  return state.slots.every((slot) => hasSucceeded(service, newestOf(slot)));
+  if (isJob(spec.mode)) return isOfShoalDeploy(state) && resultOfRun(state, 0) === 'completed';
+  return followsCompose(spec) && state.slots.every((slot) => hasSucceeded(service, newestOf(slot)));
+}
+
+/** A job has no label that tells. Its neighbours lose theirs if `docker stack deploy` takes the stack over. */
+function isOfShoalDeploy({ view, service }: ServiceState): boolean {
+  const { lifecycle } = settingsOf(service.spec);
+  if (lifecycle !== undefined) return lifecycle === 'compose';
+  const stack = stackOf(service) ?? '';
+  const others = servicesOfStack(view, stack).filter(({ spec }) => !isJob(spec.mode));
+  if (others.length > 0 && !others.some(({ spec }) => followsCompose(spec))) return false;
+  const deployed = view.deployments.byStack(stack).flatMap(({ spec }) => spec.services);
+  return deployed.some(({ name }) => name === service.spec.name);
 }
 
 /** Only a deployment keeps the restart policy from starting any other service again and again. */

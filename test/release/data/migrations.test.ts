@@ -14,7 +14,7 @@ function composeFile(repository: string, version: string): string {
   return `services:
   db: {${COMMON}, volumes: ["data:/data"], deploy: {placement: {constraints: [node.role==worker]}},
     command: [sh, -c, "touch /started; exec nc -ll -p 5000 -e sh -c 'head -n1 >>/data/journal'"]}
-  migrate: {${COMMON}, depends_on: [db],
+  migrate: {${COMMON}, depends_on: [db], deploy: {labels: {shoal.deploy.backup: "${version === '2'}"}},
     command: [sh, -c, "until echo ${version} | nc db 5000; do sleep 1; done; [ ${version} != bad ]"]}
   web: {${COMMON}, depends_on: {migrate: {condition: service_completed_successfully}}}
 volumes:
@@ -40,7 +40,7 @@ async function runsOf(lab: VolumeLab): Promise<Set<string>> {
 
 test('migrations: the schema fits the code after a failed deployment, a restore and a failover', async (t) => {
   t.timeout(15 * 60_000);
-  await using lab = await VolumeLab.open('migrations');
+  await using lab = await VolumeLab.open('mg');
   await lab.buildImage();
   writeFileSync(join(lab.folder, 'password'), 'secret');
   await lab.docker('m1', 'secret', 'create', 'password', join(lab.folder, 'password'));
@@ -58,7 +58,7 @@ test('migrations: the schema fits the code after a failed deployment, a restore 
   t.notRegex(await lab.shoal(`${restore} --yes`), /Due again/);
   t.is(await schemaOf(lab), '1', 'the command takes the backup of the deployment, not the newest');
 
-  await succeed('2', '--backup');
+  await succeed('2');
   t.regex(await lab.shoal('backup restore shop --yes'), /Due again: shop_migrate/);
   t.regex((await lab.swarm.shoal('m1', 'status')).out, /job shop_migrate is due again/);
   t.is(await schemaOf(lab), '1');

@@ -80,6 +80,14 @@ test('due jobs: a reset concerns those that reach the data, but no cron job, and
   t.deepEqual(sim.due(), ['indirect', 'named', 'once', 'undeclared']);
 });
 
+test('due jobs: none is due in a stack that docker stack deploy has taken over', (t) => {
+  const { sim, backup } = migrated();
+  const spec = { ...database(), labels: { 'com.docker.stack.namespace': 'shop' } };
+  sim.commit([{ kind: 'putService', service: { id: sim.idOf('db'), spec } }]);
+  sim.restore(backup);
+  t.deepEqual(sim.due(), []);
+});
+
 test('due jobs: a job depends on the volume that it mounts', (t) => {
   const sim = new StackWithData(
     job('init:1', { volume: 'data' }),

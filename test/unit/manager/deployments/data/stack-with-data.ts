@@ -23,7 +23,7 @@ const NETWORK = networkRow('shared', {});
 export function composed(image: string, { labels, task, ...parts }: Parts = {}): ServiceSpec {
   return spec(image, {
     ...parts,
-    labels: { 'shoal.names': 'compose', ...labels },
+    labels: { ...(!parts.mode && { 'shoal.names': 'compose' }), ...labels },
     task: { networks: [{ target: NETWORK.id }], ...task },
   });
 }
