@@ -54,7 +54,7 @@ export const PARTS: readonly Part[] = [
   { name: 'deployments', files: ['release/deploy-kills'], env: KILLS },
   { name: 'databases', files: ['release/databases'] },
   { name: 'copies', files: ['release/data/copies'], isOnline: true },
-  { name: 'restore-tests', files: ['release/data/restore-tests'], prepare: fetchGalleryPackages },
+  { name: 'restore-tests', files: ['release/data/restore-tests*'], prepare: fetchGalleryPackages },
   { name: 'migrations', files: ['release/data/migrations'] },
   { name: 'failover', files: ['release/data/failover'] },
   { name: 'replicated', files: ['release/data/{replicated,whole-cluster}'], atOnce: 1, isOnline: true },
