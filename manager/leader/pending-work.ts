@@ -14,6 +14,7 @@ import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { isGone } from '../orchestrator/slots.ts';
 import { stackOf } from '../orchestrator/stacks.ts';
 import { awaitsRelocation } from '../orchestrator/volumes/operations/automatic.ts';
+import { awaitsStop } from '../orchestrator/volumes/operations/stop.ts';
 import type { TableName } from '../store/changes.ts';
 import { isAnyManager } from '../store/row-tables.ts';
 import type { EventBatch, RowEvent, StoreEvent, StoreView } from '../store/view.ts';
@@ -49,7 +50,7 @@ export class PendingWork {
    * may concern them, so each change requeues them.
    */
   readonly #unplaced = new Set<ServiceId>();
-  /** Volumes that have to leave their node and wait for a target or for their turn, with their users. Also requeued by each change. */
+  /** Volumes that wait for a target, for their turn or to stop their tasks, with their users. Also requeued by each change. */
   readonly #displaced = new Map<string, readonly ServiceId[]>();
   /** Nodes on which a backup has ended, so that another may begin. */
   readonly #nodesAfterBackup = new Set<NodeId>();
@@ -134,7 +135,8 @@ export class PendingWork {
     this.findWaiting(draft, scope.services);
     for (const name of scope.volumes) this.#displaced.delete(name);
     for (const volume of volumesInScope(draft, scope))
-      if (awaitsRelocation(draft, volume)) this.#displaced.set(volume.id, usersOf(volume));
+      if (awaitsRelocation(draft, volume) || awaitsStop(volume))
+        this.#displaced.set(volume.id, usersOf(volume));
       else this.#displaced.delete(volume.id);
   }
 

@@ -1,6 +1,6 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { followsCompose, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
@@ -25,6 +25,24 @@ export function writtenDataOf(spec: Pick<ServiceSpec, 'task'>): string[] {
     type === 'volume' && source && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs' ? source : [],
   );
   return [...volumes, ...hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []))];
+}
+
+/**
+ * Returns the directories inside volumes that a spec's variables and command name, as `PGDATA` and `--datadir` do. A new one is
+ * initialised like a new volume. Names with an ending are files, and the directories of a project hold its code.
+ */
+export function namedDirectoriesOf({ task: { container } }: Pick<ServiceSpec, 'task'>): string[] {
+  const { mounts = [], env = [], command = [], args = [] } = container;
+  const roots = mounts
+    .filter(
+      ({ type, source, readOnly, volume }) =>
+        type === 'volume' && source && !readOnly && !volumeSettingsOf(volume).filesImage,
+    )
+    .map(({ target }) => `${target.replace(/\/$/, '')}/`);
+  return [...env, ...command, ...args]
+    .flatMap((text) => text.split(/[\s=;:,'"]/))
+    .map((word) => word.replace(/\/$/, ''))
+    .filter((word) => roots.some((root) => word.startsWith(root)) && !/\.[a-z]\w*$/i.test(word));
 }
 
 /** Like `followsCompose`, also for the jobs of deployments, which have no label for that. */
@@ -114,7 +132,7 @@ export function predecessorsOf({ tasks }: StoreView, task: Task): Task[] {
 function hasDataOf(view: StoreView, task: Task, before: Task): boolean {
   const [own = [], had = []] = [task, before].map(({ serviceId, specVersion }) => {
     const revision = view.revision(serviceId, specVersion);
-    return revision && writtenDataOf(revision);
+    return revision && [...writtenDataOf(revision), ...namedDirectoriesOf(revision)];
   });
   return own.every((name) => had.includes(name)) && hasVolumesOf(view, task, before);
 }

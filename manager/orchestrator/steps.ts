@@ -66,6 +66,17 @@ export function finishesUntilMs(state: ServiceState, task: Task): number {
   return limitMs && (runningSinceMs(task) ?? task.createdAtMs) + limitMs;
 }
 
+/** Returns until when the running tasks of a step are awaited by something that has waited since this time; 0 without any. */
+export function stepsEndAtMs({ view, service, tasks }: ServiceState, sinceMs: number): number {
+  const endOf = (task: Task): number => {
+    const limitMs = stepMsMaxOf(view, service, task);
+    return limitMs && (isJob(service.spec.mode) ? sinceMs : Math.min(sinceMs, task.createdAtMs)) + limitMs;
+  };
+  return tasks
+    .filter(({ state, task }) => state >= TaskState.Starting && isActive(task))
+    .reduce((ms, { task }) => Math.max(ms, endOf(task)), 0);
+}
+
 /** Returns these services, and all that they depend on directly or indirectly. */
 export function withPrerequisites(view: StoreView, services: readonly Service[]): Set<Service> {
   const all = new Set(services);

@@ -6,7 +6,12 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
-import { isFirstWithData, keepsData, writtenDataOf } from '../../orchestrator/lifecycle.ts';
+import {
+  isFirstWithData,
+  keepsData,
+  namedDirectoriesOf,
+  writtenDataOf,
+} from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { isCurrent } from '../../orchestrator/rollout/readiness.ts';
 import { activeOf } from '../../orchestrator/slots.ts';
@@ -28,7 +33,7 @@ export function newService(
 }
 
 /**
- * Whether a service may be filling a volume that the stack did not have. A passed health check does not prove the opposite:
+ * Whether a service may be filling a volume or directory that the stack did not have. A passed health check does not prove the opposite:
  * `pg_isready` accepts the temporary server of an import. An open port does, so such a service yields to an old version.
  */
 export function mayFillData(input: StepInput, entry: ChangedService): boolean {
@@ -38,7 +43,10 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
   const oldSpecs = oldSpecsOf(input);
   const oldData = oldSpecs.flatMap(writtenDataOf);
   const oldSlots = entry.before?.mode.kind === 'replicated' ? entry.before.mode.replicas : undefined;
-  const hasNewData = ({ slot }: Task): boolean =>
+  const oldDirectories = oldSpecs.flatMap(namedDirectoriesOf);
+  const hasNewDirectory = namedDirectoriesOf(service.spec).some((path) => !oldDirectories.includes(path));
+  const hasNewData = ({ slot, status }: Task): boolean =>
+    (hasNewDirectory && status.state < TaskState.Running) ||
     writtenDataOf(service.spec).some(
       (name) => !oldData.includes(name) || (name.includes('{{') && slot > (oldSlots ?? slot)),
     );

@@ -1,12 +1,12 @@
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { findByNames, fullNamesOf } from '#proto/types/stacks.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { commandTaskOf } from '#proto/types/volumes/rules.ts';
 import type { LoadTasks, Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { withPrerequisites } from '../../steps.ts';
 import { boundTasksOf, mountOf } from '../bindings.ts';
 import { settingLabelsOf, settingsOfVolume } from './operation.ts';
 
@@ -81,15 +81,10 @@ function lacksService(view: StoreView, volume: Volume): boolean {
 }
 
 /** Returns the services on which these tasks depend or whose namespaces they join, also through others. */
-function neededBy({ services }: StoreView, tasks: readonly LazyTask[]): Set<ServiceId> {
-  const directOf = (id: ServiceId): ServiceId[] => {
-    const { dependsOn = [], joins } = settingsOf(services.get(id)?.spec);
-    return [...dependsOn, ...(joins ? [joins] : [])].flatMap(
-      ({ fullNames }) => findByNames(services, fullNames)?.id ?? [],
-    );
-  };
-  const needed = new Set(tasks.flatMap(({ serviceId }) => directOf(serviceId)));
-  // The loop also visits the entries that it adds.
-  for (const id of needed) for (const other of directOf(id)) needed.add(other);
-  return needed;
+function neededBy(view: StoreView, tasks: readonly LazyTask[]): Set<ServiceId> {
+  const services = tasks.flatMap(({ serviceId }) => view.services.get(serviceId) ?? []);
+  const needed = services.flatMap((own) =>
+    [...withPrerequisites(view, [own])].filter((each) => each !== own),
+  );
+  return new Set(needed.map(({ id }) => id));
 }

@@ -11,6 +11,8 @@ import { isInFirstStart } from '../../lifecycle.ts';
 import { type ServiceState, updateConfigOf } from '../../service-state.ts';
 import type { Slot } from '../../slots.ts';
 import { isLost, taskNameOf } from '../../slots.ts';
+import { servicesOfStack, stackOf } from '../../stacks.ts';
+import { stepsEndAtMs, withPrerequisites } from '../../steps.ts';
 import { brokenMembers, downText, downUntilMs, overdueAtMs } from '../../update-progress.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { peersOf } from './begin.ts';
@@ -52,6 +54,11 @@ export function mayStopAtMs(view: StoreView, volumes: readonly Operating[], nowM
   return Math.max(0, ...holdsOf(view, volumes, nowMs).map(({ untilMs }) => untilMs));
 }
 
+/** Whether an operation is ready to stop its tasks. A change of a service without the volume may let it. */
+export function awaitsStop(volume: Volume): volume is Operating {
+  return isOperating(volume) && nextStepOf(volume.operation) === 'stop' && isDone(volume);
+}
+
 interface StopWait {
   readonly reason: string;
   /** It waits for a replica that may never return. */
@@ -60,7 +67,7 @@ interface StopWait {
 
 /** Returns why an operation that has made its first copy does not stop the tasks. */
 export function whyStopWaits(view: StoreView, volume: Volume, nowMs: number): StopWait | undefined {
-  if (!isOperating(volume) || nextStepOf(volume.operation) !== 'stop' || !isDone(volume)) return undefined;
+  if (!awaitsStop(volume)) return undefined;
   const [hold] = holdsOf(view, peersOf(view, volume), nowMs);
   if (hold === undefined) return undefined;
   const { state, down, firstStart } = hold;
@@ -103,7 +110,23 @@ function holdsOf(view: StoreView, volumes: readonly Operating[], nowMs: number):
       ? { state, untilMs: progressAtMs + JOB_WAIT_MS, down: [] }
       : holdOfReplicas(state, tasks, volumes, nowMs);
   });
-  return holds.filter(({ untilMs }) => untilMs > nowMs);
+  const ofSteps = holdsOfSteps(view, running, progressAtMs);
+  return [...holds, ...ofSteps].filter(({ untilMs }) => untilMs > nowMs);
+}
+
+/** A migration fails halfway if its database stops. */
+function holdsOfSteps(view: StoreView, stopping: readonly LazyTask[], sinceMs: number): Hold[] {
+  const services = new Set(stopping.flatMap(({ serviceId }) => view.services.get(serviceId) ?? []));
+  const stacks = new Set([...services].flatMap((service) => stackOf(service) ?? []));
+  return [...stacks]
+    .flatMap((stack) => servicesOfStack(view, stack))
+    .filter((each) => !services.has(each) && !withPrerequisites(view, [each]).isDisjointFrom(services))
+    .map((service) => stateOf(view, service))
+    .map((state) => ({
+      state,
+      down: [],
+      untilMs: stepsEndAtMs(state, sinceMs),
+    }));
 }
 
 /** As in an update, no more replicas are down at a time than the parallelism allows. Those that share the volumes stop together. */

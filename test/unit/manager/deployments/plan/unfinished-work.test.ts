@@ -156,3 +156,28 @@ test('after a failure, a finished job is not shown as running, nor a first start
   t.deepEqual(sim.progress().kept, ['shop_db']);
   t.deepEqual(sim.steps().slice(0, 2), ['perm done 1/1', 'db waiting 0/1']);
 });
+
+test('drain: a database moves only when the migration that uses it has ended', (t) => {
+  const sim = running(db(1));
+  sim.submit([db(1), seed(JOB)]);
+  sim.settle();
+  const { id, nodeId = '' } = sim.task('db');
+  sim.node(nodeId, { availability: 'drain' });
+  sim.advance(MINUTE_MS);
+  t.is(sim.task('db').id, id);
+  sim.actsAs.set('seed:long', 'ends');
+  sim.advance(10_000);
+  t.not(sim.task('db').nodeId, nodeId);
+});
+
+for (const [path, image] of [
+  ['/data/17', 'db:stuck'],
+  ['/data/db.log', 'db:1'],
+  ['/tmp/17', 'db:1'],
+] as const)
+  test(`rollback: after a slow start that names ${path}, ${image} stays`, (t) => {
+    const sim = running(db(1));
+    const { task, ...next } = db('stuck');
+    sim.deploy([{ ...next, task: { ...task, container: { ...task.container, env: [`PLACE=${path}`] } } }]);
+    t.is(sim.specs(), image);
+  });
