@@ -64,7 +64,7 @@ export function resumption(view: StoreView, nowMs: number): { expects: Expectati
   };
 }
 
-export function suspendedStacks({ stacks }: StoreView): Stack[] {
+function suspendedStacks({ stacks }: StoreView): Stack[] {
   return [...stacks.all()].filter(({ isSuspended }) => isSuspended);
 }
 

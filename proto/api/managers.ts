@@ -92,7 +92,7 @@ export interface BackupHeader {
 }
 
 /** As in the body of `POST /swarm/init`. */
-export type AddressQuery = {
+type AddressQuery = {
   readonly [Key in 'ListenAddr' | 'AdvertiseAddr' | 'DataPathAddr' | 'Availability']?: string;
 };
 

@@ -66,7 +66,7 @@ export interface JoinRequest extends Addresses {
   readonly availability: NodeAvailability;
 }
 
-export interface RestoreRequest extends Addresses {
+interface RestoreRequest extends Addresses {
   readonly availability: NodeAvailability;
 }
 

@@ -2,45 +2,12 @@ import { refused, ShoalError } from '../../base/errors.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import { choiceText, isOfManagers, lineChoicesOf, refuseFork } from './forks.ts';
 import { formatAncestors, isOfCluster, parseAncestors, type Writer } from './lines.ts';
-import type { BackupChoice, VolumeBackup, VolumeStamp } from './volume.ts';
+import type { BackupSubject, StoredBackup } from './stored-backup.ts';
+import type { BackupChoice } from './volume.ts';
 
 /* Which backups in a repository belong together, and which one a restore takes. */
 
-export { isOfCluster };
-
-/** What a backup is of. It is stored in the tags of restic's snapshot. */
-export interface BackupSubject extends Writer {
-  /** Absent for the managers' state and its images. */
-  readonly volume?: VolumeStamp & { readonly name: string };
-  /** The files were read while tasks wrote to them. */
-  readonly isLive?: boolean;
-  /** The volume's generation continues the one before it, because a move has made it. */
-  readonly isMoved?: boolean;
-  /** Absent before release 0.6.0. */
-  readonly moment?: BackupMoment;
-  /** The stack of the volume; absent before release 0.6.0. */
-  readonly stack?: string;
-  /** The volume had a restore command. */
-  readonly hasDump?: boolean;
-  /** It has the images that belong to a backup of the managers. */
-  readonly holdsImages?: boolean;
-  /** For the managers' state: the backup with its images, if it needs any. */
-  readonly imagesId?: string;
-}
-
-/** The operation that has written a backup. */
-interface BackupMoment {
-  /** By the leader's clock. The backup has all writes from before. */
-  readonly beganAtMs: number;
-  /** All volumes that were saved in the same pause or stop, sorted. */
-  readonly volumes: readonly string[];
-}
-
-/** A backup in a repository. */
-export interface StoredBackup extends BackupSubject, Pick<VolumeBackup, 'id' | 'atMs'> {
-  /** restic records it from version 0.17 on. */
-  readonly sizeBytes?: number;
-}
+export { type BackupSubject, isOfCluster, type StoredBackup };
 
 /**
  * Returns the tags that all backups of one series have. A retention applies to one series. A new line begins a new one,

@@ -1,6 +1,5 @@
 import { isoTime } from '../../base/duration.ts';
 import { refused } from '../../base/errors.ts';
-import type { StoredBackup } from './backups.ts';
 import {
   isOfCluster,
   isSameLine,
@@ -11,6 +10,7 @@ import {
   type Writer,
   writerName,
 } from './lines.ts';
+import type { StoredBackup } from './stored-backup.ts';
 
 /* Finds the lines between which an operator must choose. All lists of backups are sorted by time. */
 
@@ -102,7 +102,7 @@ function unseenRivalOf(
   return newerInOtherLines(chosen, backups, cluster).findLast((each) => !recordOf(each, cluster));
 }
 
-/** Of two epochs that wrote side by side, no record tells which one is the ancestor. */
+/** If two epochs wrote side by side, no record tells which one is the ancestor. */
 function unrecordedRivalOf(
   chosen: StoredBackup,
   backups: readonly StoredBackup[],

@@ -2,7 +2,6 @@ import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Stack } from '#proto/types/deployment.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { isTrial, TRIAL_EFFECTS } from '#proto/types/trial.ts';
-import { suspendedStacks } from '../../../control/suspensions.ts';
 import type { StoreView } from '../../../store/view.ts';
 
 const TRIAL: Problem = {
@@ -15,7 +14,8 @@ const TRIAL: Problem = {
 
 /** Returns what waits for an operator after a restore or recovery of the managers. */
 export function restoredProblems(view: StoreView): Problem[] {
-  return isTrial(view.cluster) ? [TRIAL] : suspendedStacks(view).map((row) => suspensionOf(view, row));
+  if (isTrial(view.cluster)) return [TRIAL];
+  return [...view.stacks.all()].flatMap((row) => (row.isSuspended ? suspensionOf(view, row) : []));
 }
 
 function suspensionOf(view: StoreView, { id, expiry, preview }: Stack): Problem {
