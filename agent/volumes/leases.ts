@@ -92,7 +92,7 @@ export class Leases implements AsyncDisposable {
     };
   }
 
-  /** Performs the step `await-lease`. After a restart of the daemon it waits anew. */
+  /** Performs the step `outlast-lease`. After a restart of the daemon it waits anew. */
   readonly waitOut: StepRunner = async ({ operation, signal }) => {
     if (!operation.standby?.isFenced) return {};
     this.#requireStored();

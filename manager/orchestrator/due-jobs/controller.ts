@@ -9,12 +9,13 @@ import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../plans.ts';
 import { readinessOf } from '../rollout/readiness.ts';
 import type { ServiceState } from '../service-state.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
+import { withPrerequisites } from '../steps.ts';
 import { successorTask } from '../succession.ts';
 import { specWriteChanges } from '../updates/spec-writes.ts';
 import { hasLiveData } from '../volumes/operations/begin.ts';
 import { replacesData } from '../volumes/operations/operation.ts';
 import { lostRunOf } from './due.ts';
-import { dataOfSlots, sourcesOf, withDependencies } from './sources.ts';
+import { dataOfSlots, sourcesOf } from './sources.ts';
 
 /**
  * Repeats the runs that a failover has lost. A job is no longer due once its new run is stored, so a new leader starts no second
@@ -49,7 +50,7 @@ function planStack(view: StoreView, stack: string, nowMs: number): Plan[] {
 
 /** Returns the service for which the repetition of a run waits: its data is not in place, it is not healthy, or it is due itself. */
 export function awaitedSourceOf({ view, service: job }: ServiceState): Service | undefined {
-  const before = withDependencies(view, [job]);
+  const before = withPrerequisites(view, [job]);
   return sourcesOf(view, job).known.find((source) => {
     if (
       dataOfSlots(view, source)
@@ -61,7 +62,7 @@ export function awaitedSourceOf({ view, service: job }: ServiceState): Service |
     const state = stateOf(view, source);
     const { isUp, ready } = readinessOf(state);
     const isStopped = ready === 0 && state.hasVolumes && !isJob(source.spec.mode) && !source.asleep;
-    return !isUp || isStopped || (before.includes(source) && lostRunOf(state) !== undefined);
+    return !isUp || isStopped || (before.has(source) && lostRunOf(state) !== undefined);
   });
 }
 

@@ -1,6 +1,5 @@
-import { RESTART_DEFAULTS } from '#proto/types/defaults.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
-import type { Service, Task } from '#proto/types/objects.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { followsCompose, isOneOff, settingsOf } from '#proto/types/settings/read.ts';
 import type { TaskSpec } from '#proto/types/specs.ts';
@@ -16,6 +15,7 @@ import type { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { hasSucceeded, newestOf } from '../slots.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
+import { mayEnd } from '../steps.ts';
 import { dataOfSlots, sourcesOf } from './sources.ts';
 
 /* A job of `shoal deploy`, or a service that has exited with 0, is due again when its data has gone back to before its run. */
@@ -40,8 +40,8 @@ export function lostRunOf(
   if (view.volumes.size === 0 || !hasFinished(state)) return undefined;
   const { known, guessed } = sourcesOf(view, service);
   const losses = [...known, ...guessed].flatMap((source) => {
-    const mayRepeat =
-      known.includes(source) && stackOf(source) === stackOf(service) && endsOutsideDeployments(service);
+    // Outside a deployment, the restart policy would start any other service again and again.
+    const mayRepeat = known.includes(source) && stackOf(source) === stackOf(service) && mayEnd(service.spec);
     const ofSlots = dataOfSlots(view, source).map((volumes) =>
       volumes.flatMap((volume) => lossIn(state, volume.id, replacementOf(volume), mayRepeat) ?? []),
     );
@@ -75,12 +75,6 @@ function isOfShoalDeploy({ view, service }: ServiceState): boolean {
   if (others.length > 0 && !others.some(({ spec }) => followsCompose(spec))) return false;
   const deployed = view.deployments.byStack(stack).flatMap(({ spec }) => spec.services);
   return deployed.some(({ name }) => name === service.spec.name);
-}
-
-/** Only a deployment keeps the restart policy from starting any other service again and again. */
-function endsOutsideDeployments({ spec }: Service): boolean {
-  const { condition = RESTART_DEFAULTS.condition } = spec.task.restart ?? {};
-  return isJob(spec.mode) || condition !== 'any' || settingsOf(spec).runsOnce;
 }
 
 /** A run that a user has undone stays undone, whatever failovers follow. */

@@ -1,11 +1,12 @@
 import type { Service } from '#proto/types/objects.ts';
-import { settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
-import { findByNames, shortName } from '#proto/types/stacks.ts';
+import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { stateOf } from '../in-scope.ts';
 import { servicesOfStack, stackOf } from '../stacks.ts';
+import { withPrerequisites } from '../steps.ts';
 import { mountOf } from '../volumes/bindings.ts';
 
 /* Finds the services whose data a job may have changed. */
@@ -21,25 +22,13 @@ export function sourcesOf(view: StoreView, job: Service): Sources {
   const reachable = reachableFrom(view, job);
   const words = wordsOf(job);
   const named = reachable.filter((other) => hostNamesOf(other).some((name) => words.has(name)));
-  const known = withDependencies(view, [job, ...named]);
+  const known = [...withPrerequisites(view, [job, ...named])];
   // A job's own directory of the project usually has its scripts.
   const hasData = (service: Service): boolean =>
     dataOfSlots(view, service)
       .flat()
       .some((volume) => service.id !== job.id || volumeSettingsOf(volume).folder === undefined);
   return { known, guessed: known.some(hasData) ? [] : reachable.filter((other) => !known.includes(other)) };
-}
-
-/** Returns these services and all that they depend on, directly or indirectly. */
-export function withDependencies({ services }: StoreView, first: readonly Service[]): Service[] {
-  const reached = new Map(first.map((service) => [service.id, service]));
-  // The loop also visits the entries that it adds.
-  for (const { spec } of reached.values())
-    for (const { fullNames } of settingsOf(spec).dependsOn ?? []) {
-      const other = findByNames(services, fullNames);
-      if (other !== undefined) reached.set(other.id, other);
-    }
-  return [...reached.values()];
 }
 
 /** Returns for each slot the followed volumes that it writes to. A service that is scaled to 0 counts as one slot. */
@@ -58,7 +47,7 @@ function reachableFrom(view: StoreView, job: Service): Service[] {
   return servicesOfStack(view, stackOf(job) ?? '').filter(
     (other) =>
       networkIdsOf(other.spec.task).some((id) => networks.includes(id)) &&
-      !withDependencies(view, [other]).some(({ id }) => id === job.id),
+      ![...withPrerequisites(view, [other])].some(({ id }) => id === job.id),
   );
 }
 

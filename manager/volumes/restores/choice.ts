@@ -76,7 +76,7 @@ function chooseById(
   { backups, access }: Catalog,
 ): Choice {
   const backup = chooseVolumeBackup(backups, { volume: named[0] ?? '', backupId }, access);
-  // Of two uploads of one copy, the set gets the one that was asked for.
+  // If a copy was uploaded twice, the set gets the upload that was asked for.
   const isTwin = (each: StoredBackup): boolean =>
     each !== backup &&
     each.volume?.name === named[0] &&

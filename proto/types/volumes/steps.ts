@@ -40,7 +40,7 @@ const RULES = {
   /** The node of the standby copy fetches the copy from the data's node. */
   replicate: { stored: 'upload', work: 'fetch', completesStaging: true, isFinal: true, ...USUAL },
   /** The node of the standby copy waits until the old tasks can no longer answer. */
-  'await-lease': { stored: 'copy', work: 'take-over', ...USUAL },
+  'outlast-lease': { stored: 'copy', work: 'take-over', ...USUAL },
   /** The node fetches a backup while the tasks run. */
   download: { stored: 'copy', work: 'fetch', completesStaging: true, ...PATIENT },
   /** The node runs the restore command in the first task of the restored data. */
@@ -60,7 +60,7 @@ export const COURSES = {
   backup: ['prepare', 'stop', 'copy-rest', 'upload'],
   pausedBackup: ['prepare', 'pause', 'upload'],
   standby: ['copy', 'pause', 'replicate'],
-  failover: ['await-lease', 'stop'],
+  failover: ['outlast-lease', 'stop'],
   restore: ['download', 'stop'],
   /** Follows the commit of a restore. After an interruption, the restore begins again. */
   loadDump: ['load'],

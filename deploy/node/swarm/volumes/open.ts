@@ -87,7 +87,7 @@ export function openVolumes(opts: VolumesOpts, modules: VolumesModules): Running
     'copy-rest': transfer.localCopy,
     pause: leases.confirming(pauses.finish),
     replicate: transfer.standby,
-    'await-lease': leases.waitOut,
+    'outlast-lease': leases.waitOut,
     download: withAsides(download, { ...backups, disk }),
     load: loads.run,
   };

@@ -196,7 +196,7 @@ export function startFailover(
   const common = {
     id: nextOperationId(view, volumes),
     kind: 'failover',
-    step: 'await-lease',
+    step: 'outlast-lease',
     ...origin,
   } as const;
   return volumes.map((volume) => {

@@ -131,7 +131,7 @@ function startLeases(node: SimNode, modules: AgentModules, manager: ManagerCalls
 function executorFor(node: SimNode, modules: AgentModules): Executor {
   const [{ executor }, { owner }] = [node, modules];
   return {
-    describe: () => ({ ...executor.describe(), bootId: `boot-${node.boots}` }),
+    describe: async () => ({ ...(await executor.describe()), bootId: `boot-${node.boots}` }),
     provideSecretsAndConfigs: () => executor.provideSecretsAndConfigs(),
     measure: () => executor.measure(),
     sweep: (keep) => whileAlive(owner, executor.sweep(keep)),

@@ -50,7 +50,7 @@ export function simulatedRunners(
     pause: leases.confirming(pauses.finish),
     upload: steps.upload,
     replicate: steps.pull,
-    'await-lease': leases.waitOut,
+    'outlast-lease': leases.waitOut,
     download: steps.download,
     // No simulated volume has a restore command.
     load: async () => ({}),

@@ -113,7 +113,7 @@ test("lease: the copy's node refuses it during a failover, which fails unless th
   const volume = volumeOf(dataOf(1, { nodeId: OTHER }), { standby });
   await lab.assign(volume);
   t.deepEqual(lab.leases.grantedTo(OTHER), ['db']);
-  const operation = operationOf('failover', 'await-lease', { standby });
+  const operation = operationOf('failover', 'outlast-lease', { standby });
   const waitOut = () => lab.leases.waitOut({ operation, signal: new AbortController().signal } as StepJob);
   lab.isDiskFull = true;
   await lab.assign({ ...volume, operation });

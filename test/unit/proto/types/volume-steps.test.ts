@@ -12,7 +12,7 @@ test('steps: the stored name tells the step within each course', (t) => {
 test('steps: an operation without its fields neither compiles nor is read', (t) => {
   const wrong: OperationWork[] = [
     // @ts-expect-error It has no standby copy.
-    { kind: 'failover', step: 'await-lease' },
+    { kind: 'failover', step: 'outlast-lease' },
     // @ts-expect-error It names no backup.
     { kind: 'restore', step: 'download' },
     // @ts-expect-error A move has no such step.
