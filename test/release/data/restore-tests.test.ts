@@ -99,7 +99,7 @@ class Shop extends Stack {
   }
 
   /** Returns the time of the last change by path. That of a folder also shows a lock that has come and gone. */
-  repository(): Map<string, number> {
+  repositoryTimes(): Map<string, number> {
     const folder = join(this.cluster.folder, 'repository');
     const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) =>
       join(folder, name),
@@ -130,12 +130,12 @@ class Shop extends Stack {
   }
 
   async expect(t: ExecutionContext, exit: number, output: RegExp, ...options: string[]): Promise<void> {
-    const before = this.repository();
+    const before = this.repositoryTimes();
     const { code, out, err } = await this.cluster.tryShoal('m1', ['backup', 'test', 'shop', ...options]);
     t.log(out + err);
     t.is(code, exit);
     t.regex(out + err, output);
-    t.deepEqual(this.repository(), before);
+    t.deepEqual(this.repositoryTimes(), before);
   }
 }
 
@@ -210,7 +210,7 @@ async function scheduledAndCancelled(t: ExecutionContext, shop: Shop): Promise<v
 }
 
 async function damagedRepository(t: ExecutionContext, shop: Shop): Promise<void> {
-  const packs = [...shop.repository().keys()].filter((path) => /\/data\/\w\w\/\w+$/.test(path));
+  const packs = [...shop.repositoryTimes().keys()].filter((path) => /\/data\/\w\w\/\w+$/.test(path));
   for (const path of packs) {
     chmodSync(path, 0o600);
     writeFileSync(path, readFileSync(path).fill(0, 20, 60));
