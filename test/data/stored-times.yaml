@@ -16,6 +16,8 @@ shifted:
   - task.updatedAtMs
   - volume.data.replacement.asOfMs
   - volume.data.replacement.atMs
+  - volume.data.replacement.earlier.asOfMs
+  - volume.data.replacement.earlier.atMs
   - volume.operation.progressAtMs
   - volume.operation.standby.atMs
   - volume.operation.startedAtMs
@@ -50,6 +52,7 @@ of certificates, tokens and schedules, which mean the wall clock:
   - spentToken.expiresAtMs
   - volume.backupSchedule.sinceMs
 of repositories and nodes, which have their own clocks:
+  - deployment.status.backedUpAtMs
   - cluster.backup.last.atMs
   - restoreTest.last.momentAtMs
   - restoreTest.lastSuccess.momentAtMs
