@@ -52,6 +52,9 @@ of certificates, tokens and schedules, which mean the wall clock:
   - spentToken.expiresAtMs
   - volume.backupSchedule.sinceMs
 of repositories and nodes, which have their own clocks:
+  - cluster.line.ancestors.stateAtMs
+  - cluster.line.ancestors.untilMs
+  - cluster.line.sinceMs
   - deployment.status.backedUpAtMs
   - cluster.backup.last.atMs
   - restoreTest.last.momentAtMs
