@@ -18,7 +18,7 @@ test.serial("the manual's recipe restores MongoDB exactly, and fails for a cut d
     await database.start({ environment: { MONGO_INITDB_ROOT_USERNAME: '' } });
     await database.fillAndBackUp();
     await database.assertRestores();
-    await database.assertRefusesCutDumps(/EOF/);
+    await database.assertRefusesCutDumps(/Failed: .*archive/);
   }),
 );
 

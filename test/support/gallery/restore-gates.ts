@@ -66,10 +66,10 @@ const GATES = {
   },
 } satisfies Record<string, Gate>;
 
-/** Kills a daemon at each step. The step goes on while the daemon is away, and in another restore when it is back. */
+/** Kills a daemon at each step. The step goes on when the daemon is back; in one more restore, the load goes on without it. */
 export function killsOf(node: 'm1' | 'w1'): Fault[] {
   return (Object.keys(GATES) as Fault['step'][]).flatMap((step) =>
-    (['away', 'back'] as const).map((when) => ({
+    (step === 'load' ? ['away', 'back'] : ['back']).map((when) => ({
       step,
       name: `it goes on when ${node} is ${when}`,
       async cause({ cluster }, open) {

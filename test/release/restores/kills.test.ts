@@ -10,5 +10,5 @@ const CRASHES = (['start', 'load'] as const).map(
   }),
 );
 
-test("a dump gives each row once if the container or the node's daemon is killed at any step", (t) =>
-  restoreThrough(t, [...CRASHES, ...killsOf('w1')]));
+test("a dump gives each row once if the container, the node's daemon or the leader is killed at any step", (t) =>
+  restoreThrough(t, [...killsOf('w1'), ...killsOf('m1'), ...CRASHES]));
