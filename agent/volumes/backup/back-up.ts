@@ -4,6 +4,7 @@ import { Limiter } from '#proto/base/limiter.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { AssignedVolume, RepositoryAccess } from '#proto/types/volumes/assigned.ts';
+import { contentsOf } from '#proto/types/volumes/contents.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
@@ -44,11 +45,12 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
 
 function subjectOfJob({ volume, operation }: StepJob): SaveRequest['of'] {
   const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
+  const contents = contentsOf(volume.settings);
   const stack = volume.labels?.[STACK_LABEL];
   return {
     volume: { name: volume.id, ...stamp },
     isMoved: volume.data?.movedFrom !== undefined,
-    hasDump: Boolean(volumeSettingsOf({ labels: volume.settings }).restoreCommand),
+    ...(contents && { contents }),
     ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
     // A comma would begin another tag.
     ...(stack && /^[\w.-]+$/.test(stack) && { stack }),

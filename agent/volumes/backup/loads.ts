@@ -3,6 +3,7 @@ import { messageOf, refused } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { requireLoadable, runsRestoreCommand } from '#proto/types/volumes/contents.ts';
 import type { NodeVolumes } from '../node-volumes.ts';
 import type { StepResult, StepRunner } from '../step-runner.ts';
 import type { TaskShell } from './command.ts';
@@ -97,10 +98,12 @@ export class Loads {
 
   /** Returns undefined while the step waits for its task. */
   async #advance(volume: AssignedVolume, signal: AbortSignal): Promise<StepResult | undefined> {
-    const mark = this.#modules.marks.read(volume.id);
+    const { marks } = this.#modules;
+    const mark = marks.read(volume.id);
+    if (mark?.state === 'loaded') return {};
+    requireLoadable(volume.id, marks.contentsOf(volume.id), volume.settings);
     if (mark === undefined)
       return volumeSettingsOf({ labels: volume.settings }).restoreCommand ? undefined : {};
-    if (mark.state === 'loaded') return {};
     if (mark.state === 'loading' || mark.taskId !== volume.operation?.load?.taskId) return INTERRUPTED;
     return this.#ready.has(mark.taskId) ? await this.#load(volume, mark.taskId, signal) : undefined;
   }
@@ -109,7 +112,8 @@ export class Loads {
     const { marks, taskOf, clock } = this.#modules;
     await marks.write(volume.id, { taskId, state: 'loading' });
     try {
-      await runCommand('restoreCommand', volume, { task: taskOf(volume, taskId), clock }, signal);
+      if (runsRestoreCommand(marks.contentsOf(volume.id), volume.settings))
+        await runCommand('restoreCommand', volume, { task: taskOf(volume, taskId), clock }, signal);
     } catch (error) {
       await clock.sleep(ENDING_MS, signal);
       if (!this.#ready.has(taskId) || taskOf(volume, taskId) === undefined) return INTERRUPTED;

@@ -1,17 +1,17 @@
 import { readdir, rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { chooseVolumeBackup, isOfCluster } from '#proto/types/volumes/backups.ts';
+import { requireLoadable, runsRestoreCommand } from '#proto/types/volumes/contents.ts';
 import { newestSharedOf } from '#proto/types/volumes/moments.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { VolumeDisk } from '../disk.ts';
 import type { StepJob, StepRunner } from '../step-runner.ts';
 import type { BackupModules } from './back-up.ts';
 import { hasFailed } from './failures.ts';
-import { oldMarkBeside } from './load-marks.ts';
+import { contentsBeside, oldMarkBeside } from './load-marks.ts';
 import { type Repositories, repeatAfterPrune } from './repositories.ts';
 
 export interface RestoreModules extends Pick<BackupModules, 'accessOf'> {
@@ -27,7 +27,12 @@ export function restoreRunner({ repositories, accessOf, hostname }: RestoreModul
   return async (job) => {
     const { volume, operation, stagingPath: folder, onProgress, signal } = job;
     const access = await accessOf(volume.id, signal);
-    const { id, atMs, sizeBytes, moment } = backupFor(job, await repositories.list(access, signal), access);
+    const { id, atMs, sizeBytes, moment, contents } = backupFor(
+      job,
+      await repositories.list(access, signal),
+      access,
+    );
+    if (volume.users.length > 0) requireLoadable(volume.id, contents, volume.settings);
     const totalBytes = sizeBytes ?? (await repositories.sizeOf(access, id, signal));
     const hasHoles = await repositories.restoresHoles(signal);
     const onWritten = (bytes: number): void =>
@@ -43,8 +48,9 @@ export function restoreRunner({ repositories, accessOf, hostname }: RestoreModul
       await empty(job);
       throw await noRoom(folder, totalBytes, hostname);
     });
-    const { restoreCommand } = volumeSettingsOf({ labels: volume.settings });
-    if (restoreCommand && !operation.group) await writeFile(oldMarkBeside(folder), '');
+    await writeFile(contentsBeside(folder), contents ?? '');
+    if (runsRestoreCommand(contents, volume.settings) && !operation.group)
+      await writeFile(oldMarkBeside(folder), '');
     await syncFileSystem(folder);
     const backup = { id, atMs, sizeBytes: totalBytes, repository: access.repository };
     return { backup, ...(operation.group && moment && { asOfMs: moment.beganAtMs }) };

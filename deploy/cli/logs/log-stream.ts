@@ -56,6 +56,8 @@ export function unixSecondsOf(text: string, nowMs: number): string {
 /** Returns NaN for other text. A time without a zone is local, and so is a date. */
 function dateMsOf(text: string): number {
   if (!/^\d{4}-\d\d-\d\d(T.+)?$/.test(text)) return Number.NaN;
+  // JavaScript reads February 30 as a day of March.
+  if (new Date(text.slice(0, 10)).getUTCDate() !== Number(text.slice(8, 10))) return Number.NaN;
   return Date.parse(text.includes('T') ? text : `${text}T00:00`);
 }
 

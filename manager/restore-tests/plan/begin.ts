@@ -8,6 +8,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob, networkIdsOf } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { requireLoadable } from '#proto/types/volumes/contents.ts';
 import type { BackupOfVolume } from '#proto/types/volumes/moments.ts';
 import { volumesOf } from '#proto/types/volumes/moments.ts';
 import type { TestRun } from '#proto/types/volumes/restore-test.ts';
@@ -105,14 +106,11 @@ function newestMomentOf(test: Test, catalog: Catalog): Choice {
   );
 }
 
-function checkDump(test: Test, { id, hasDump, volume: { name } }: BackupOfVolume): void {
+function checkDump(test: Test, { contents, volume: { name } }: BackupOfVolume): void {
   const { restoreCommand } = volumeSettingsOf(test.view.volumes.get(name));
   if (restoreCommand && ownersOf(test, [name]).length === 0)
     throw refused(`no service could load the dump of volume ${name}: mount it in one that keeps running`);
-  if (!hasDump || restoreCommand) return;
-  throw refused(
-    `backup ${id} has a dump that nothing would load: give volume ${name} the label ${VOLUME_SETTINGS.restoreCommand.label}, or write a new backup`,
-  );
+  requireLoadable(name, contents, test.view.volumes.get(name)?.labels);
 }
 
 function ownerChanges({ view, stack, run }: Test): Change[] {

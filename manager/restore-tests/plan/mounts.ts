@@ -76,7 +76,7 @@ function loadLabelsOf(test: Test, { source, volume }: Mount, name: string): Labe
     .some((each) => each.source === source && volumeSettingsOf(each.volume).restoreCommand);
   return {
     ...(command && !isDeclared && { [restoreCommand.label]: command.replaceAll('{{', '{{"{{"}}') }),
-    ...pickLabels(volume?.labels, [restoreCommand]),
+    ...pickLabels(volume?.labels, [restoreCommand, VOLUME_SETTINGS.backupCommand]),
     ...(command && service && { [commandService.label]: copyOfService(test, service) }),
   };
 }

@@ -2,9 +2,9 @@ import type { PlannedRestore, RestorePlan, RestoreSource, RestoreWish } from '#p
 import type { BackupView } from '#proto/api/volumes.ts';
 import { isoTime } from '#proto/base/duration.ts';
 import { refused } from '#proto/base/errors.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
+import { runsRestoreCommand } from '#proto/types/volumes/contents.ts';
 import { newerInOtherLines } from '#proto/types/volumes/forks.ts';
 import { isOfCluster, writerName } from '#proto/types/volumes/lines.ts';
 import type { BackupOfVolume, BackupSet } from '#proto/types/volumes/moments.ts';
@@ -63,7 +63,7 @@ function plannedOf(view: StoreView, backup: BackupOfVolume, { access }: Catalog)
     name,
     uid: row?.data?.stamp.uid,
   }) as [BackupView];
-  const LoadsDump = Boolean(volumeSettingsOf(row).restoreCommand);
+  const LoadsDump = runsRestoreCommand(backup.contents, row?.labels);
   return { ...replacedOf(view, name), BackupID: ID, At, Origin, LoadsDump, ...(Live && { Live }) };
 }
 
@@ -103,14 +103,12 @@ function skippedText(set: BackupSet): string {
   return `${volumesOf(set).join(', ')} has a newer backup, of ${isoTime(set.atMs)}, but other volumes have none that fits it. "shoal volume restore --alone" takes it.`;
 }
 
-function dumpWarningsOf(view: StoreView, { id, volume: { name }, hasDump }: BackupOfVolume): string[] {
+function dumpWarningsOf(view: StoreView, { id, volume: { name }, contents }: BackupOfVolume): string[] {
   const row = view.volumes.get(name);
   const { label } = VOLUME_SETTINGS.restoreCommand;
-  if (!volumeSettingsOf(row).restoreCommand)
-    return hasDump
-      ? [
-          `Backup ${id} has a dump, which is loaded only if volume ${name} has the label ${label} when its task starts.`,
-        ]
+  if (!runsRestoreCommand(contents, row?.labels))
+    return contents === 'dump'
+      ? [`Backup ${id} has a dump: no task can use it unless volume ${name} has the label ${label}.`]
       : [];
   const ofClients = boundSpecsOf(view, row)
     .flatMap((spec) => whySharedNetwork(view, spec) ?? [])

@@ -1,5 +1,6 @@
 import { refused, ShoalError } from '../../base/errors.ts';
 import type { RepositoryAccess } from './assigned.ts';
+import { BACKUP_CONTENTS } from './contents.ts';
 import { choiceText, isOfManagers, lineChoicesOf, refuseFork } from './forks.ts';
 import { formatAncestors, isOfCluster, parseAncestors, type Writer } from './lines.ts';
 import type { BackupSubject, StoredBackup } from './stored-backup.ts';
@@ -27,12 +28,12 @@ export function seriesTagsOf({ clusterId, epoch, line, volume, holdsImages }: Ba
 }
 
 export function tagsOf(subject: BackupSubject): string[] {
-  const { volume, isLive, isMoved, imagesId, moment, stack, hasDump, line } = subject;
+  const { volume, isLive, isMoved, imagesId, moment, stack, contents, line } = subject;
   const more = [
     volume && `generation=${volume.generation}`,
     isLive && 'live',
     isMoved && 'moved',
-    hasDump && 'dump',
+    contents,
     stack && `stack=${stack}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
     imagesId && `images=${imagesId}`,
@@ -64,12 +65,13 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
   if (tags.includes('managers')) return { ...cluster, ...(imagesId && { imagesId }) };
   if (tags.includes('images')) return { ...cluster, holdsImages: true };
   if (name === undefined || uid === undefined) return undefined;
+  const contents = BACKUP_CONTENTS.find((word) => tags.includes(word));
   return {
     ...cluster,
     volume: { name, uid, generation: Number(generation) || 0 },
     ...(tags.includes('live') && { isLive: true }),
     ...(tags.includes('moved') && { isMoved: true }),
-    ...(tags.includes('dump') && { hasDump: true }),
+    ...(contents && { contents }),
     ...(stack && { stack }),
     ...momentIn(moment),
   };

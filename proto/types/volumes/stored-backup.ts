@@ -1,3 +1,4 @@
+import type { BackupContents } from './contents.ts';
 import type { Writer } from './lines.ts';
 import type { VolumeBackup, VolumeStamp } from './volume.ts';
 
@@ -13,8 +14,7 @@ export interface BackupSubject extends Writer {
   readonly moment?: BackupMoment;
   /** The stack of the volume; absent before release 0.6.0. */
   readonly stack?: string;
-  /** The volume had a restore command. */
-  readonly hasDump?: boolean;
+  readonly contents?: BackupContents;
   /** It has the images that belong to a backup of the managers. */
   readonly holdsImages?: boolean;
   /** For the managers' state: the backup with its images, if it needs any. */

@@ -152,6 +152,7 @@ function repositoryLabelsOf(source: Volume | undefined): LabelMap {
     backupRepository.label,
     backupPasswordSecret.label,
     backupKeysSecret.label,
+    VOLUME_SETTINGS.backupCommand.label,
     VOLUME_SETTINGS.restoreCommand.label,
     STACK_LABEL,
   ];

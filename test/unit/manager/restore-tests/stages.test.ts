@@ -76,7 +76,7 @@ test('restore test: fails for a volume without a backup, unless that is meant', 
 
 test('restore test: fails for a dump without a restore command, and for the backup of an earlier volume', (t) => {
   const cluster = shop();
-  cluster.backups = cluster.backups.map((backup) => ({ ...backup, hasDump: true }));
+  cluster.backups = cluster.backups.map((backup) => ({ ...backup, contents: 'dump' as const }));
   t.regex(errorOf(cluster), /has a dump that nothing would load/);
   const volume = { name: 'shop_data', uid: 'earlier', generation: 1 };
   cluster.backups = cluster.backups.map((backup) => ({ ...backup, volume }));

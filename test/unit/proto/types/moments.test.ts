@@ -30,7 +30,7 @@ test('moments: tags keep the pause and the stack', (t) => {
     id: _,
     atMs: _at,
     ...subject
-  } = { ...(pause(1, ALL)[0] as StoredBackup), stack: 'shop', hasDump: true };
+  } = { ...(pause(1, ALL)[0] as StoredBackup), stack: 'shop', contents: 'dump' as const };
   t.deepEqual(subjectOf(tagsOf(subject)), subject);
 });
 

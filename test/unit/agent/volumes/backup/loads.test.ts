@@ -7,6 +7,8 @@ import type { StepJob } from '#agent/volumes/step-runner.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import type { BackupContents } from '#proto/types/volumes/contents.ts';
+import { contentsOf } from '#proto/types/volumes/contents.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { assignmentsWith, dataOf, operationOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 
@@ -30,6 +32,7 @@ class LoadLab {
   readonly effects: string[] = [];
   volume = loadingIn(FIRST);
   mark: LoadMark | undefined;
+  contents: BackupContents | undefined;
   isRunning = true;
 
   daemon(): Loads {
@@ -40,6 +43,7 @@ class LoadLab {
     return new Loads({
       clock: this.clock,
       marks: {
+        contentsOf: () => this.contents,
         read: () => this.mark,
         write: async (_name, mark) => void Object.assign(this, { mark }),
         whenDue: async () => undefined,
@@ -115,4 +119,18 @@ test('load: a second task does not start with files that the first may have half
   await lab.assign(loadingIn(SECOND));
   t.true(loads.comesSecond(lab.volume, SECOND));
   t.deepEqual(await lab.step(loads), { isInterrupted: true });
+});
+
+test('load: a backup from before the volume had dumps is used as it is', async (t) => {
+  const lab = new LoadLab();
+  lab.contents = contentsOf({});
+  lab.volume = { ...lab.volume, settings: { ...settings, 'shoal.backup.command': 'dump' } };
+  t.deepEqual([await (await lab.begin()).step, lab.effects], [{}, []]);
+});
+
+test('load: a backup that has only a dump fails without a restore command', async (t) => {
+  const lab = new LoadLab();
+  lab.contents = contentsOf({ ...settings, 'shoal.backup.exclude': '/pg' });
+  lab.volume = { ...lab.volume, settings: {} };
+  t.regex(String(await lab.step(lab.daemon())), /a dump that nothing would load/);
 });

@@ -11,3 +11,7 @@ test('route logs: a time is a duration before now, a date with a time, or Unix s
   for (const text of ['', 'yesterday', '2026-13-45', 'May 5'])
     t.throws(() => unixSecondsOf(text, 0), { message: /Expected a duration/ });
 });
+
+test('a day that its month lacks is refused', (t) => {
+  t.throws(() => unixSecondsOf('2026-02-30', 0));
+});
