@@ -208,6 +208,7 @@ const OPERATION_FIELDS = {
   stepAtMs: uint64,
   bytesPerSecondMax: optional(uint64),
   restoreFrom: optional(backupChoice),
+  isForDeployment: optional(since(RESTORES, flag)),
   group: optional(optionalList(text)),
   load: optional(since(RESTORES, loadTasks)),
   sparesData: optional(flag),

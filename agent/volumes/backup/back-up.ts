@@ -50,6 +50,7 @@ function subjectOfJob({ volume, operation }: StepJob): SaveRequest['of'] {
   return {
     volume: { name: volume.id, ...stamp },
     isMoved: volume.data?.movedFrom !== undefined,
+    isForDeployment: operation.isForDeployment === true,
     ...(contents && { contents }),
     ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
     // A comma would begin another tag.

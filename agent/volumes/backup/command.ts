@@ -4,6 +4,7 @@ import type { TaskId } from '#proto/types/ids.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { AssignedVolume } from '#proto/types/volumes/assigned.ts';
+import { shellArgvOf } from '#proto/types/volumes/shell.ts';
 
 /** A running container of a task. */
 export interface TaskShell {
@@ -25,19 +26,6 @@ const CONSEQUENCES = {
   backupCommand: '. Nothing was backed up: correct the command',
   restoreCommand: '',
 } as const;
-
-/**
- * Runs `$1` so that a failure anywhere in a pipe fails it. Without that, "dump | gzip" succeeds with an empty dump. The dash of
- * Debian 12 has no such option, but Debian has bash.
- */
-const WITH_PIPEFAIL = `if (set -o pipefail) 2>/dev/null; then exec /bin/sh -o pipefail -c "$1"; fi
-if command -v bash >/dev/null; then exec bash -o pipefail -c "$1"; fi
-echo 'no shell of the image reports a failure within a pipe: write the command without one'; exit 2`;
-
-export function shellArgvOf(command: string): string[] {
-  const hasPipe = /(?<!\|)\|(?!\|)/.test(command);
-  return hasPipe ? ['/bin/sh', '-c', WITH_PIPEFAIL, 'sh', command] : ['/bin/sh', '-c', command];
-}
 
 /** Runs a command of the volume's labels, if it has one. Throws with its output if it fails or takes longer than an hour. */
 export async function runCommand(

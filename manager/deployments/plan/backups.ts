@@ -33,7 +33,7 @@ const STOP_WAIT_MS_MAX = 10 * MINUTE_MS;
 /** How long the jobs wait for tasks that a backup has stopped. The deployment may be the fix for one that does not start. */
 const RESTART_MS_MAX = 2 * MINUTE_MS;
 
-/** Returns the volumes with data that a stack uses now or after a deployment, in order of name. */
+/** Returns the volumes with data that a stack uses now or after a deployment, in order of name. One whose dump is not loaded has none yet. */
 export function dataOfStack(view: StoreView, { stack, spec }: Pick<Deployment, 'stack' | 'spec'>): Placed[] {
   const used = servicesOfStack(view, stack).flatMap(({ id }) =>
     view.volumes.byService(id).map((volume) => volume.id),
@@ -45,7 +45,7 @@ export function dataOfStack(view: StoreView, { stack, spec }: Pick<Deployment, '
     .sort()
     .flatMap((name) => view.volumes.get(name) ?? [])
     .filter(hasData)
-    .filter(({ data }) => !data.isUnused);
+    .filter(({ data }) => !data.isUnused && !data.pendingLoad);
 }
 
 /** Whether a deployment backs a volume up. One without a repository is left out only if it needs no backups, or has no labels of its own. */
@@ -75,7 +75,7 @@ export function awaitBackups(input: StepInput): Step {
   // Volumes that share a task must share the pause, so all have to be free.
   const next = open.find((volume) => whyBusy(view, groupOf(view, volume)) === undefined);
   if (next === undefined) return { status, requeueAtMs: Math.min(...open.map(givenUpAtMs)) };
-  const origin = { reason: `deployment ${number} of stack ${stack}`, nowMs };
+  const origin = { reason: `deployment ${number} of stack ${stack}`, isForDeployment: true, nowMs };
   return { status, changes: startBackup(view, backupGroupOf(view, next), origin) };
 }
 

@@ -92,12 +92,13 @@ export function protectedVolumesOf({ view, stack }: Original): string[] {
     .flatMap((row) => (settingsOfVolume(view, row).backupRepository ? row.id : []));
 }
 
-/** The backups of an earlier volume with the same name prove nothing, and may be another project's. */
+/** The backups of an earlier volume with the same name prove nothing, unless this one was restored from them. */
 function newestMomentOf(test: Test, catalog: Catalog): Choice {
   const { view, stack } = test;
-  const backups = catalog.backups.filter(
-    ({ volume }) => volume && volume.uid === view.volumes.get(volume.name)?.data?.stamp.uid,
-  );
+  const backups = catalog.backups.filter(({ id, volume }) => {
+    const row = volume && view.volumes.get(volume.name);
+    return row && (volume.uid === row.data?.stamp.uid || id === row.lastBackup?.id);
+  });
   const choice = chooseBackups(view, { Stack: stack }, { ...catalog, backups });
   const missing = protectedVolumesOf(test).filter((name) => choice.missing.includes(name));
   if (missing.length === 0) return choice;

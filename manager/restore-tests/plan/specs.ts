@@ -4,6 +4,7 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ContainerSpec, LabelMap, ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { shellArgvOf } from '#proto/types/volumes/shell.ts';
 import { composeNameOf, defaultHostnameOf, slotIdOf } from '../../orchestrator/hostnames/names.ts';
 import { inheritedHostnameOf, keepsHostnames, tasksBySlot } from '../../orchestrator/hostnames/slots.ts';
 import { withServiceValues } from '../../orchestrator/one-offs/spec.ts';
@@ -65,7 +66,7 @@ export function checkSpecsOf(test: Test): ServiceSpec[] {
     if (service === undefined) throw refused(`service ${name}, which was to run the check, has been removed`);
     const task = taskOf(test, service, []);
     const { hostname: _, ...container } = task.container;
-    const own = { command: ['sh', '-c', command], args: [], tty: false, openStdin: false };
+    const own = { command: shellArgvOf(command), args: [], tty: false, openStdin: false };
     return {
       name: copyOfService(test, `${name}-restore-check`),
       labels: { ...commonLabelsOf(test, service), [SERVICE_SETTINGS.oneOffOverlaps.label]: 'true' },

@@ -1,6 +1,7 @@
 import type { RestoreWish } from '#proto/api/restores.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
+import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
@@ -61,7 +62,11 @@ export async function readCatalog(
   const rows = rowsOf(view, wish).filter(
     (row) => wish.Volumes?.includes(row.id) || (!wish.Alone && settingsOfVolume(view, row).backupRepository),
   );
-  const needsSwarms = rows.length === 0 || wish.Volumes?.some((name) => !view.volumes.get(name));
+  const isRemoved = wish.Stack !== undefined && rows.every(({ users }) => users.length === 0);
+  const needsSwarms =
+    rows.length === 0 ||
+    (isRemoved && swarmSettingsOf(wholeOf(view).cluster?.spec).backupRepository) ||
+    wish.Volumes?.some((name) => !view.volumes.get(name));
   const labels = [...rows.map((row) => row.labels), ...(needsSwarms ? [undefined] : [])];
   const accesses = labels.map((each) => repositoryAccessOf(wholeOf(view), each));
   let backups: StoredBackup[] = [];

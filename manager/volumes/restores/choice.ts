@@ -118,13 +118,14 @@ function candidatesOf(view: StoreView, wish: RestoreWish, { backups, access }: C
 /** A stack that was removed with its volumes is known only from its backups. Older ones tell it by their names. */
 function namesOfStack(view: StoreView, stack: string, backups: readonly StoredBackup[]): string[] {
   const rows = volumesOfStack(view, stack);
-  if (rows.length > 0) return rows.map(({ id }) => id);
+  const known = rows.map(({ id }) => id);
+  if (rows.some(({ users }) => users.length > 0)) return known;
   const names = backups.flatMap(({ stack: tagged, volume }) =>
     volume && (tagged === undefined ? volume.name.startsWith(`${stack}_`) : tagged === stack)
       ? volume.name
       : [],
   );
-  return [...new Set(names)].filter((name) => view.volumes.get(name)?.data === undefined);
+  return [...known, ...new Set(names.filter((name) => view.volumes.get(name)?.data === undefined))];
 }
 
 /** Without services, only the last backup of a volume tells which others belong to it. */

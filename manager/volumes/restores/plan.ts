@@ -95,6 +95,11 @@ function fitWarningsOf(
       (set) =>
         `The backups of ${volumesOf(set).join(', ')} do not name their pause, so they were matched by their times.`,
     ),
+    ...(wish.Stack !== undefined && volumesOfStack(view, wish.Stack).every(({ users }) => users.length === 0)
+      ? [
+          `Stack ${wish.Stack} is not deployed. If a removed volume had a repository of its own, deploy the stack first, and restore then.`,
+        ]
+      : []),
     ...(skipped ? [skippedText(skipped)] : []),
   ];
 }

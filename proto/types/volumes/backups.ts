@@ -1,3 +1,4 @@
+import { DAY_MS } from '../../base/duration.ts';
 import { refused, ShoalError } from '../../base/errors.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import { BACKUP_CONTENTS } from './contents.ts';
@@ -33,6 +34,7 @@ export function tagsOf(subject: BackupSubject): string[] {
     volume && `generation=${volume.generation}`,
     isLive && 'live',
     isMoved && 'moved',
+    subject.isForDeployment && 'deployment',
     contents,
     stack && `stack=${stack}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
@@ -71,6 +73,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     volume: { name, uid, generation: Number(generation) || 0 },
     ...(tags.includes('live') && { isLive: true }),
     ...(tags.includes('moved') && { isMoved: true }),
+    ...(tags.includes('deployment') && { isForDeployment: true }),
     ...(contents && { contents }),
     ...(stack && { stack }),
     ...momentIn(moment),
@@ -132,6 +135,9 @@ export function chooseManagersBackup(
   throw refused(`repository ${repository} has backups ${found}: add one of these options${choices.join('')}`);
 }
 
+/** Repeated attempts of a failing migration must not push out the backup from before the first. */
+const DEPLOYMENTS_KEPT_MS = 7 * DAY_MS;
+
 /**
  * Returns those of the `expired` backups of a series that may be deleted. The last one of each generation that a restore, reset
  * or failover has replaced stays, because it may be the only copy of that data. `series` is sorted by time.
@@ -145,7 +151,8 @@ export function deletableOf(
     volume !== undefined &&
     lastOf.get(volume.generation)?.id === id &&
     !lastOf.get(volume.generation + 1)?.isMoved;
-  return expired.filter((backup) => !isKept(backup));
+  const keptFromMs = (series.at(-1)?.atMs ?? 0) - DEPLOYMENTS_KEPT_MS;
+  return expired.filter((backup) => !isKept(backup) && !(backup.isForDeployment && backup.atMs > keptFromMs));
 }
 
 /** `id` may be a prefix, or restic's long id. */

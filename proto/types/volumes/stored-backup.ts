@@ -14,6 +14,8 @@ export interface BackupSubject extends Writer {
   readonly moment?: BackupMoment;
   /** The stack of the volume; absent before release 0.6.0. */
   readonly stack?: string;
+  /** A deployment has asked for it. */
+  readonly isForDeployment?: boolean;
   readonly contents?: BackupContents;
   /** It has the images that belong to a backup of the managers. */
   readonly holdsImages?: boolean;

@@ -221,6 +221,8 @@ export interface OperationBase {
   readonly stepAtMs: number;
   /** All volumes of a backup or restore, including this one. Absent if a manager is older than RESTORES. */
   readonly group?: readonly string[];
+  /** A deployment waits for this backup. */
+  readonly isForDeployment?: boolean;
 }
 
 /** What only the managers know of an operation. */

@@ -64,7 +64,7 @@ const standby = object<types.StandbyCopy>(
 );
 const base = object<types.OperationBase>(
   { id: count, nodeId, stamp, reason: text, startedAtMs: count, stepAtMs: count },
-  { group: shortList(text) },
+  { group: shortList(text), isForDeployment: flag },
 );
 const pausesWith = fc.array(text, { minLength: 1, maxLength: 3 });
 

@@ -30,7 +30,7 @@ import {
 /** A volume whose data is on a node. */
 export type Placed = Volume & { readonly data: VolumeData & { readonly nodeId: NodeId } };
 
-export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic' | 'isForced'> & {
+export type Origin = Pick<VolumeOperation, 'reason' | 'isAutomatic' | 'isForced' | 'isForDeployment'> & {
   readonly nowMs: number;
 };
 

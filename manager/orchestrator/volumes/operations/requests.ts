@@ -201,7 +201,7 @@ export function beginReset(
 export function nodeForNewData(
   view: StoreView,
   volume: Volume,
-  { nodeId: requested }: TargetRequest,
+  { nodeId: requested, along = [] }: TargetRequest & { readonly along?: readonly string[] },
   { usage }: OperationContext,
   check: Check,
 ): NodeId {
@@ -213,7 +213,9 @@ export function nodeForNewData(
       group.filter(({ operation }) => operation?.kind === 'move'),
     ),
   );
-  const other = group.find((each) => each.id !== volume.id && liveNodeOf(view, each) !== undefined);
+  // Volumes of the same restore go to the requested node, too.
+  const staying = group.filter(({ id }) => id !== volume.id && !(requested && along.includes(id)));
+  const other = staying.find((each) => liveNodeOf(view, each) !== undefined);
   const groupNode = other && liveNodeOf(view, other);
   if (groupNode !== undefined && requested !== undefined && requested !== groupNode)
     check(

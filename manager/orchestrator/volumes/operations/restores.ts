@@ -50,11 +50,18 @@ export function beginRestore(view: StoreView, request: RestoreRequest, context: 
     ...asGroup(view, volumes),
   } as const;
   const first = { uid: `${uidPrefixOf(view)}restored-${id}`, generation: 1 };
+  const along = volumes.map((volume) => volume.id);
   const nodes = new Map<string, NodeId>();
   const rows = targets.map(({ item, volume }) => {
     const { as: _, ...restoreFrom } = item;
     const company = companyOf(view, item.volume);
-    const nodeId = nodeFor(view, volume, item, request.nodeId ?? nodes.get(company), context);
+    const nodeId = nodeFor(
+      view,
+      volume,
+      item,
+      { wanted: request.nodeId ?? nodes.get(company), along },
+      context,
+    );
     nodes.set(company, nodeId);
     const stamp = volume.data ? nextGeneration(volume.data.stamp) : first;
     return begun(volume, { ...common, nodeId, stamp, restoreFrom }, context.nowMs);
@@ -98,7 +105,7 @@ function nodeFor(
   view: StoreView,
   volume: Volume,
   { volume: name, as, asidePath }: RestoreItem,
-  wanted: NodeId | undefined,
+  { wanted, along }: { readonly wanted: NodeId | undefined; readonly along: readonly string[] },
   context: OperationContext,
 ): NodeId {
   const check = checkFor('restore', name);
@@ -107,7 +114,7 @@ function nodeFor(
     asidePath === undefined
       ? (wanted ?? (original && trialNodeOf(view, original, context)))
       : nodeOfAside(view, volume, asidePath);
-  return nodeForNewData(view, volume, { nodeId }, context, check);
+  return nodeForNewData(view, volume, { nodeId, along }, context, check);
 }
 
 /** Paths repeat from node to node, so only that of the replaced data counts. */

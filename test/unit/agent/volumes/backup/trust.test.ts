@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import test from 'ava';
-import { shellArgvOf } from '#agent/volumes/backup/command.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { deletableOf, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { backupModeOf } from '#proto/types/volumes/repository.ts';
 import { commandTaskOf } from '#proto/types/volumes/rules.ts';
+import { shellArgvOf } from '#proto/types/volumes/shell.ts';
 import { revision } from '#test/support/agent-tasks.ts';
 
 test('a command fails if any program of a pipe does', (t) => {
@@ -64,4 +64,11 @@ test("a volume with a command is read live under the swarm's mode pause, but not
   const modeOf = (mode: string) =>
     backupModeOf(withSwarmDefaults({ 'shoal.backup.command': 'dump' }, { 'shoal.backup.mode': mode }));
   t.deepEqual(['pause', 'stop'].map(modeOf), ['live', 'stop']);
+});
+
+test('retention spares the backups of deployments for a week', (t) => {
+  const series = [0, 2, 8].map(
+    (day) => ({ id: `${day}`, atMs: day * 86_400_000, isForDeployment: true }) as StoredBackup,
+  );
+  t.deepEqual(deletableOf(series, series.slice(0, -1)), [series[0]]);
 });

@@ -55,10 +55,10 @@ test('restore plan: a stack gets what it had at a time, also after its removal',
   const pauses = ['data wal', 'files', 'data wal'];
   for (const cluster of [shop(), new OperatedCluster()]) {
     t.is(plan(cluster, { Stack: 'shop' }, ...pauses).ids, 'data2 files1 wal2');
-    t.deepEqual(plan(cluster, { Stack: 'shop', At: '1970-01-01T00:30:00Z' }, ...pauses), {
-      ids: 'data0 wal0',
-      warnings: 'Volume files has no backup of that time, and stays as it is.',
-    });
+    const { ids, warnings } = plan(cluster, { Stack: 'shop', At: '1970-01-01T00:30:00Z' }, ...pauses);
+    t.is(ids, 'data0 wal0');
+    t.regex(warnings, /^Volume files has no backup of that time/);
+    t.is(warnings.includes('a repository of its own'), cluster.view.services.size === 0);
   }
   t.throws(() => plan(shop(), { Stack: 'blog' }, ...pauses), {
     message: /stack blog has no complete backup/,

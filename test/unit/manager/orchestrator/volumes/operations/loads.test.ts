@@ -2,7 +2,7 @@ import test from 'ava';
 import { beginBackup, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
 import type { RestoreItem } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
-import type { ServiceId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { mount } from '../reporting-cluster.ts';
 import { OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -128,4 +128,16 @@ test('load: a node of 0.5.0 gets no such step, because it runs the command by it
     operation: undefined,
     data: { stamp: { generation: 2 }, pendingLoad: undefined },
   });
+});
+
+test('restore: the volumes of a task can go to another node together, and not alone', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data', 'wal'], REPOSITORY);
+  const onB = (...names: string[]) =>
+    cluster.request((view, context) =>
+      beginRestore(view, { items: names.map((volume) => ({ volume })), nodeId: 'b' as NodeId }, context),
+    );
+  t.throws(() => onB('data'), { message: /shares a task with volume wal/ });
+  onB('data', 'wal');
+  t.deepEqual([cluster.describe('data'), cluster.describe('wal')], ['b 2 ready', 'b 2 ready']);
 });
