@@ -4,7 +4,7 @@ import type { MomentView } from '#proto/api/restores.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { clientFor } from '../context.ts';
-import { printTable } from '../output.ts';
+import { addList, type ListOpts, printList } from '../list.ts';
 import { withProgress } from '../progress/waiting.ts';
 import type { Client } from '../volume/requests.ts';
 import { readVolumes } from '../volume/requests.ts';
@@ -16,10 +16,8 @@ import { addTestCommand, testLines } from './restore-test.ts';
 
 /** Adds `shoal backup ls`, `restore` and `test`. */
 export function addMomentCommands(backup: Command): void {
-  backup
-    .command('ls [stack]')
+  addList(backup, 'ls [stack]', 'times')
     .description('List the moments to which a stack can be restored; without a name, those of all stacks')
-    .option('--json', 'print JSON')
     .action((stack: string | undefined, opts: ListOpts, command: Command) =>
       list(clientFor(command), stack, opts),
     );
@@ -37,11 +35,7 @@ export function addMomentCommands(backup: Command): void {
   addTestCommand(backup);
 }
 
-interface ListOpts {
-  readonly json?: boolean;
-}
-
-async function list(client: Client, stack: string | undefined, { json }: ListOpts): Promise<void> {
+async function list(client: Client, stack: string | undefined, opts: ListOpts): Promise<void> {
   const stacks = await mapSuccesses(
     stack === undefined ? await stacksWithBackups(client) : [stack],
     async (name) => {
@@ -54,11 +48,14 @@ async function list(client: Client, stack: string | undefined, { json }: ListOpt
       };
     },
   );
-  if (json) return console.log(JSON.stringify(stacks, null, 2));
-  const rows = stacks.flatMap(({ Stack, Moments }) =>
-    Moments.map((each) => [Stack, ...momentRow(each, Date.now())]),
-  );
-  printTable(['STACK', 'MOMENT', 'AGE', 'VOLUMES', 'WITHOUT BACKUP'], rows);
+  const moments = stacks.flatMap(({ Stack, Moments }) => Moments.map((each) => ({ Stack, ...each })));
+  printList(opts, moments, {
+    headings: ['STACK', 'MOMENT', 'AGE', 'VOLUMES', 'WITHOUT BACKUP'],
+    row: (each) => [each.Stack, ...momentRow(each, Date.now())],
+    key: ({ At }) => At.replace(/\.\d+/, ''),
+    json: stacks,
+  });
+  if (opts.json || opts.quiet) return;
   for (const { Stack, Moments, RestoreTest } of stacks)
     if (Moments.length > 0 || RestoreTest.Last)
       console.log(['', ...testLines(Stack, RestoreTest, Date.now())].join('\n'));

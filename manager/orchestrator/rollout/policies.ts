@@ -121,11 +121,14 @@ export function volumeStartPolicy(state: ServiceState, volume: string, sinceMs: 
   const unplaced = slots
     .filter((slot) => activeOf(slot).every(({ nodeId }) => nodeId === undefined))
     .map(newestOf);
+  const isRestored =
+    state.view.volumes.get(volume)?.outcomes.findLast(({ kind }) => kind !== 'standby')?.kind === 'restore';
   const keys = new Set(slots.map(({ key }) => key));
   return {
     sinceMs,
     includes: (task) => keys.has(task.slot) && isRecent(task, sinceMs),
-    watchMs: VOLUME_WATCH_MS,
+    // Restored data is new to the tasks, so they are observed like a new version.
+    watchMs: isRestored ? Math.max(VOLUME_WATCH_MS, startPolicy(state, sinceMs).watchMs) : VOLUME_WATCH_MS,
     failureRatioMax: 0,
     slots,
     notBeforeMs: unplaced.length > 0 ? Number.POSITIVE_INFINITY : 0,

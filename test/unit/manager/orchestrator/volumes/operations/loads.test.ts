@@ -1,8 +1,13 @@
 import test from 'ava';
+import { judgeRollout } from '#manager/orchestrator/rollout/judge.ts';
+import { volumeStartPolicy } from '#manager/orchestrator/rollout/policies.ts';
+import { ServiceState } from '#manager/orchestrator/service-state.ts';
 import { beginBackup, beginMove } from '#manager/orchestrator/volumes/operations/requests.ts';
 import type { RestoreItem } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { Service, Task } from '#proto/types/objects.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { mount } from '../reporting-cluster.ts';
 import { OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
@@ -140,4 +145,20 @@ test('restore: the volumes of a task can go to another node together, and not al
   t.throws(() => onB('data'), { message: /shares a task with volume wal/ });
   onB('data', 'wal');
   t.deepEqual([cluster.describe('data'), cluster.describe('wal')], ['b 2 ready', 'b 2 ready']);
+});
+
+test('restore: a task that refuses its data after three seconds has failed', (t) => {
+  const cluster = new OperatedCluster();
+  const db = cluster.database(['data'], REPOSITORY);
+  restore(cluster, { volume: 'data' });
+  cluster.answer('data', { backup });
+  const sinceMs = cluster.nowMs;
+  const result = () => {
+    const state = new ServiceState(cluster.view, cluster.view.services.get(db) as Service);
+    return judgeRollout(state, volumeStartPolicy(state, 'data', sinceMs), cluster.nowMs).verdict?.result;
+  };
+  cluster.advance(3_000);
+  t.is(result(), undefined);
+  cluster.report(cluster.running(db)[0] as Task, { state: TaskState.Failed });
+  t.is(result(), 'failed');
 });
