@@ -16,6 +16,9 @@ import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 
 /** Longer than a database is usually busy with a checkpoint, a dump or its recovery. */
 const UNHEALTHY_WRITER_MS = 5 * 60_000;
+/** A variable or option that ends like `PGDATA`, `--datadir` or `--dbpath`, with its value. */
+const DIRECTORY_SETTING =
+  /(?:(?:data|dir|directory|path|home)=|-[\w.]{0,40}(?:dir|path) )["']?(\/[^\s;:,'"]+)/gi;
 /** The search for predecessors takes time in proportion to the service's tasks, for each of them. */
 const TASKS_MAX = 1_000;
 
@@ -39,9 +42,8 @@ export function namedDirectoriesOf({ task: { container } }: Pick<ServiceSpec, 't
         type === 'volume' && source && !readOnly && !volumeSettingsOf(volume).filesImage,
     )
     .map(({ target }) => `${target.replace(/\/$/, '')}/`);
-  return [...env, ...command, ...args]
-    .flatMap((text) => text.split(/[\s=;:,'"]/))
-    .map((word) => word.replace(/\/$/, ''))
+  return [...[...env, ...command, ...args].join(' ').matchAll(DIRECTORY_SETTING)]
+    .map(([, path = '']) => path.replace(/\/$/, ''))
     .filter((word) => roots.some((root) => word.startsWith(root)) && !/\.[a-z]\w*$/i.test(word));
 }
 

@@ -178,6 +178,6 @@ for (const [path, image] of [
   test(`rollback: after a slow start that names ${path}, ${image} stays`, (t) => {
     const sim = running(db(1));
     const { task, ...next } = db('stuck');
-    sim.deploy([{ ...next, task: { ...task, container: { ...task.container, env: [`PLACE=${path}`] } } }]);
+    sim.deploy([{ ...next, task: { ...task, container: { ...task.container, env: [`PGDATA=${path}`] } } }]);
     t.is(sim.specs(), image);
   });
