@@ -97,10 +97,13 @@ function newerCopyLines(volume: VolumeView, backupAt: string): string[] {
   const { Name, Copies, Recovery } = volume;
   if (Recovery === 'failover' && isLost(volume))
     return [`Its standby copy is newer: "shoal volume failover ${Name}" takes that.`];
-  return Copies.filter(({ Until, Since }) => Until && Since && Date.parse(Since) > Date.parse(backupAt)).map(
-    ({ Node, Path, Since = '' }) =>
-      `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,
-  );
+  // What expires on the data's own node may be half of a dump.
+  return Copies.filter(({ Node }) => Node !== volume.Node)
+    .filter(({ Until, Since }) => Until && Since && Date.parse(Since) > Date.parse(backupAt))
+    .map(
+      ({ Node, Path, Since = '' }) =>
+        `${Node} still has the files from before a move, ${ageOf(Since, Date.now())} old, in ${Path}.`,
+    );
 }
 
 /** Returns the backup with this id, or without one the newest backup of this cluster. `backups` has the oldest first. */

@@ -12,6 +12,7 @@ import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
 import { asGroup, whyNoRepository } from './begin.ts';
 import { groupOf } from './group.ts';
+import { whyNoTarget } from './nodes.ts';
 import type { OperationContext } from './operation.ts';
 import { begun, nextGeneration, nextOperationId, put } from './operation.ts';
 import type { Started } from './requests.ts';
@@ -123,8 +124,13 @@ function nodeOfAside(view: StoreView, { id, copies, data }: Volume, path: string
   const asides = copies.find((copy) => copy.nodeId === nodeId)?.asides ?? [];
   if (nodeId === undefined || !asides.some((aside) => aside.path === path))
     throw refused(`volume ${id} has no replaced data at ${path}: see "shoal volume inspect ${id}"`);
+  const name = nodeNameOf(view.nodes, nodeId);
+  if (nodeId !== data?.nodeId && whyNoTarget(view, nodeId) !== undefined)
+    throw refused(
+      `the replaced data of volume ${id} is on node ${name}, which takes no tasks: make it ready and active first`,
+    );
   if (!runsRelease(view.nodes.get(nodeId), RESTORES.release))
-    throw refused(`upgrade node ${nodeNameOf(view.nodes, nodeId)} to Shoal ${RESTORES.release} first`);
+    throw refused(`upgrade node ${name} to Shoal ${RESTORES.release} first`);
   return nodeId;
 }
 
