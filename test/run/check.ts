@@ -1,5 +1,5 @@
 /**
- * `npm run check`: the static checks and the tests of the whole repository, such as tidy.
+ * `npm run check`: the static checks and the tests of the whole repository, such as tidy. `--static` leaves those to `npm test`.
  * `npm run quick [-- COMMIT]`: the same for the changes since a commit, by default HEAD, and the unit tests that they reach.
  */
 import { existsSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { reachedFiles } from './reach.ts';
 import { closingLines } from './report.ts';
 import { runJobs } from './run-job.ts';
 
-const { flags: opts, words } = readArguments('changed');
+const { flags: opts, words } = readArguments('changed', 'static');
 
 function changedSince(commit: string): string[] {
   try {
@@ -30,10 +30,11 @@ if (opts.changed)
   console.log(`Changed files: ${changed.length}. Files of unit tests that they reach: ${units.length}.`);
 const [failedChecks, results] = await Promise.all([
   runChecks(opts.changed ? changed.filter((path) => existsSync(join(REPO, path))) : ['.']),
-  runJobs(jobsOf([...files.filter(isRepositoryTest), ...units]), { isolates: false }),
+  runJobs(jobsOf(opts.static ? [] : [...files.filter(isRepositoryTest), ...units]), { isolates: false }),
 ]);
 const failures = failedChecks.map((name) => `FAILED ${name}`);
-console.log(
-  [...failures, ...closingLines(results, performance.now(), { failedChecks: failures.length })].join('\n'),
-);
+const closing = opts.static
+  ? []
+  : closingLines(results, performance.now(), { failedChecks: failures.length });
+for (const line of [...failures, ...closing]) console.log(line);
 process.exitCode = failures.length > 0 || results.some(({ failed }) => failed > 0) ? 1 : 0;

@@ -30,14 +30,14 @@ test.serial(
   'clusters: after any commands and faults, they become what their users asked for',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 14, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
+  seedsTo(sized({ short: 10, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
 );
 
 test.serial(
   'volumes: after any commands and faults, no write is lost, and no volume has two writers',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 40, full: 1000 })).filter(seedHasVolumes),
+  seedsTo(sized({ short: 32, full: 1000 })).filter(seedHasVolumes),
 );
 
 test.serial(

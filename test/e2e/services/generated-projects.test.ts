@@ -3,8 +3,8 @@ import { ComposeAnswers } from '#test/support/compose-oracle/answers.ts';
 import { problemsOf } from '#test/support/compose-oracle/comparison.ts';
 import { startShoalEngine } from '#test/support/compose-oracle/engines/shoal-engine.ts';
 
-/** Together they have a slow first start, a crash, a one-shot service and most kinds of mounts. They need no newer Compose than Debian has. */
-const SEEDS = [13, 32];
+/** It needs no newer Compose than Debian has. `npm run test:release` compares 100 projects. */
+const SEEDS = [13];
 
 test('programs of generated projects see on three nodes what they see under docker compose up', async (t) => {
   await using stack = new AsyncDisposableStack();

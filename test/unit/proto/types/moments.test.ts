@@ -1,9 +1,9 @@
 import test from 'ava';
-import fc from 'fast-check';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { subjectOf, tagsOf } from '#proto/types/volumes/backups.ts';
 import type { Moment } from '#proto/types/volumes/moments.ts';
 import { momentAt, momentsOf, newestSharedOf, setsOf } from '#proto/types/volumes/moments.ts';
+import fc from '#test/support/fast-check.ts';
 
 const ALL = ['data', 'wal', 'uploads'];
 
@@ -87,5 +87,5 @@ test('moments: none has a part of a pause or a volume twice, and its time finds 
       t.deepEqual(momentAt(sets, ALL, moment.atMs), moment);
     }
   });
-  fc.assert(property, { seed: 1 });
+  fc.assert(property);
 });
