@@ -49,6 +49,8 @@ const PEERS_PER_GROUP = 32;
 const ANSWER_MS_MAX = 2_000;
 /** A tag that was built on a manager has no other source, and a manager that builds is busy. */
 const MANAGER_TAG_MS_MAX = 5_000;
+/** If no manager answers, this node may be the busy one. The first call also has to open its connection. */
+const MANAGER_TAG_ATTEMPTS_MAX = 3;
 /** Attempts to get a blob while every node that has it is busy. Each node that completes the blob can serve others. */
 const ROUNDS_MAX = 300;
 const BACKOFF = { firstMs: 100, maxMs: 2_000 } as const;
@@ -73,6 +75,19 @@ export class ContentPeers implements ContentPeersOfEngine {
 
   async findTags(reference: string, role: 'manager' | 'worker', signal?: AbortSignal): Promise<PeerTags> {
     const peers = this.#modules.peers().filter(({ isWorker = false }) => isWorker === (role === 'worker'));
+    for (let attempt = 1; ; attempt++) {
+      const found = await this.#askForTags(peers, reference, role, signal);
+      const isUnanswered = role === 'manager' && found.silent.length === peers.length;
+      if (!isUnanswered || attempt === MANAGER_TAG_ATTEMPTS_MAX) return found;
+    }
+  }
+
+  async #askForTags(
+    peers: readonly Peer[],
+    reference: string,
+    role: 'manager' | 'worker',
+    signal?: AbortSignal,
+  ): Promise<PeerTags> {
     const opts = { ...this.#callOpts(signal), ...(role === 'manager' && { timeoutMs: MANAGER_TAG_MS_MAX }) };
     const tags: PeerTag[] = [];
     const silent: string[] = [];
