@@ -11,6 +11,7 @@ export type FailureKind =
   | 'denied'
   | 'unreachable'
   | 'incomplete'
+  | 'damaged'
   | 'other';
 
 const DETAIL_LINES_MAX = 3;
@@ -42,6 +43,10 @@ const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
     'unreachable',
     /dial tcp|connection (refused|reset|lost|closed)|no such host|could not resolve|no route to host|timed out|timeout|x509|tls:|\bEOF\b|\(50[234]\)/i,
   ],
+  [
+    'damaged',
+    /ciphertext verification failed|wrong data returned|invalid data returned|not found in (repository|index)|<data\/.*(no such file or directory|does not exist)|UtimesNano: no such file/,
+  ],
 ];
 
 const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: string, remedy: string]>> = {
@@ -72,6 +77,11 @@ const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: stri
     'did not get all files',
     'If files vanish while they are read, leave them out with shoal.backup.exclude, or set shoal.backup.mode=pause; otherwise check the disk',
   ],
+  damaged: [
+    'FAILED_PRECONDITION',
+    'has damaged or missing files',
+    'Run "shoal backup verify"; another backup may be whole',
+  ],
   other: ['INTERNAL', 'cannot be used', 'Run "restic check" on it'],
 };
 
@@ -101,7 +111,9 @@ export function failureKindOf(stderr: string): FailureKind {
 
 /** Returns the last messages of restic's error output as one short line. */
 export function detailOf(stderr: string): string {
-  const messages = [...new Set(messagesIn(stderr))].slice(-DETAIL_LINES_MAX);
+  // After the cause, restic complains that it cannot set the times of each file that it has not written.
+  const causes = messagesIn(stderr).filter((line) => !line.includes(': UtimesNano: no such file'));
+  const messages = [...new Set(causes)].slice(-DETAIL_LINES_MAX);
   return messages.join('; ').slice(0, DETAIL_CHARS_MAX);
 }
 

@@ -12,7 +12,7 @@ import type { VolumeBackup } from '#proto/types/volumes/volume.ts';
 import type { StepJob } from '../step-runner.ts';
 import { Connections } from './connections.ts';
 import { countLostFiles, type DataPart, refuseRotten, repairIndex, verify } from './damage.ts';
-import { hasFailed, ResticError } from './failures.ts';
+import { hasFailed } from './failures.ts';
 import { linkWarning } from './links.ts';
 import { LOCK_WAIT_MS_MAX, type LockModules, whenUnlocked } from './locks.ts';
 import { parseBackupLine, parseSize, parseSnapshots, unexpected } from './output.ts';
@@ -235,9 +235,8 @@ function backupCallOf(subject: BackupSubject, { source, excludes = [], signal }:
 /** Repeats a read if a file of the repository has vanished: reads take no lock, so a prune may have replaced it. */
 export function repeatAfterPrune<T>(read: () => Promise<T>): Promise<T> {
   const hasVanished = (error: unknown): boolean =>
-    error instanceof ResticError &&
-    error.kind === 'other' &&
-    /no such file|does not exist|not found/.test(error.detail);
+    hasFailed(error, 'damaged') ||
+    (hasFailed(error, 'other') && /no such file|does not exist|not found/.test(error.detail));
   return repeatWhile(hasVanished, read);
 }
 

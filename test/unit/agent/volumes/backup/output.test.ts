@@ -97,3 +97,13 @@ test('mount points: are read from fstab and mount units, without the root and sw
     '/srv/backups',
   ]);
 });
+
+test('a restore from a damaged repository names the cause, not its consequences', (t) => {
+  const consequences = ['a', 'b', 'c'].map(
+    (name) => `ignoring error for /${name}: UtimesNano: no such file or directory`,
+  );
+  const cause = 'ignoring error for /a: ciphertext verification failed';
+  const stderr = [cause, ...consequences, 'Fatal: There were 4 errors'].join('\n');
+  t.deepEqual([failureKindOf(stderr), detailOf(stderr)], ['damaged', `${cause}; There were 4 errors`]);
+  t.is(failureKindOf(consequences.join('\n')), 'damaged');
+});
