@@ -309,6 +309,7 @@ export const repositoryAccess = messageConverter<assigned.RepositoryAccess, wire
     line: optional(line),
     hasBackups: flag,
     mayCreate: flag,
+    volumesElsewhere: optional(optionalList(text)),
     rottenPacks: list(text),
   },
 );

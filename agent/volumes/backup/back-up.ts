@@ -36,14 +36,17 @@ export function backupRunners(modules: BackupModules): Record<'prepare' | 'uploa
       const { volume, onProgress, signal } = job;
       const { access, source } = await sourceOf(job, modules);
       const { backupKeep: keep } = volumeSettingsOf({ labels: volume.settings });
-      const of = { ...subjectOfJob(job), isLive: source === job.dataPath };
+      const of = { ...subjectOfJob(job, access), isLive: source === job.dataPath };
       const request = { of, source, excludes: excludesOf(volume), keep, onProgress, signal };
       return { backup: await uploads.run(() => modules.repositories.save(access, request), signal) };
     },
   };
 }
 
-function subjectOfJob({ volume, operation }: StepJob): SaveRequest['of'] {
+function subjectOfJob(
+  { volume, operation }: StepJob,
+  { volumesElsewhere }: RepositoryAccess,
+): SaveRequest['of'] {
   const { stamp, startedAtMs, group = operation.pausesWith?.toSorted() } = operation;
   const contents = contentsOf(volume.settings);
   const stack = volume.labels?.[STACK_LABEL];
@@ -53,6 +56,7 @@ function subjectOfJob({ volume, operation }: StepJob): SaveRequest['of'] {
     isForDeployment: operation.isForDeployment === true,
     ...(contents && { contents }),
     ...(group && { moment: { beganAtMs: Math.floor(startedAtMs), volumes: group } }),
+    ...(volumesElsewhere && { volumesElsewhere }),
     // A comma would begin another tag.
     ...(stack && /^[\w.-]+$/.test(stack) && { stack }),
   };

@@ -87,7 +87,7 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
   const wasRemoved = hasTracesOfRemoved({ ...before, copies }, uses);
   const known = { ...before, copies, labels: labels ?? {}, wasRemoved };
   const data = dataOf(view, known, uses);
-  const createdBy = isEmpty(before) ? creatorOf(view, uses) : before.createdBy;
+  const createdBy = isEmpty(before) || isOnlyBackup(before) ? creatorOf(view, uses) : before.createdBy;
   return {
     ...kept,
     copies,
@@ -99,6 +99,12 @@ function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
     // An operation on a generation that has been replaced must not commit.
     ...(operation && newerCopyOf(known) === undefined && { operation }),
   };
+}
+
+/** Whether a restore has created the volume from its own backup, and no service has used it since. */
+function isOnlyBackup({ id, users, data, createdBy }: Row): boolean {
+  const isUnclaimed = users.length === 0 && createdBy === undefined;
+  return isUnclaimed && data?.pendingLoad?.from.volume === id && data.replacement?.former === undefined;
 }
 
 /** Returns the stack that declares a volume which no node has. An external volume lacks the stack's label. */

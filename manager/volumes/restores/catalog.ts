@@ -1,13 +1,11 @@
 import type { RestoreWish } from '#proto/api/restores.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import { REPOSITORY } from '#proto/types/settings/backup-types.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import { isOfCluster } from '#proto/types/volumes/backups.ts';
-import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import { locationOf, repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import type { Volume, VolumeUser } from '#proto/types/volumes/volume.ts';
 import { groupOf } from '../../orchestrator/volumes/operations/group.ts';
 import { settingsOfVolume } from '../../orchestrator/volumes/operations/operation.ts';
@@ -83,7 +81,5 @@ function isRestorable(view: StoreView, backup: StoredBackup, access: RepositoryA
   const row = view.volumes.get(backup.volume.name);
   if (view.whole && !(backup.volume.uid === row?.data?.stamp.uid && isOfCluster(backup, access)))
     return false;
-  const { label } = INHERITED_SETTINGS.backupRepository;
-  const text = row?.labels?.[label] ?? wholeOf(view).cluster?.spec.labels?.[label];
-  return text !== undefined && REPOSITORY.parse(text)?.location === access.repository;
+  return locationOf(wholeOf(view), row?.labels) === access.repository;
 }

@@ -29,6 +29,7 @@ import { dueJobsAfter } from './due-jobs.ts';
 
 export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog): RestorePlan {
   const choice = chooseBackups(view, wish, catalog);
+  if (wish.Stack !== undefined) requireWholeStack(view, wish.Stack, choice);
   const Volumes = choice.sets
     .flatMap(({ backups, atMs }) => backups.map((backup) => plannedOf(view, { ...backup, atMs }, catalog)))
     .sort((a, b) => a.Name.localeCompare(b.Name));
@@ -43,6 +44,27 @@ export function planRestore(view: StoreView, wish: RestoreWish, catalog: Catalog
     ...dueJobsAfter(view, new Map(times)),
     Warnings: [...fitWarningsOf(view, wish, choice), ...ofDumps, ...lineWarningsOf(choice, catalog)],
   };
+}
+
+/** The repository of a removed volume is known only from the stack's files. */
+function requireWholeStack(view: StoreView, stack: string, { sets }: Choice): void {
+  if (volumesOfStack(view, stack).some(({ users }) => users.length > 0)) return;
+  const backups = sets.flatMap((set) => set.backups);
+  const waysOut = 'deploy the stack first, and restore then; or name the volumes with "shoal volume restore"';
+  const restored = sets.flatMap(volumesOf);
+  const unknown = backups
+    .flatMap(({ volumesElsewhere = [] }) => volumesElsewhere)
+    .filter((name) => !restored.includes(name) && view.volumes.get(name)?.data === undefined);
+  if (unknown.length > 0)
+    throw refused(
+      `stack ${stack} is not deployed, and the backups of ${[...new Set(unknown)].join(', ')} are in a repository that only its files name: ${waysOut}`,
+    );
+  if (
+    backups.some(({ stack: tagged, volume }) => tagged === undefined && !view.volumes.get(volume.name)?.data)
+  )
+    throw refused(
+      `stack ${stack} is not deployed, and its backups are of a release that did not record all its volumes: ${waysOut}`,
+    );
 }
 
 function lineWarningsOf({ sets }: Choice, { backups, access }: Catalog): string[] {
@@ -95,11 +117,6 @@ function fitWarningsOf(
       (set) =>
         `The backups of ${volumesOf(set).join(', ')} do not name their pause, so they were matched by their times.`,
     ),
-    ...(wish.Stack !== undefined && volumesOfStack(view, wish.Stack).every(({ users }) => users.length === 0)
-      ? [
-          `Stack ${wish.Stack} is not deployed. If a removed volume had a repository of its own, deploy the stack first, and restore then.`,
-        ]
-      : []),
     ...(skipped ? [skippedText(skipped)] : []),
   ];
 }

@@ -54,6 +54,8 @@ export interface RepositoryAccess {
   readonly hasBackups: boolean;
   /** Only one backup at a time may create a missing repository: two runs of `restic init` at once damage it. */
   readonly mayCreate: boolean;
+  /** See BackupSubject. */
+  readonly volumesElsewhere?: readonly string[];
   /** See RepositoryCheck. */
   readonly rottenPacks: readonly string[];
 }

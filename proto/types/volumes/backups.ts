@@ -37,6 +37,7 @@ export function tagsOf(subject: BackupSubject): string[] {
     subject.isForDeployment && 'deployment',
     contents,
     stack && `stack=${stack}`,
+    subject.volumesElsewhere && `elsewhere=${subject.volumesElsewhere.join('+')}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
     imagesId && `images=${imagesId}`,
     !volume && line && `ancestors=${formatAncestors(line.ancestors)}`,
@@ -46,7 +47,7 @@ export function tagsOf(subject: BackupSubject): string[] {
 
 /** Returns undefined for a snapshot that Shoal has not written. */
 export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
-  const [clusterId, epoch, name, uid, generation, imagesId, stack, moment, id, ancestors] = [
+  const [clusterId, epoch, name, uid, generation, imagesId, stack, moment, id, ancestors, elsewhere] = [
     'cluster',
     'epoch',
     'volume',
@@ -57,6 +58,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     'moment',
     'line',
     'ancestors',
+    'elsewhere',
   ].map((key) => tags.find((tag) => tag.startsWith(`${key}=`))?.slice(key.length + 1));
   if (!tags.includes('shoal') || clusterId === undefined || !/^\d+$/.test(epoch ?? '')) return undefined;
   const cluster = {
@@ -76,6 +78,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     ...(tags.includes('deployment') && { isForDeployment: true }),
     ...(contents && { contents }),
     ...(stack && { stack }),
+    ...(elsewhere && { volumesElsewhere: elsewhere.split('+') }),
     ...momentIn(moment),
   };
 }

@@ -4,7 +4,7 @@ import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
 import { volumeSettingsOf, withSwarmDefaults } from '../settings/read.ts';
 import { INHERITED_SETTINGS } from '../settings/volume-table.ts';
 import type { LabelMap } from '../specs.ts';
-import { type ByName, findByNames, fullNamesOf } from '../stacks.ts';
+import { type ByName, findByNames, fullNamesOf, STACK_LABEL } from '../stacks.ts';
 import type { RepositoryAccess } from './assigned.ts';
 import type { RepositoryCheck } from './backup-state.ts';
 import { parseKeys, parsePassword, type SecretText } from './keys.ts';
@@ -38,7 +38,32 @@ export function repositoryOfVolume(view: RepositoryView, name: string): Reposito
   const volume = view.volumes.get(name);
   const source = view.volumes.get(volume?.operation?.restoreFrom?.volume ?? name) ?? volume;
   const access = repositoryAccessOf(view, source?.labels);
-  return { ...access, mayCreate: isFirstWriter(view, access, name) };
+  return { ...access, ...elsewhereOf(view, volume, access), mayCreate: isFirstWriter(view, access, name) };
+}
+
+/** One name is enough to show that a repository lacks a part of a stack; the others only serve the message. */
+const ELSEWHERE_MAX = 16;
+
+function elsewhereOf(
+  view: RepositoryView,
+  volume: Volume | undefined,
+  { repository }: RepositoryAccess,
+): Pick<RepositoryAccess, 'volumesElsewhere'> {
+  const stack = volume?.labels?.[STACK_LABEL];
+  const names = [...view.volumes.all()]
+    .filter(({ labels, users }) => stack !== undefined && labels?.[STACK_LABEL] === stack && users.length > 0)
+    .filter(({ labels }) => (locationOf(view, labels) ?? repository) !== repository)
+    .map(({ id }) => id);
+  return names.length > 0 ? { volumesElsewhere: names.sort().slice(0, ELSEWHERE_MAX) } : {};
+}
+
+/** Returns where a volume with these labels has its backups; undefined if nowhere. */
+export function locationOf(
+  { cluster }: Pick<RepositoryView, 'cluster'>,
+  labels: LabelMap | undefined,
+): string | undefined {
+  const text = labels?.[backupRepository.label] ?? cluster?.spec.labels?.[backupRepository.label];
+  return text === undefined ? undefined : REPOSITORY.parse(text)?.location;
 }
 
 /** Returns the repository for the backup of the managers' state. Throws like `repositoryAccessOf`. */

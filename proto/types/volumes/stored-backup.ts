@@ -14,6 +14,8 @@ export interface BackupSubject extends Writer {
   readonly moment?: BackupMoment;
   /** The stack of the volume; absent before release 0.6.0. */
   readonly stack?: string;
+  /** The stack's volumes that have their backups in another repository. */
+  readonly volumesElsewhere?: readonly string[];
   /** A deployment has asked for it. */
   readonly isForDeployment?: boolean;
   readonly contents?: BackupContents;

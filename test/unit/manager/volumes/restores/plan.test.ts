@@ -2,7 +2,11 @@ import test from 'ava';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { planRestore, planUndo } from '#manager/volumes/restores/plan.ts';
 import type { RestoreWish } from '#proto/api/restores.ts';
-import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
+import type { Cluster } from '#proto/types/objects.ts';
+import { subjectOf, tagsOf } from '#proto/types/volumes/backups.ts';
+import { writerOf } from '#proto/types/volumes/lines.ts';
+import { repositoryAccessOf, repositoryOfVolume } from '#proto/types/volumes/repository.ts';
+import type { BackupSubject } from '#proto/types/volumes/stored-backup.ts';
 import { OperatedCluster, REPOSITORY } from '../../orchestrator/volumes/operations/operated-cluster.ts';
 import { mount } from '../../orchestrator/volumes/reporting-cluster.ts';
 
@@ -58,7 +62,6 @@ test('restore plan: a stack gets what it had at a time, also after its removal',
     const { ids, warnings } = plan(cluster, { Stack: 'shop', At: '1970-01-01T00:30:00Z' }, ...pauses);
     t.is(ids, 'data0 wal0');
     t.regex(warnings, /^Volume files has no backup of that time/);
-    t.is(warnings.includes('a repository of its own'), cluster.view.services.size === 0);
   }
   t.throws(() => plan(shop(), { Stack: 'blog' }, ...pauses), {
     message: /stack blog has no complete backup/,
@@ -93,4 +96,43 @@ test('restore plan: an undo needs the replaced folders of all volumes of the las
     cluster.changeVolume(name, ({ copies }) => ({ copies: copies.map((copy) => ({ ...copy, asides })) }));
   }
   t.deepEqual(undo().sort(), ['/data', '/wal']);
+});
+
+test('restore plan: a removed stack is refused if the repository may lack one of its volumes', (t) => {
+  const cluster = new OperatedCluster();
+  const labels = { ...REPOSITORY, ...OF_SHOP.labels };
+  cluster.deploy('db', [mount('shop_data', labels)], OF_SHOP);
+  cluster.deploy('web', [mount('shop_files', { ...labels, 'shoal.backup.repository': '/other' })], OF_SHOP);
+  const access = repositoryOfVolume(cluster.view, 'shop_data');
+  const volume = { name: 'shop_data', uid: 'u', generation: 1 };
+  const planWith = ({ view }: OperatedCluster, subject: BackupSubject): unknown => {
+    const backups = [{ ...(subjectOf(tagsOf(subject)) as BackupSubject), id: 'b', atMs: 1 }];
+    return planRestore(view, { Stack: 'shop' }, { access, backups });
+  };
+  const tagged = { ...access, volume, stack: 'shop' };
+  t.notThrows(() => planWith(cluster, tagged));
+  t.throws(() => planWith(new OperatedCluster(), tagged), {
+    message: /backups of shop_files are in a repository/,
+  });
+  t.throws(() => planWith(new OperatedCluster(), { ...writerOf(access), volume }), {
+    message: /did not record all/,
+  });
+});
+
+test('a stack owns a volume that a restore has created from its backup, but not a copy under another name', (t) => {
+  const cluster = new OperatedCluster();
+  const swarm = cluster.view.cluster as Cluster;
+  cluster.commit([
+    { kind: 'putCluster', cluster: { ...swarm, spec: { ...swarm.spec, labels: REPOSITORY } } },
+  ]);
+  cluster.stall('copy');
+  for (const item of [{ volume: 'data' }, { volume: 'data', as: 'copy' }]) {
+    cluster.request((view, context) => beginRestore(view, { items: [item] }, context));
+    cluster.answer(item.as ?? item.volume, { backup: { id: 'b', atMs: 1, sizeBytes: 1 } });
+  }
+  for (const name of ['data', 'copy']) cluster.deploy(name, [mount(name, OF_SHOP.labels)], OF_SHOP);
+  t.deepEqual(
+    ['data', 'copy'].map((name) => cluster.view.volumes.get(name)?.createdBy),
+    ['shop', undefined],
+  );
 });
