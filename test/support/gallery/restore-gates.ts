@@ -97,6 +97,8 @@ export async function restoreThrough(t: ExecutionContext, faults: readonly Fault
     };
     await Promise.all([database.start(db), passFirstStarts(stack)]);
     await database.fillAndBackUp();
+    // A restore fails if its node is down, which must not depend on how fast this machine starts a daemon.
+    await stack.cluster.docker('m1', 'swarm', 'update', '--dispatcher-heartbeat', '30s');
     for (const { name, step, cause } of faults) {
       t.log(`${Math.round(process.uptime())} s: ${step}: ${name}`);
       const old = await stack.container('db');
