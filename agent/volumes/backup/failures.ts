@@ -12,6 +12,7 @@ export type FailureKind =
   | 'unreachable'
   | 'incomplete'
   | 'damaged'
+  | 'no-session'
   | 'other';
 
 const DETAIL_LINES_MAX = 3;
@@ -27,6 +28,8 @@ const LOCK_VANISHED = /Load\(<lock\/.*(no such file or directory|does not exist)
 
 /** The first match counts. */
 const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
+  // restic may end before it has passed on what ssh said.
+  ['no-session', /^(?!.*subprocess ssh:).*unable to start the sftp session/s],
   ['password', /wrong password or no key found/],
   ['locked', /repository is already locked/],
   ['locked', LOCK_VANISHED],
@@ -82,6 +85,7 @@ const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: stri
     'has damaged or missing files',
     'Run "shoal backup verify"; another backup may be whole',
   ],
+  'no-session': ['UNAVAILABLE', 'gives no SFTP session', 'Try its address and the key with "sftp"'],
   other: ['INTERNAL', 'cannot be used', 'Run "restic check" on it'],
 };
 

@@ -1,4 +1,5 @@
 import { mkdir } from 'node:fs/promises';
+import { retry } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
@@ -66,6 +67,9 @@ ServerAliveInterval 60
 ServerAliveCountMax 5
 `;
 
+/** Another attempt usually shows why ssh has failed. Servers ban a client after about five refused logins. */
+const SESSION_ATTEMPTS_MAX = 3;
+
 export function isFolder({ repository }: Pick<Credentials, 'repository'>): boolean {
   return repository.startsWith('/');
 }
@@ -108,7 +112,11 @@ export class Restic {
     const run = (count: number): Promise<readonly Buffer[]> => {
       // For SFTP, the option counts requests within one connection.
       const limit = backend === 'sftp' ? [] : [`--option=${backend}.connections=${count}`];
-      return this.#run(access, { ...call, args: [...call.args, ...limit] });
+      return retry(
+        () => this.#run(access, { ...call, args: [...call.args, ...limit] }),
+        (error, attempt) =>
+          hasFailed(error, 'no-session') && !call.input && attempt + 1 < SESSION_ATTEMPTS_MAX,
+      );
     };
     return this.#modules.connections.use({ repository, isBrief: call.patience === BRIEF }, run, call.signal);
   }

@@ -22,6 +22,11 @@ test('errors of restic 0.14 and 0.18: only a repository that answers counts as m
     ],
     ['password', '{"message_type":"exit_error","code":12,"message":"Fatal: wrong password or no key found"}'],
     ['locked', 'unable to create lock in backend: repository is already locked exclusively by PID 7'],
+    ['no-session', 'Fatal: unable to start the sftp session, error: read |0: file already closed'],
+    [
+      'denied',
+      'subprocess ssh: Permission denied (publickey).\nFatal: unable to start the sftp session, error: EOF',
+    ],
     ['other', `Fatal: unable to open config file: stat: input/output error${QUESTION}`],
   ] as const;
   for (const [kind, stderr] of cases) t.is(failureKindOf(stderr), kind, stderr);
