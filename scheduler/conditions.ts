@@ -9,6 +9,7 @@ const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind
   ['DiskFull', 'barred'],
   ['DiskReadOnly', 'barred'],
   ['ShuttingDown', 'barred'],
+  ['LeavingSwarm', 'barred'],
   ['NoTunnel', 'barred'],
   ['DiskNearlyFull', 'avoided'],
   ['DataPlaneNotApplied', 'avoided'],

@@ -69,6 +69,11 @@ export class Leases implements AsyncDisposable {
     return this.#terms.granted.filter(({ holder }) => holder === peer).map(({ name }) => name);
   }
 
+  /** Whether a task would fall silent without this daemon. */
+  get hasFences(): boolean {
+    return this.#terms.held.length + this.#terms.released.length > 0;
+  }
+
   /** Returns how long a task's packets may pass; undefined if it needs no lease. */
   leaseOf(taskId: TaskId): (() => number) | undefined {
     const held = this.#terms.held.filter(({ taskIds }) => taskIds.includes(taskId));

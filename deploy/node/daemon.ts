@@ -42,11 +42,11 @@ export async function runDaemon(
   const log = openLog(opts.logLevel);
   nameProcess();
   using _uncaught = watchUncaught(log);
-  const ended = Promise.withResolvers<void>();
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ended.resolve());
+  const ended = Promise.withResolvers<'daemon' | 'machine'>();
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => ended.resolve('daemon'));
   const started = Promise.withResolvers<RunningNode>();
   process.on(STOP_CONTAINERS_SIGNAL, () => {
-    started.promise.then((node) => node.stopContainers()).then(ended.resolve, ended.reject);
+    started.promise.then((node) => node.stopContainers()).then(() => ended.resolve('machine'), ended.reject);
   });
   process.on('SIGHUP', () => void started.promise.then((node) => reload(node, readAgain, log)));
   for (const { setting, because } of ignored) log.warn('this setting has no effect', { setting, because });
@@ -58,7 +58,7 @@ export async function runDaemon(
   log.info('ready', { version: SHOAL_VERSION, hosts: opts.hosts });
   notifyServiceManager('READY=1', log);
   using _watchdog = answerWatchdog(systemClock, (state) => notifyServiceManager(state, log));
-  await ended.promise;
+  if ((await ended.promise) === 'daemon') await node.announceStop();
   const containers = node.countRunning();
   log.info(containers === 0 ? 'stopping' : 'stopping: containers keep running', { containers });
   notifyServiceManager(`STOPPING=1\nSTATUS=Containers that keep running: ${containers}`, log);
@@ -89,6 +89,8 @@ interface RunningNode extends AsyncDisposable {
   countRunning(): number;
   /** Stops all containers, because the machine shuts down. */
   stopContainers(): Promise<void>;
+  /** Lets the tasks keep their data and their network while no daemon runs. */
+  announceStop(): Promise<void>;
 }
 
 /** Starts all modules in order. Disposing of the result stops them in reverse order and leaves containers running. */
@@ -153,6 +155,7 @@ function runningNode(
       machine.engine.modules.events.emit('daemon', 'reload', machine.engine.id, reloadAttributes(opts));
     },
     stopContainers: () => stopForShutdown(machine, swarm.node),
+    announceStop: async () => await swarm.node?.announceAbsence('DaemonStopped'),
     countRunning: () =>
       machine.engine.containers.all().filter(({ run }) => ['running', 'paused'].includes(run.status)).length,
     [Symbol.asyncDispose]: () => running.disposeAsync(),

@@ -5,12 +5,13 @@ import type { IngressPlace } from '#agent/ingress/remove.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { systemRandom } from '#proto/base/random.ts';
-import { ConditionKind } from '#proto/types/conditions.ts';
+import { ANNOUNCEMENTS, ConditionKind } from '#proto/types/conditions.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { withRemappedRoots } from './config/userns-remap.ts';
 import { isInUse, lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
 import { type Machine, openStoppedMachine } from './machine.ts';
+import type { SwarmNode } from './swarm/swarm-node.ts';
 
 /** Makes the daemon stop all containers and then end. */
 export const STOP_CONTAINERS_SIGNAL = 'SIGUSR2';
@@ -27,13 +28,16 @@ async function leaveLoadBalancers(place: IngressPlace, clock: Clock): Promise<vo
 /** Stops all containers with their signals and grace periods. Restart policies apply when the next daemon starts. */
 export async function stopForShutdown(
   { engine, conditions, ingress }: Machine,
-  node: { leaveBalancing(): Promise<void> } | undefined,
+  node: Pick<SwarmNode, 'leaveBalancing' | 'announceAbsence'> | undefined,
 ): Promise<void> {
   await leaveLoadBalancers(ingress, engine.modules.clock);
-  conditions.set(ConditionKind.ShuttingDown, 'the machine shuts down, and its containers are being stopped');
+  conditions.set(ConditionKind.ShuttingDown, ANNOUNCEMENTS.ShuttingDown);
   await node?.leaveBalancing();
   await engine.containers.stopAll();
-  await engine.modules.clock.sleep(REPORT_MS);
+  await Promise.all([
+    node?.announceAbsence(ConditionKind.ShuttingDown),
+    engine.modules.clock.sleep(REPORT_MS),
+  ]);
 }
 
 /**

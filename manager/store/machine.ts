@@ -242,6 +242,7 @@ function hashed(table: TableName, row: object): object {
     const { data, operation, lastBackup } = row as Volume;
     return {
       ...row,
+      sharedLabels: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
       data: data && { ...data, replacement: undefined, isUnconfirmed: undefined },
       operation: operation && { ...withStoredStep(operation), group: undefined },

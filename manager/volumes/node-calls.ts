@@ -13,6 +13,8 @@ import { leaseHolderOf } from '#proto/types/volumes/rules.ts';
 import { freshView, type Handlers, handlersOf } from '../api/handlers.ts';
 import { changeOnLeader } from '../api/leader-change.ts';
 import { type ClusterApiModules, requireManager } from '../api/manager.ts';
+import { countedUsage } from '../leader/usage-counters.ts';
+import { mayDepart } from '../orchestrator/volumes/operations/departure.ts';
 import { refuseUnreadable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import type { NodeRuns } from './backups/connections.ts';
@@ -48,6 +50,11 @@ export function volumeService(modules: Modules): Implementation<'Volumes'> {
       };
       const change = { caller: ADMINISTRATOR, method: 'POST', target: '/storage-runs', body };
       return storageRuns.toWire({ runs: await changeOnLeader<StorageRun[]>(api, change) });
+    },
+    async mayDepart(_request, call) {
+      const view = await freshView(requireManager(modules), modules.clock, call.signal);
+      const nodeId = memberOf(view, call);
+      return mayDepart(view, nodeId, { usage: await countedUsage(view), nowMs: modules.clock.wallMs() });
     },
     async repository({ volume }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);

@@ -6,7 +6,6 @@ import type {
   VolumeUserView,
   VolumeView,
 } from '#proto/api/volumes.ts';
-import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
@@ -31,6 +30,7 @@ import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.
 import {
   majorOutcomesOf,
   outcomeOf,
+  settingLabelsOf,
   settingsOfVolume,
 } from '../orchestrator/volumes/operations/operation.ts';
 import { getsStandby, standbyObstacleOf } from '../orchestrator/volumes/operations/standby.ts';
@@ -71,7 +71,7 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     ...(data && dataView(view, volume, data)),
     Users: userViews(view, volume),
     Labels: labels,
-    Settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
+    Settings: settingLabelsOf(view, volume),
     ...(operation && { Operation: { ...operationView(view, operation), ...(waits && { Waits: waits }) } }),
     Outcomes: majorOutcomesOf(volume).map((outcome) => outcomeView(view, outcome)),
     ...(lastBackup && { LastBackup: backupView(lastBackup) }),
@@ -115,7 +115,7 @@ function dataView(view: StoreView, volume: Volume, data: VolumeData): Partial<Vo
     ...(notLoaded && { NotLoaded: notLoaded }),
     ...(sizeBytes !== undefined && { SizeBytes: sizeBytes }),
     ...(recovery && { Recovery: recovery.verb }),
-    BackupMode: backupModeOf(withSwarmDefaults(volume.labels, view.cluster?.spec.labels)),
+    BackupMode: backupModeOf(settingLabelsOf(view, volume)),
     OnNodeLoss: nodeLossPolicyOf(view, volume).action,
   };
 }

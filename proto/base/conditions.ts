@@ -11,6 +11,8 @@ export const ConditionKind = {
   ClockOff: 'ClockOff',
   FileDamaged: 'FileDamaged',
   ShuttingDown: 'ShuttingDown',
+  LeavingSwarm: 'LeavingSwarm',
+  DaemonStopped: 'DaemonStopped',
   IngressDown: 'IngressDown',
   RouteRejected: 'RouteRejected',
   AccessPortFailed: 'AccessPortFailed',

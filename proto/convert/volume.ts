@@ -282,6 +282,8 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   wasRemoved: optional(flag),
   // Without `since`: if an older leader drops it, the volume outlives its stack.
   createdBy: optional(text),
+  // Without `since`: the leader derives it in each pass, and only while all managers know it.
+  sharedLabels: optional(textMap),
 });
 
 export const assignedVolume = messageConverter<assigned.AssignedVolume, wire.AssignedVolume>('volume', {

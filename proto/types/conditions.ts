@@ -27,13 +27,21 @@ export function withConditions(
   return { ...description, engine: { ...description.engine, labels } };
 }
 
+/** The conditions by which a node announces that it goes away. The first that it has counts. */
+const ABSENCES = [
+  ConditionKind.ShuttingDown,
+  ConditionKind.LeavingSwarm,
+  ConditionKind.DaemonStopped,
+] as const;
+export type Absence = (typeof ABSENCES)[number];
+
 /** The messages of other kinds can name services, networks, containers and hosts. */
 const OF_MACHINE: readonly string[] = [
   ConditionKind.DiskNearlyFull,
   ConditionKind.DiskFull,
   ConditionKind.DiskReadOnly,
   ConditionKind.ClockOff,
-  ConditionKind.ShuttingDown,
+  ...ABSENCES,
 ];
 
 export const HIDDEN_DETAILS = 'only administrators see the details';
@@ -69,3 +77,14 @@ export function conditionsOf({ description, status }: Node): readonly NodeCondit
 export function conditionMessage(node: Node | undefined, kind: ConditionKind): string | undefined {
   return node?.description?.engine.labels?.[`${LABEL_PREFIX}${kind}`];
 }
+
+/** Returns the absence that a node has announced. It lasts until the node reports again. */
+export function absenceOf(node: Node | undefined): Absence | undefined {
+  return ABSENCES.find((kind) => conditionMessage(node, kind) !== undefined);
+}
+
+export const ANNOUNCEMENTS: Readonly<Record<Absence, string>> = {
+  ShuttingDown: 'the machine shuts down, and its containers are being stopped',
+  LeavingSwarm: 'the node leaves the swarm',
+  DaemonStopped: 'the daemon was asked to stop, and its containers keep running',
+};

@@ -32,6 +32,7 @@ import type { Api } from '#proto/http/dispatch.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
+import type { Absence } from '#proto/types/conditions.ts';
 import { conditionText, withConditions } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
@@ -42,6 +43,7 @@ import { runtimeProgram } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { leaveBalancing } from './leave-balancing.ts';
 import { rebootWhenAsked } from './reboot.ts';
+import { absenceAnnouncer } from './volumes/departure.ts';
 import { LEASE_TERMS, openLeases } from './volumes/leases.ts';
 import { openVolumes, type VolumesModules } from './volumes/open.ts';
 
@@ -77,6 +79,8 @@ export interface AgentModules
 export interface RunningAgent extends AsyncDisposable {
   /** For a shutdown of the machine: waits until its tasks get no more requests. */
   leaveBalancing(): Promise<void>;
+  /** See `announceAbsence` in agent/volumes/departure.ts. */
+  announceAbsence(absence: Absence): Promise<void>;
   readonly membership: Membership;
   readonly executor: Executor;
   readonly attachments: Pick<ContainerAttachments, 'find' | 'releaseAll'>;
@@ -149,6 +153,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   return {
     ...{ membership, executor, attachments, leases, assigned, ownership: managers },
     leaveBalancing: () => leaveBalancing({ assigned, worker, clock }),
+    announceAbsence: absenceAnnouncer({ ...modules, manager, assigned, conditions, leases }),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
 }

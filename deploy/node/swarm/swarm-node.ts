@@ -10,6 +10,7 @@ import type {
 import type { LocalSwarmInfo, OperatorLifecycle, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import { refusalOf } from '#manager/api/manager.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
+import type { Absence } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { interfaceAddresses } from './addresses.ts';
@@ -69,6 +70,10 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
 
   async leaveBalancing(): Promise<void> {
     await this.#membership.services?.agent.leaveBalancing();
+  }
+
+  async announceAbsence(absence: Absence): Promise<void> {
+    await this.#membership.services?.agent.announceAbsence(absence);
   }
 
   /** The cluster's networks as far as a worker knows them. */

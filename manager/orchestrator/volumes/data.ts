@@ -67,10 +67,10 @@ function withReports(view: StoreView, row: Row, data: VolumeData, uses: readonly
   const { pendingLoad: _, ...loaded } = confirmed(data);
   if (newer?.folder?.stamp)
     return { ...loaded, stamp: newer.folder.stamp, state: 'ready', nodeId: newer.nodeId };
-  const rejoined = rejoinedCopyOf(row);
   // While the former node is only down, it may be another machine that still writes.
-  if (rejoined && data.nodeId && !view.nodes.get(data.nodeId) && !row.operation)
-    return { ...confirmed(data), nodeId: rejoined.nodeId };
+  const isRemoved = data.nodeId !== undefined && !view.nodes.get(data.nodeId);
+  const rejoined = isRemoved && !row.operation && (rejoinedCopyOf(row) ?? copyBesideOthersOf(view, row));
+  if (rejoined) return { ...confirmed(data), nodeId: rejoined.nodeId };
   const own = row.copies.find(({ nodeId }) => nodeId === data.nodeId);
   if (isSameStamp(own?.folder?.stamp, data.stamp)) return { ...data, state: 'ready' };
   return data.state === 'new' && hasRunUnreported(view, data, uses) ? { ...data, state: 'found' } : data;
@@ -98,6 +98,22 @@ export function rejoinedCopyOf({ data, copies }: Pick<Row, 'data' | 'copies'>): 
       nodeId !== data?.nodeId && isSameStamp(folder?.stamp, data?.stamp) && folder?.sizeBytes,
   );
   return data?.state === 'ready' && same.length === 1 ? same[0] : undefined;
+}
+
+/** Returns a copy with the data's stamp, even an empty one, on the node with which another volume of its service has rejoined. */
+function copyBesideOthersOf(
+  { volumes }: StoreView,
+  { id, users, data, copies }: Row,
+): VolumeCopy | undefined {
+  const others = users
+    .flatMap(({ serviceId }) => volumes.byService(serviceId))
+    .filter((other) => other.id !== id);
+  const former = others.filter((other) => other.data?.nodeId === data?.nodeId);
+  return copies.find(
+    ({ nodeId, folder }) =>
+      isSameStamp(folder?.stamp, data?.stamp) &&
+      former.some((other) => rejoinedCopyOf(other)?.nodeId === nodeId),
+  );
 }
 
 /** Whether the release of a node stamps and reports its folders. */

@@ -14,6 +14,7 @@ import { stackOf } from '../stacks.ts';
 import { hasStarted } from './adoption.ts';
 import { boundTasksOf, isOnNode } from './bindings.ts';
 import { dataOf, knowsVolumes, newerCopyOf } from './data.ts';
+import { hasLabelsToShare, sharedLabelsOf } from './shared-labels.ts';
 import { labelsOf, usersOf } from './users.ts';
 import { type Use, usesOf } from './uses.ts';
 
@@ -34,7 +35,8 @@ export const volumeController: Controller = {
     const uses = usesInScope(view, scope);
     if (uses.size === 0) return EMPTY_PLAN;
     if (!mayWriteTable('volume', view, nowMs)) return waitUntil(nowMs + RELEASES_CHECKED_EVERY_MS);
-    return joinPlans([...uses].map(([name, ofVolume]) => planVolume(view, name, ofVolume, nowMs)));
+    const pass = { nowMs, sharesLabels: hasLabelsToShare(view) };
+    return joinPlans([...uses].map(([name, ofVolume]) => planVolume(view, name, ofVolume, pass)));
   },
 };
 
@@ -56,10 +58,16 @@ function usesInScope(view: StoreView, scope: Scope): Map<string, Use[]> {
   );
 }
 
-function planVolume(view: StoreView, name: string, uses: readonly Use[], nowMs: number): Plan {
+function planVolume(
+  view: StoreView,
+  name: string,
+  uses: readonly Use[],
+  { nowMs, sharesLabels }: { readonly nowMs: number; readonly sharesLabels: boolean },
+): Plan {
   const stored = view.volumes.get(name);
   const before = stored ? rowOf(stored) : { id: name, users: [], copies: [], outcomes: [] };
-  const row = nextRow(view, before, uses);
+  const sharedLabels = sharesLabels && stored && sharedLabelsOf(view, stored);
+  const row = { ...nextRow(view, before, uses), ...(sharedLabels && { sharedLabels }) };
   const keptUntilMs = isEmpty(row)
     ? Math.max(0, ...row.outcomes.map(({ endedAtMs }) => endedAtMs + OUTCOME_KEPT_MS))
     : Number.POSITIVE_INFINITY;
@@ -76,6 +84,7 @@ export function rowOf({ version: _, createdAtMs: _created, updatedAtMs: _updated
 function nextRow(view: StoreView, before: Row, uses: readonly Use[]): Row {
   const {
     labels: _labels,
+    sharedLabels: _sharedLabels,
     data: _data,
     wasRemoved: _wasRemoved,
     createdBy: _createdBy,

@@ -59,3 +59,11 @@ export interface RepositoryAccess {
   /** See RepositoryCheck. */
   readonly rottenPacks: readonly string[];
 }
+
+/** The managers' answer to a node that has announced its absence. */
+export interface Departure {
+  /** They have stored the absence, and will not replace the node's data by themselves. */
+  readonly isNoted: boolean;
+  /** Data is on its way from the node. */
+  readonly isMoving: boolean;
+}

@@ -155,3 +155,6 @@ export function dataFolderOf({ data, copies }: Pick<Volume, 'data' | 'copies'>):
   const folder = copies.find(({ nodeId }) => nodeId === data?.nodeId)?.folder;
   return isSameStamp(data?.stamp, folder?.stamp) ? folder : undefined;
 }
+
+/** The first release whose failovers take all volumes of a task, and record what they lose. */
+export const FAILOVERS = { release: '0.6.0', what: 'records of lost writes' };

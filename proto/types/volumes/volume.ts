@@ -14,6 +14,8 @@ export interface Volume extends Stored {
   readonly users: readonly VolumeUser[];
   /** The labels that the users' mounts give the volume, or else those of its folder. They stay after the last user. */
   readonly labels?: LabelMap;
+  /** What the volumes that share its tasks ask for if their node is lost. Its own labels win. */
+  readonly sharedLabels?: LabelMap;
   /** Present if tasks follow the volume's data. Otherwise each node has a volume of its own with this name. */
   readonly data?: VolumeData;
   /** What nodes have under this name, as they last reported it; sorted by node. */

@@ -125,6 +125,7 @@ export const anyVolume = object<types.Volume>(
     standby,
     wasRemoved: flag,
     createdBy: text,
+    sharedLabels: textMap,
   },
 );
 

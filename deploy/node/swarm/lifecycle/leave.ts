@@ -61,6 +61,9 @@ export async function managerObjection(consensus: Pick<Consensus, 'status'>): Pr
 /** Announces the departure to the managers, stops the services and removes the tasks. */
 async function stopAndClear(membership: SwarmMembership, { agent, manager }: SwarmServices): Promise<void> {
   const { modules, stopping } = membership;
+  using stack = new DisposableStack();
+  stack.defer(() => modules.machine.conditions.clear('LeavingSwarm'));
+  await agent.announceAbsence('LeavingSwarm');
   await disconnectContainers(modules);
   await agent.attachments.releaseAll();
   // Say goodbye first: the session may reach the leader through this node's manager, which leaves the Raft group next.

@@ -1,11 +1,11 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
-import { withSwarmDefaults } from '#proto/types/settings/read.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import type { AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { nodesOf, PAUSES, RESTORES } from '#proto/types/volumes/rules.ts';
 import type { OperationBase, OperationWork, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
 import { boundTasksOf, boundVolumesOf, isOnNode } from '../../../orchestrator/volumes/bindings.ts';
+import { settingLabelsOf } from '../../../orchestrator/volumes/operations/operation.ts';
 import { runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 
@@ -43,7 +43,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
     ...(labels && { labels }),
     ...(data && { data }),
     ...(standby && { standby }),
-    settings: withSwarmDefaults(labels, view.cluster?.spec.labels),
+    settings: settingLabelsOf(view, volume),
     ...(operation && {
       operation: {
         ...withoutProgress(operation),

@@ -42,8 +42,8 @@ function rowChanges({ id, row, previous }: RowEvent<'volume'>, view: StoreView):
   return [...new Set(nodes)].map((nodeId) => ({ nodeId, id, isUrgent }));
 }
 
-function sentFields({ users, labels, data, standby, operation }: Volume): object {
-  return { users, labels, data, standby, operation: operation && withoutProgress(operation) };
+function sentFields({ users, labels, sharedLabels, data, standby, operation }: Volume): object {
+  return { users, labels, sharedLabels, data, standby, operation: operation && withoutProgress(operation) };
 }
 
 function taskChanges(

@@ -11,7 +11,7 @@ import { managersRun } from '../../../store/releases.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { groupOf } from './group.ts';
-import { lossOf, whyNoPause, whyUnreadable } from './nodes.ts';
+import { dataLossOf, whyNoPause, whyUnreadable } from './nodes.ts';
 import {
   begun,
   isOperating,
@@ -38,9 +38,9 @@ export function hasData(volume: Volume): volume is Placed {
   return volume.data?.nodeId !== undefined && volume.data.state !== 'new';
 }
 
-/** Whether a volume has data on a node that is neither down nor removed. */
+/** Whether a volume has data on a node that is neither down nor removed, and has a working disk. */
 export function hasLiveData(view: StoreView, volume: Volume): boolean {
-  return hasData(volume) && lossOf(view, volume.data.nodeId) === undefined;
+  return hasData(volume) && dataLossOf(view, volume.data.nodeId) === undefined;
 }
 
 /** Returns the volumes that go through the steps of an operation together with this one, including itself. */

@@ -11,6 +11,7 @@ import { isPaused, type ServiceState } from '../../service-state.ts';
 import { lastToLeave, nodeNameOf } from '../../slots.ts';
 import { outdatedSlots, replaceableSlots } from '../../update-progress.ts';
 import { boundVolumesOf } from '../bindings.ts';
+import { reasonToHandOver } from './absences.ts';
 import { hasLiveData, type Placed } from './begin.ts';
 import { groupOf, nextTasksOf } from './group.ts';
 import { replacesData } from './operation.ts';
@@ -39,7 +40,7 @@ export function reasonToLeave(view: StoreView, volume: Placed): string | undefin
     if (!isHeldBack(stateOf(view, service), slot, volume))
       return `node ${nodeNameOf(view.nodes, nodeId)} does not meet the placement of service ${service.spec.name}`;
   }
-  return undefined;
+  return reasonToHandOver(view, volume);
 }
 
 /** Whether the slot can keep its old spec where it is, and the update may not replace it: it is paused, or has its canaries. */

@@ -5,10 +5,11 @@ import { holdsTasks, isSameStamp, standbyIntervalOf } from '#proto/types/volumes
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { whyRejoined } from './absences.ts';
 import { hasLiveData } from './begin.ts';
 import { reasonToMove } from './causes.ts';
 import { groupOf } from './group.ts';
-import { lossOf } from './nodes.ts';
+import { dataLossOf, lossOf } from './nodes.ts';
 import {
   failed,
   isDone,
@@ -58,8 +59,9 @@ function whyNeedless(view: StoreView, peers: readonly Operating[]): string | und
   const { kind, step, reason, pausesWith } = (peers[0] as Operating).operation;
   if (kind === 'standby') return whyRoundIsNeedless(view, peers, pausesWith);
   if (step === 'receive' && reasonToMove(view, peers) === undefined) return `its cause is gone (${reason})`;
-  const returned = replacesData(kind) ? peers.find((volume) => hasLiveData(view, volume)) : undefined;
-  return returned?.data?.nodeId && `node ${nodeNameOf(view.nodes, returned.data.nodeId)} has returned`;
+  if (!replacesData(kind)) return undefined;
+  const returned = peers.find((volume) => hasLiveData(view, volume))?.data?.nodeId;
+  return returned ? `node ${nodeNameOf(view.nodes, returned)} has returned` : whyRejoined(view, peers);
 }
 
 /** The copies of a group must show one moment, so they are renewed all or not at all. */
@@ -105,7 +107,8 @@ function errorOf(view: StoreView, volume: Operating, nowMs: number): string | un
   if (status?.error !== undefined) return status.error;
   if (isDone(volume) && STEPS[step].isFinal) return undefined;
   return (
-    lossOf(view, nodeId) ??
+    // A disk that is only read-only may still give a backup.
+    (step === 'upload' ? lossOf : dataLossOf)(view, nodeId) ??
     conflictOf(view, volume) ??
     (nowMs >= deadlineOf(view, volume) ? timeoutOf(view, volume) : undefined)
   );

@@ -6,6 +6,7 @@ import type { NodeChoice } from '#scheduler/choose-node.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { waysOutOf } from '../recovery.ts';
+import { whyHeldBack, whyRejoined } from './absences.ts';
 import {
   hasData,
   hasLiveData,
@@ -18,7 +19,7 @@ import {
 import type { Decision, DecisionContext } from './decision.ts';
 import { whyNoFailover, whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
-import { lossOf } from './nodes.ts';
+import { dataLossOf, hasFailedDisk } from './nodes.ts';
 import { failedNodesOf, outcomeOf, retryAtMs, settingLabelsOf, settingsOfVolume } from './operation.ts';
 import { chooseTarget } from './target.ts';
 
@@ -42,14 +43,14 @@ export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolic
   if (onNodeLoss !== undefined)
     return { action: onNodeLoss, delayMs: onNodeLoss === 'standby' ? ownDelayMs : delayMs };
   const hasCopy = (volume.lastBackup ?? volume.standby) !== undefined;
-  return !volume.data?.isAdopted || hasCopy
+  return !volume.data?.isAdopted || hasCopy || hasFailedDisk(view, volume.data.nodeId)
     ? { action: 'wait', delayMs }
     : { action: 'empty', delayMs: ownDelayMs };
 }
 
 /** Returns undefined if the volume's node is not lost, no task needs the volume, or the operator decides. */
 export function decideLoss(view: StoreView, volume: Placed, context: DecisionContext): Decision | undefined {
-  const loss = lossOf(view, volume.data.nodeId);
+  const loss = dataLossOf(view, volume.data.nodeId);
   if (loss === undefined || nodeLossPolicyOf(view, volume).action === 'wait') return undefined;
   const group = groupOf(view, volume);
   if (group.flatMap((each) => boundTasksOf(view, each)).every(isAskedToStop)) return undefined;
@@ -66,12 +67,14 @@ function hindranceOf(
   lost: readonly Placed[],
   nowMs: number,
 ): Decision | undefined {
-  const refusal = lost.map((volume) => refusalOf(view, volume)).find((each) => each !== undefined);
+  if (lost.some(({ data }) => isRebooting(view.nodes.get(data.nodeId))))
+    return { kind: 'wait', reason: 'the node is being rebooted' };
+  const refusal =
+    whyRejoined(view, lost) ??
+    lost.map((volume) => refusalOf(view, volume)).find((each) => each !== undefined);
   if (refusal !== undefined) return { kind: 'blocked', reason: refusal };
   const busy = whyBusy(view, group);
   if (busy !== undefined) return { kind: 'wait', reason: busy };
-  if (lost.some(({ data }) => isRebooting(view.nodes.get(data.nodeId))))
-    return { kind: 'wait', reason: 'the node is being rebooted' };
   const dueMs = Math.max(...lost.map((volume) => lostAtMs(view, volume)));
   const { label } = INHERITED_SETTINGS.nodeLossDelayMs;
   if (dueMs > nowMs) return { kind: 'wait', reason: `the node may still return (${label})`, untilMs: dueMs };
@@ -89,6 +92,8 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   if (volume.data?.isUnconfirmed)
     return `its node has not reported since the swarm was restored or recovered, and may still have the data: bring it back, or ${waysOutOf(view, volume)}`;
   if (action === 'empty') return undefined;
+  const held = whyHeldBack(view, volume);
+  if (held !== undefined) return held;
   if (action === 'standby')
     return volume.standby && !volume.standby.isFenced ? whyUnfenced(view, volume) : undefined;
   if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
@@ -103,11 +108,13 @@ function lostAtMs(view: StoreView, volume: Placed): number {
   const node = view.nodes.get(volume.data.nodeId);
   if (node === undefined) return 0;
   const { delayMs } = nodeLossPolicyOf(view, volume);
-  return delayMs === 0 ? 0 : (node.status.sinceMs ?? node.updatedAtMs) + delayMs;
+  // A condition has no time, but has begun no later than the node's last change.
+  const downSinceMs = node.status.state === 'down' ? node.status.sinceMs : undefined;
+  return delayMs === 0 ? 0 : (downSinceMs ?? node.updatedAtMs) + delayMs;
 }
 
 function whyUnfenced(view: StoreView, volume: Volume): string {
-  const cause = whyUnfenceable(view, volume) ?? 'its node had no lease yet';
+  const cause = whyUnfenceable(view, volume) ?? 'its node had no lease at that time';
   return `its old task may still run, because ${cause}. Make sure that it does not, and ${waysOutOf(view, volume)}`;
 }
 

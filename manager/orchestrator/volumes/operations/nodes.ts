@@ -1,3 +1,4 @@
+import { ConditionKind, conditionMessage } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
 import { releaseOf } from '#proto/types/version.ts';
@@ -17,6 +18,19 @@ export function lossOf(view: StoreView, id: NodeId): string | undefined {
   const node = view.nodes.get(id);
   if (node === undefined) return `node ${id} has left the swarm`;
   return node.status.state === 'down' ? `node ${nodeNameOf(view.nodes, id)} is down` : undefined;
+}
+
+/** Like `lossOf`, and also for a node whose daemon has outlived its disk. */
+export function dataLossOf(view: StoreView, id: NodeId): string | undefined {
+  const loss = lossOf(view, id);
+  return loss === undefined && hasFailedDisk(view, id)
+    ? `the disk of node ${nodeNameOf(view.nodes, id)} has failed`
+    : loss;
+}
+
+/** Whether the node could not write to its data root when it last reported. */
+export function hasFailedDisk({ nodes }: StoreView, id: NodeId | undefined): boolean {
+  return conditionMessage(id && nodes.get(id), ConditionKind.DiskReadOnly) !== undefined;
 }
 
 /** Returns the remedy for a node whose release ignores volumes; undefined for other nodes. */
@@ -39,7 +53,7 @@ export function whyUnreadable(view: StoreView, volume: Volume): string | undefin
 
 /** Returns why a node cannot receive the data of a volume, whatever its tasks need; undefined if it can. */
 export function whyNoTarget(view: StoreView, id: NodeId): string | undefined {
-  const loss = lossOf(view, id);
+  const loss = dataLossOf(view, id);
   if (loss !== undefined) return `${loss}: choose another node`;
   const name = nodeNameOf(view.nodes, id);
   if (isAwayForReboot(view.nodes.get(id)))

@@ -155,9 +155,9 @@ export function failedNodesOf(volumes: readonly VolumeRow[], kind: OperationKind
   return [...new Set(volumes.flatMap((volume) => outcomeOf(volume, kind)?.failedNodeIds ?? []))];
 }
 
-/** Returns the labels that are settings of a volume, with the swarm's as defaults. */
-export function settingLabelsOf(view: StoreView, { labels }: VolumeRow): LabelMap {
-  return withSwarmDefaults(labels, view.cluster?.spec.labels);
+/** Returns the labels that are settings of a volume, with those of its tasks' other volumes and the swarm's as defaults. */
+export function settingLabelsOf(view: StoreView, { labels, sharedLabels }: VolumeRow): LabelMap {
+  return withSwarmDefaults(sharedLabels ? { ...sharedLabels, ...labels } : labels, view.cluster?.spec.labels);
 }
 
 export function settingsOfVolume(view: StoreView, volume: VolumeRow): ReturnType<typeof volumeSettingsOf> {

@@ -6,6 +6,7 @@ import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { OperationKind, Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
+import { whyRejoined } from './absences.ts';
 import {
   backupGroupOf,
   hasData,
@@ -23,13 +24,14 @@ import {
 } from './begin.ts';
 import { whyNoFailover } from './failover.ts';
 import { groupOf } from './group.ts';
-import { upgradeNeededBy, whyUnreadable } from './nodes.ts';
+import { hasFailedDisk, upgradeNeededBy, whyUnreadable } from './nodes.ts';
 import {
   failed,
   failedNodesOf,
   isOperating,
   type Operating,
   type OperationContext,
+  outcomeOf,
   type PutVolume,
   put,
   replacesData,
@@ -56,7 +58,7 @@ interface TargetRequest {
 }
 
 export interface ForceRequest {
-  /** For a move or backup: stops a task although other replicas are down. For a failover: takes a copy of any age. */
+  /** For a move or backup: stops a task although other replicas are down. For a failover: takes the copy although it is old, or newer data may exist. */
   readonly force?: boolean | undefined;
 }
 
@@ -167,7 +169,11 @@ export function beginFailover(
 ): Started {
   const check = checkFor('fail over', name);
   const volume = findFollowed(view, name, check) as Placed;
-  const isLost = (each: Placed): boolean => !hasLiveData(view, each) || dataFolderOf(each) === undefined;
+  // Failing rounds are the only sign of a dead disk that has nothing but volumes.
+  const isLost = (each: Placed): boolean =>
+    !hasLiveData(view, each) ||
+    dataFolderOf(each) === undefined ||
+    Boolean(force && outcomeOf(each, 'standby')?.failures);
   const group = groupOf(view, volume);
   check(whyBusy(view, group));
   check(
@@ -175,6 +181,7 @@ export function beginFailover(
       ? undefined
       : `its node is up and has newer data: run "shoal volume move ${name}", which loses none`,
   );
+  check(force ? undefined : whyRejoined(view, group));
   const lost = group.filter(hasData).filter((each) => each.id !== name && isLost(each) && each.standby);
   check(whyNoFailover(view, [volume, ...lost], { ...context, takesAnyAge: force }));
   return started(startFailover(view, [volume, ...lost], { reason: REQUESTED, nowMs: context.nowMs }));
@@ -230,7 +237,8 @@ export function nodeForNewData(
 /** Returns the node that has a volume's data, or will have it after the operation; undefined unless that node is ready. */
 function liveNodeOf(view: StoreView, { operation, data }: Volume): NodeId | undefined {
   const nodeId = replacesData(operation?.kind) ? operation?.nodeId : data?.nodeId;
-  return nodeId !== undefined && view.nodes.get(nodeId)?.status.state === 'ready' ? nodeId : undefined;
+  const isReady = nodeId !== undefined && view.nodes.get(nodeId)?.status.state === 'ready';
+  return isReady && !hasFailedDisk(view, nodeId) ? nodeId : undefined;
 }
 
 /** Ends the operation of a volume, and of the volumes that began it together. The data stays as it was. */

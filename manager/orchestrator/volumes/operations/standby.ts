@@ -12,6 +12,7 @@ import { stateOf, volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
+import { isFailoverSuspended, vitalManagersOf, whyHeldBack } from './absences.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
 import { whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
@@ -51,9 +52,8 @@ export const standbyController: Controller = {
       ...scope,
       services: scope.services.union(new Set(deployed)),
     })) {
-      if (planned.has(volume.id) || volume.operation !== undefined) continue;
-      const row = withoutUnwanted(view, volume);
-      const plan = row ? { changes: [put(row)] } : planRound(view, volume, { nowMs, usage });
+      if (planned.has(volume.id)) continue;
+      const plan = planCopy(view, volume, { nowMs, usage });
       const names = plan.changes.flatMap((change) => (change.kind === 'putVolume' ? change.volume.id : []));
       if (names.some((name) => planned.has(name))) continue;
       for (const name of names) planned.add(name);
@@ -63,20 +63,47 @@ export const standbyController: Controller = {
   },
 };
 
+function planCopy(view: StoreView, volume: Volume, context: OperationContext): Plan {
+  const isIdle = volume.operation === undefined;
+  const row = withoutUnwantedFence(view, volume) ?? (isIdle ? withoutUnwanted(view, volume) : undefined);
+  if (row !== undefined) return { changes: [put(row)] };
+  return isIdle ? planRound(view, volume, context) : EMPTY_PLAN;
+}
+
 function intervalOf(view: StoreView, volume: Volume): number | undefined {
   return standbyIntervalOf(settingLabelsOf(view, volume));
 }
 
 function wantsFence(view: StoreView, volume: Volume): boolean {
+  return failsOverAlone(view, volume) && !isFailoverSuspended(view, volume);
+}
+
+function failsOverAlone(view: StoreView, volume: Volume): boolean {
   return (
     settingsOfVolume(view, volume).onNodeLoss === 'standby' && whyUnfenceable(view, volume) === undefined
   );
 }
 
+/**
+ * Returns the row without its lease, and so without an automatic failover; undefined if it stays as it is. Only a round that
+ * begins later brings both back, when its node has confirmed the fences.
+ */
+export function withoutUnwantedFence(view: StoreView, volume: Volume): VolumeRow | undefined {
+  const { standby, operation } = volume;
+  const isFenced = standby?.isFenced || operation?.standby?.isFenced;
+  if (!isFenced || operation?.kind === 'failover' || wantsFence(view, volume)) return undefined;
+  return {
+    ...volume,
+    ...(standby && { standby: unfenced(standby) }),
+    ...(operation?.kind === 'standby' && {
+      operation: { ...operation, standby: unfenced(operation.standby) },
+    }),
+  };
+}
+
 /** Returns the row without what its labels no longer ask for; undefined if it has none of that. The copy of lost data stays. */
 function withoutUnwanted(view: StoreView, volume: Volume): VolumeRow | undefined {
   const { standby, ...without } = volume;
-  if (standby?.isFenced && !wantsFence(view, volume)) return { ...volume, standby: unfenced(standby) };
   if ((standby ?? outcomeOf(volume, 'standby')) === undefined) return undefined;
   const isWanted = hasData(volume) && (intervalOf(view, volume) !== undefined || !hasLiveData(view, volume));
   return isWanted ? undefined : { ...without, outcomes: majorOutcomesOf(volume) };
@@ -95,7 +122,8 @@ export function getsStandby(view: StoreView, volume: Volume): volume is Placed {
 function planRound(view: StoreView, volume: Volume, context: OperationContext): Plan {
   if (
     !getsStandby(view, volume) ||
-    whyUnreadable(view, volume) !== undefined ||
+    !hasLiveData(view, volume) ||
+    (whyUnreadable(view, volume) ?? whyHeldBack(view, volume)) !== undefined ||
     dataFolderOf(volume) === undefined
   )
     return EMPTY_PLAN;
@@ -182,7 +210,12 @@ function targetOf(
     return {
       reason: `node ${nodeNameOf(view.nodes, current)}, which has the copy, is ${status.state}: another node takes over after ${DOWN_MS_MAX / MINUTE_MS} minutes`,
     };
-  const avoided = (last?.failures ?? 0) >= FAILURES_MAX ? failedNodesOf(group, 'standby') : [];
+  // Without such a manager, only another node could renew the lease.
+  const vital = group.some((volume) => failsOverAlone(view, volume)) ? vitalManagersOf(view) : [];
+  const avoided = [
+    ...vital.sort((a, b) => Number(b === current) - Number(a === current)),
+    ...((last?.failures ?? 0) >= FAILURES_MAX ? failedNodesOf(group, 'standby') : []),
+  ];
   const old = [...view.nodes.all()].filter((node) => !runsRelease(node, PAUSES.release)).map(({ id }) => id);
   const choice = chooseTarget(view, usage, group, {
     excluded: [source, ...old],

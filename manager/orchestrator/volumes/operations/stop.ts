@@ -16,6 +16,7 @@ import { stepsEndAtMs, withPrerequisites } from '../../steps.ts';
 import { brokenMembers, downText, downUntilMs, overdueAtMs } from '../../update-progress.ts';
 import { boundTasksOf } from '../bindings.ts';
 import { peersOf } from './begin.ts';
+import { hasFailedDisk } from './nodes.ts';
 import type { Operating } from './operation.ts';
 import { isDone, isOperating, replacesData } from './operation.ts';
 
@@ -38,7 +39,10 @@ export function writersOf(view: StoreView, volumes: readonly Operating[]): LazyT
     ...assignedTasksOf(view, volumes),
     ...removals.flatMap((each) => leavingTasksOf(view, each)),
   ];
-  return tasks.filter((task) => !isLost(task, view.nodes));
+  // A task may hang on a failed disk for ever.
+  const isLeftBehind = ({ nodeId }: LazyTask): boolean =>
+    hasFailedDisk(view, nodeId) && volumes.every(({ operation }) => replacesData(operation.kind));
+  return tasks.filter((task) => !isLost(task, view.nodes) && !isLeftBehind(task));
 }
 
 /** Returns the tasks of removed services that may still use the folder, whether or not they are bound. */

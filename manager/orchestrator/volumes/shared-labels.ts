@@ -1,0 +1,43 @@
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import { FAILOVERS } from '#proto/types/volumes/rules.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { managersRun } from '../../store/releases.ts';
+import type { StoreView } from '../../store/view.ts';
+import { groupOf } from './operations/group.ts';
+
+/* A task needs all its volumes, so those without a rule for a lost node follow the rule of the others. */
+
+const { onNodeLoss, nodeLossDelayMs, standbyEveryMs, pauseMsMax } = INHERITED_SETTINGS;
+const SHARED: readonly string[] = [onNodeLoss, nodeLossDelayMs, standbyEveryMs, pauseMsMax].map(
+  ({ label }) => label,
+);
+
+/** Whether any volume has labels that others could follow. */
+export function hasLabelsToShare(view: StoreView): boolean {
+  return (
+    Iterator.from(view.volumes.all()).some((volume) => rankOf(volume) > 0) &&
+    managersRun(view, FAILOVERS.release)
+  );
+}
+
+/** Returns the labels that a volume takes from the others of its tasks; undefined if none. */
+export function sharedLabelsOf(view: StoreView, volume: Volume): LabelMap | undefined {
+  if (volume.data === undefined || volume.labels?.[onNodeLoss.label] !== undefined) return undefined;
+  const [leading] = groupOf(view, volume)
+    .filter((other) => rankOf(other) > rankOf(volume))
+    .sort((a, b) => rankOf(b) - rankOf(a));
+  return (
+    leading &&
+    Object.fromEntries(Object.entries(leading.labels ?? {}).filter(([label]) => SHARED.includes(label)))
+  );
+}
+
+/** `empty` is never followed: giving up a cache is no consent to give up the database beside it. */
+function rankOf(volume: Volume): number {
+  const settings = volumeSettingsOf(volume);
+  if (settings.onNodeLoss === 'standby') return 3;
+  if (settings.onNodeLoss === 'empty') return 0;
+  return settings.standbyEveryMs ? 2 : Number(settings.onNodeLoss === 'restore');
+}
