@@ -136,7 +136,7 @@ function planRound(view: StoreView, volume: Volume, context: OperationContext): 
   const members = group.filter(
     (each): each is Placed => getsStandby(view, each) && each.data.nodeId === source,
   );
-  const choice = targetOf(view, group, source, context);
+  const choice = standbyTargetOf(view, group, source, context);
   const rows = startRound(view, members, 'nodeId' in choice ? choice.nodeId : source, nowMs);
   return indivisible(rows.map((row) => put('reason' in choice ? failed(row, choice.reason, nowMs) : row)));
 }
@@ -197,7 +197,7 @@ function startRound(view: StoreView, volumes: readonly Placed[], target: NodeId,
 }
 
 /** Returns a node that could run the group's tasks: if possible the one that has the copy, or that the last attempt had. */
-function targetOf(
+export function standbyTargetOf(
   view: StoreView,
   group: readonly Volume[],
   source: NodeId,
