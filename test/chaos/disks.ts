@@ -9,6 +9,7 @@ const DISK_SIZE = '400M';
 export class Disk implements AsyncDisposable {
   readonly #file: string;
   readonly #target: string;
+  #hasPower = true;
 
   private constructor(file: string, target: string) {
     this.#file = file;
@@ -50,7 +51,8 @@ export class Disk implements AsyncDisposable {
 
   /** Discards all data that was not synced, as a loss of power does. */
   cutPower(): void {
-    cutPowerOf(this.#target);
+    if (this.#hasPower) cutPowerOf(this.#target);
+    this.#hasPower = false;
   }
 
   /** Mounts what the disk kept after `cutPower`. A copy, because another mount namespace may hold the old mount. */
@@ -68,6 +70,7 @@ export class Disk implements AsyncDisposable {
   async #mount(): Promise<void> {
     mkdirSync(this.#target, { recursive: true });
     await runCommand(['mount', '-o', 'loop', this.#file, this.#target]);
+    this.#hasPower = true;
     rmSync(join(this.#target, 'lost+found'), { recursive: true, force: true });
   }
 

@@ -11,11 +11,11 @@ import { stopDaemon } from '#deploy/local/daemon.ts';
 import type { Lan } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
-import { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { E2eCluster, type E2eOpts } from '#test/support/e2e/e2e-cluster.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { Disk } from './disks.ts';
 import { fence } from './links.ts';
-import { MANAGERS, NODES, WORKERS } from './plan.ts';
+import { MANAGERS, WORKERS } from './plan.ts';
 import { Server } from './server.ts';
 
 /** A local cluster in which each node has a disk of its own. */
@@ -28,32 +28,45 @@ export interface Lab extends AsyncDisposable {
   saveLogs(): string;
 }
 
-export async function openLab(): Promise<Lab> {
+export async function openLab(
+  opts: E2eOpts = { managers: MANAGERS.length, workers: WORKERS.length },
+): Promise<Lab> {
   await using stack = new AsyncDisposableStack();
   // Unique among the processes of this machine, and short enough for names of devices.
   const name = uniqueName('x');
   const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   stack.defer(() => removeLocalCluster(name));
-  const disks = await createDisks(name, join(folder, 'disks'), stack);
-  const local = await startLocalCluster({ name, managers: MANAGERS.length, workers: WORKERS.length });
+  const names = [...namesOf('m', opts.managers), ...namesOf('w', opts.workers)];
+  const disks = await createDisks(name, names, join(folder, 'disks'), stack);
+  const local = await startLocalCluster({ name, ...opts });
   const { lan, nodes } = local;
-  stack.defer(async () => void (await Promise.all(nodes.map(stopDaemon))));
+  const servers = nodes.map(
+    (node) => new Server(node, { disk: disks.get(node.name) as Disk, lan, folder, program: opts.program }),
+  );
+  stack.defer(
+    async () =>
+      void (await Promise.all(servers.filter(({ isOn }) => isOn).map(({ node }) => stopDaemon(node)))),
+  );
   for (const node of nodes) await fence(node, lan);
-  const servers = nodes.map((node) => new Server(node, { disk: disks.get(node.name) as Disk, lan, folder }));
   const cluster = new E2eCluster(local, { docker: stack.use(new DockerCli(name)), folder });
   const opened = stack.move();
   return {
     ...{ cluster, lan, local },
-    server: (node) => servers[NODES.indexOf(node)] as Server,
+    server: (node) => servers[names.indexOf(node)] as Server,
     saveLogs: () => saveLogs(local),
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
 
+function namesOf(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
+}
+
 /** The disks are in memory, so that clusters of several runs do not wait for one real disk. */
 async function createDisks(
   cluster: string,
+  nodes: readonly string[],
   folder: string,
   stack: AsyncDisposableStack,
 ): Promise<Map<string, Disk>> {
@@ -61,7 +74,7 @@ async function createDisks(
   await runCommand(['mount', '-t', 'tmpfs', 'tmpfs', folder]);
   stack.defer(async () => void (await runCommand(['umount', '--lazy', folder])));
   const disks = new Map<string, Disk>();
-  for (const node of NODES)
+  for (const node of nodes)
     disks.set(node, stack.use(await Disk.create(join(folder, node), dataRootOf(cluster, node))));
   return disks;
 }

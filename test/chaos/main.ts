@@ -1,15 +1,22 @@
-/** `npm run chaos`: a seeded sequence of faults on real daemons under load. Exits with 1 at the first broken promise. */
+/** `npm run chaos`: a seeded sequence of faults, or operators' histories, on real daemons. Exits with 1 if a promise is broken. */
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { Footprint } from '#test/support/e2e/footprint.ts';
 import { troublesOf } from '#test/support/e2e/troubles.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { AlertWatch } from './alerts.ts';
 import { FAULTS, type FaultKind } from './faults.ts';
+import { planOf } from './histories/plan.ts';
+import { type HistoryOpts, runHistories } from './histories/run.ts';
 import { type Lab, openLab } from './lab.ts';
 import { type Round, roundsOf } from './plan.ts';
 import { ChaosRun } from './run.ts';
 
-interface Args {
+interface Args extends HistoryOpts {
+  readonly histories?: number;
+  readonly seeds?: readonly number[];
+  readonly plans?: true;
   readonly seed: number;
   readonly minutes: number;
   readonly from: number;
@@ -18,6 +25,7 @@ interface Args {
 }
 
 const KINDS = Object.keys(FAULTS) as FaultKind[];
+const OF_ROUNDS = ['seed', 'minutes', 'from', 'seconds', 'faults'];
 
 function readArgs(): Args {
   return new Command('npm run chaos --')
@@ -30,6 +38,21 @@ function readArgs(): Args {
       wholeNumber,
     )
     .addOption(new Option('--faults <kinds...>', 'only these kinds').choices(KINDS).default(KINDS, 'all'))
+    .optionsGroup("Operators' histories, instead of rounds of faults:")
+    .addOption(
+      new Option('--histories <count>', 'so many, with fresh seeds')
+        .argParser(wholeNumber)
+        .conflicts(['seeds', ...OF_ROUNDS]),
+    )
+    .addOption(
+      new Option('--seeds <numbers...>', 'those of these seeds')
+        .argParser((text, earlier: number[] = []) => [...earlier, wholeNumber(text)])
+        .conflicts(OF_ROUNDS),
+    )
+    .option('--at-once <count>', 'so many clusters run at a time', wholeNumber, 4)
+    .option('--checkout <folder>', 'test this installed checkout', join(import.meta.dirname, '../..'))
+    .option('--plans', 'only print the projects and actions')
+    .option('--verbose', 'print each command at once')
     .parse()
     .opts<Args>();
 }
@@ -75,18 +98,25 @@ async function runOn(lab: Lab, args: Args, interrupt: AbortSignal): Promise<void
   }
 }
 
+async function runFaults(args: Args, interrupt: AbortSignal): Promise<void> {
+  let footprint: Footprint;
+  {
+    await using lab = await openLab();
+    await runOn(lab, args, interrupt);
+    footprint = new Footprint(lab.local);
+  }
+  await waitFor('nothing of the cluster is left', () => {
+    const traces = footprint.traces();
+    if (traces.length > 0) throw new Error(traces.join(', '));
+    return true;
+  });
+}
+
 const args = readArgs();
 const interrupt = new AbortController();
 // The round ends first, because it removes its fault.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort());
-let footprint: Footprint;
-{
-  await using lab = await openLab();
-  await runOn(lab, args, interrupt.signal);
-  footprint = new Footprint(lab.local);
-}
-await waitFor('nothing of the cluster is left', () => {
-  const traces = footprint.traces();
-  if (traces.length > 0) throw new Error(traces.join(', '));
-  return true;
-});
+const seeds = args.seeds ?? Array.from({ length: args.histories ?? 0 }, () => randomInt(1, 1e9));
+if (seeds.length === 0) await runFaults(args, interrupt.signal);
+else if (args.plans) for (const seed of seeds) console.log(JSON.stringify({ seed, ...planOf(seed) }));
+else if (!(await runHistories(seeds, args, interrupt.signal))) process.exitCode = 1;

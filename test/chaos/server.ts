@@ -14,6 +14,8 @@ export interface ServerModules<D> {
   readonly lan: Lan;
   /** For the files of this run. */
   readonly folder: string;
+  /** Path of the `shoald` that the node runs, if not this checkout's. */
+  readonly program?: string | undefined;
 }
 
 /** The machine of one node: its daemon, clock and power. */
@@ -23,6 +25,7 @@ export class Server<D extends Disk | undefined = Disk> {
   readonly #modules: ServerModules<D>;
   /** The MAC address, kept while the power is off. */
   #mac = '';
+  #isOn = true;
 
   constructor(node: LocalNode, modules: ServerModules<D>) {
     this.node = node;
@@ -30,8 +33,12 @@ export class Server<D extends Disk | undefined = Disk> {
     this.#modules = modules;
   }
 
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
   start(): Promise<void> {
-    return startDaemon(this.node);
+    return startDaemon(this.node, this.#modules.program);
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
@@ -65,6 +72,16 @@ export class Server<D extends Disk | undefined = Disk> {
     renameSync(this.#file('next-clock'), this.#file('clock'));
   }
 
+  /** Does what the package's units and the system do for `poweroff`. */
+  async shutDown(): Promise<void> {
+    const { dataRoot, execRoot, pidFile } = this.node;
+    const roots = ['--data-root', dataRoot, '--exec-root', execRoot, '--pidfile', pidFile];
+    await inNode(this.node, [this.#modules.program ?? SHOALD, '--stop-containers', ...roots]);
+    await this.stop('SIGTERM');
+    await runCommand(['sync', '--file-system', dataRoot]);
+    await this.powerOff();
+  }
+
   /** Ends all processes without a word to other nodes, and discards unsynced data and everything in memory. */
   async powerOff(): Promise<void> {
     const { cluster, name, dataRoot, execRoot, socket, pidFile } = this.node;
@@ -81,6 +98,7 @@ export class Server<D extends Disk | undefined = Disk> {
     await this.disk?.[Symbol.asyncDispose]();
     for (const path of [execRoot, socket, pidFile]) rmSync(path, { recursive: true, force: true });
     await removeNode(this.#modules.lan, cluster, name, numberOf(this.node));
+    this.#isOn = false;
   }
 
   /** Starts the machine after `powerOff`, with what its disk kept or with an empty one. */
@@ -89,6 +107,7 @@ export class Server<D extends Disk | undefined = Disk> {
     await (disk === 'kept' ? this.disk?.restorePower() : this.disk?.format());
     await addNode(lan, this.node.cluster, this.node.name, numberOf(this.node));
     await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'address', this.#mac]);
+    this.#isOn = true;
     await fence(this.node, lan);
     await this.start();
   }

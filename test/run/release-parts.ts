@@ -89,6 +89,7 @@ export const PARTS: readonly Part[] = [
   { name: 'builds-3', ...BUILDS, titles: ['* to 2500: *', '* to 3000: *'] },
   { name: 'build-cache', files: ['release/builds/{build-changes,build-memory}'], atOnce: 1 },
   { name: 'chaos', files: ['release/chaos'] },
+  { name: 'operators', files: ['release/operator-histories'] },
 ];
 
 /** Returns the jobs of a part, in their full form. `env` has more variables for them. */

@@ -1,0 +1,115 @@
+import { join } from 'node:path';
+import type { VolumeView } from '#proto/api/volumes.ts';
+import type { Lab } from '../lab.ts';
+import { Client, type Reading } from './client.ts';
+import { checkSchema, Model, type Moment, type Rewind, rangesOf, type Span, type Write } from './model.ts';
+import { Operator } from './operator.ts';
+import type { Deployment, Project } from './plan.ts';
+import { firstRowsOf, ProjectFolder, swarmLabelsOf, writeImageContext } from './project.ts';
+
+/** Enough for two moments to differ by more than the write that was under way. */
+const WRITES_BETWEEN_ACTIONS = 3;
+/** The commands after `next:` that change something. Those of the first kind ask before. */
+const ASKING = /^shoal (volume (failover|restore|reset)|swarm resume|deploy)\b/;
+const CHANGING = /^(shoal|docker) (volume (acknowledge|move)|node (rm|update))\b/;
+
+/** The state of one history, and the steps that its actions share. */
+export class History implements AsyncDisposable {
+  readonly project: Project;
+  readonly lab: Lab;
+  readonly note: (line: string) => void;
+  readonly files: ProjectFolder;
+  readonly operator: Operator;
+  readonly model: Model;
+  readonly client: Client;
+  /** What the newest backup of production must have. */
+  backup: Moment | undefined;
+
+  constructor(
+    { project, checkout }: { readonly project: Project; readonly checkout: string },
+    modules: ConstructorParameters<typeof Operator>[1],
+  ) {
+    this.project = project;
+    this.lab = modules.lab;
+    this.note = modules.note;
+    this.files = new ProjectFolder(join(this.lab.cluster.folder, 'shop'), project);
+    this.operator = new Operator({ checkout, folder: this.files.path }, modules);
+    this.model = new Model(firstRowsOf(project));
+    this.client = new Client(this.model);
+  }
+
+  /** Deploys the project, with its data on a worker. */
+  async begin(): Promise<void> {
+    const { operator, project, lab } = this;
+    const labels = Object.entries(swarmLabelsOf(project)).map((label) => `--label-add ${label.join('=')}`);
+    await operator.run(
+      `docker build -q -t database:1 ${writeImageContext(join(lab.cluster.folder, 'image'), project)}`,
+    );
+    await operator.run(`shoal swarm update ${labels.join(' ')}`);
+    if (project.mayUseManager) await operator.run('docker node update --availability pause m1');
+    this.client.addresses = ['m1', 'w1', 'w2'].map((node) => lab.cluster.node(node).address);
+    await this.deploy('none');
+    if (project.mayUseManager) await operator.run('docker node update --availability active m1');
+  }
+
+  async deploy(change: Deployment['change'], command = 'shoal deploy --yes'): Promise<void> {
+    await this.files.change(change);
+    await this.operator.run(command);
+    if (this.project.hasMigration) await this.#read(({ schema }) => checkSchema(schema, this.files.version));
+  }
+
+  async volume(): Promise<VolumeView> {
+    const volume = (await this.operator.volumes()).find(({ Name }) => Name.startsWith(this.files.volume));
+    if (volume === undefined) throw new Error(`no service uses a volume ${this.files.volume}`);
+    return volume;
+  }
+
+  /** Returns the commands after `next:` that do more than show something, the most urgent first. */
+  async advice(): Promise<string[]> {
+    const commands = new Set((await this.operator.problems()).map(({ Next }) => Next));
+    return [...commands].flatMap((next) =>
+      ASKING.test(next) ? `${next} --yes` : CHANGING.test(next) ? next : [],
+    );
+  }
+
+  /** Returns the time that `work` took, once the application has confirmed further writes. */
+  async spanOf(work: () => Promise<unknown>): Promise<Span> {
+    const fromMs = Date.now();
+    await work();
+    const untilMs = Date.now();
+    await this.written();
+    return { fromMs, untilMs };
+  }
+
+  async written(): Promise<void> {
+    const count = this.client.confirmed + WRITES_BETWEEN_ACTIONS;
+    await this.operator.until('the application confirms writes', () => this.client.confirmed >= count);
+  }
+
+  /** Lets the model judge what the application has. Returns the writes that a rewind has dropped. */
+  async check(rewinds: readonly Rewind[] = []): Promise<Write[]> {
+    let lost: Write[] = [];
+    await this.#read(({ rows }) => {
+      this.note(
+        `  read ${Object.entries(rows)
+          .map(([volume, each]) => `${volume}: ${rangesOf(each)}`)
+          .join('; ')}`,
+      );
+      lost = this.model.check(rows, rewinds);
+    });
+    if (lost.length > 0) this.note(`  gone: ${rangesOf(lost.map(({ number }) => number))}`);
+    return lost;
+  }
+
+  /** The servers are switched off, which is quicker than to stop them, and works with a dead disk. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.client[Symbol.asyncDispose]();
+    this.operator[Symbol.dispose]();
+    const servers = this.lab.cluster.nodes.map(({ name }) => this.lab.server(name));
+    await Promise.all(servers.filter(({ isOn }) => isOn).map((server) => server.powerOff()));
+  }
+
+  #read(judge: (reading: Reading) => void): Promise<void> {
+    return this.operator.until('the application answers', () => this.client.read(judge));
+  }
+}

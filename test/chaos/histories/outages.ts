@@ -1,0 +1,227 @@
+import type { VolumeView } from '#proto/api/volumes.ts';
+import { goBackBy } from './backups.ts';
+import type { History } from './history.ts';
+import { checkReported, type Rewind, type Span, Violation, type Write, withAll } from './model.ts';
+import type { Outage } from './plan.ts';
+import { STANDBY_MS } from './project.ts';
+
+/** A node is down after 15 seconds, and its lease ends 40 seconds later. */
+const LATE_MS = 65_000;
+/** How long the operator waits for "No problems". If they stay, nothing is promised. */
+const CALM_MS_MAX = 30_000;
+/** A copy that status has not complained of is at most this old, also on a busy machine. */
+const COPY_AGE_MS_MAX = STANDBY_MS + 120_000;
+/** These tell of the past, and excuse no failover. */
+const PAST_PROBLEMS: readonly string[] = ['writes-lost', 'job-due'];
+const GIVES_UP = /^shoal volume (failover|restore) /;
+
+/** What the operator knew when the node went away. */
+interface Scene extends Outage {
+  readonly node: string;
+  readonly hasData: boolean;
+  readonly isCalm: boolean;
+  readonly volume: VolumeView;
+  readonly beganMs: number;
+}
+
+/** Takes a node away, brings it back, and judges what has become of the data. */
+export async function runOutage(history: History, outage: Outage): Promise<void> {
+  const { operator } = history;
+  const drained = outage.isAlone && outage.target === 'data' && otherWorkerOf(await history.volume());
+  if (drained) await operator.run(`docker node update --availability drain ${drained}`);
+  const scene = await sceneOf(history, outage);
+  await new Absence(history, scene).run(async () => {
+    if (drained) await operator.run(`docker node update --availability active ${drained}`);
+  });
+}
+
+async function sceneOf(history: History, outage: Outage): Promise<Scene> {
+  const { operator, note } = history;
+  let problems: string[] = [];
+  const isCalm = await operator.sees(
+    async () => {
+      const found = (await operator.problems()).filter(({ Kind }) => !PAST_PROBLEMS.includes(Kind));
+      problems = found.map(({ Summary, Cause }) => `${Summary} (${Cause})`);
+      return problems.length === 0;
+    },
+    outage.isAlone ? 0 : CALM_MS_MAX,
+  );
+  const volume = await history.volume();
+  const node = { data: volume.Node ?? '', other: otherWorkerOf(volume), manager: 'm1' }[outage.target];
+  // Without the state of its only manager the cluster is gone, which is the action `disaster`.
+  const kind = node === 'm1' && ['dead-disk', 'rejoin'].includes(outage.kind) ? 'power-cut' : outage.kind;
+  note(
+    `  status: ${problems.join('; ') || 'No problems'}; data on ${volume.Node}, copy ${JSON.stringify(volume.Standby)}`,
+  );
+  return { ...outage, kind, node, hasData: node === volume.Node, isCalm, volume, beganMs: Date.now() };
+}
+
+function otherWorkerOf({ Node }: VolumeView): string {
+  return Node === 'w1' ? 'w2' : 'w1';
+}
+
+class Absence {
+  readonly #history: History;
+  readonly #scene: Scene;
+  /** The data's node has gone without a word, and the labels ask Shoal to go on without it. */
+  readonly #isAutomatic: boolean;
+  /** The volume as it was shown to the operator who gave its node up. */
+  #givenUp: VolumeView | undefined;
+  #goneMs = 0;
+
+  constructor(history: History, scene: Scene) {
+    this.#history = history;
+    this.#scene = scene;
+    this.#isAutomatic =
+      scene.hasData &&
+      ['power-cut', 'dead-disk'].includes(scene.kind) &&
+      ['standby', 'restore'].includes(history.project.policy);
+  }
+
+  async run(afterReturn: () => Promise<void>): Promise<void> {
+    const [history, { kind, node, beganMs, takesAside }] = [this.#history, this.#scene];
+    history.note(`${node}: ${kind}`);
+    await this.#leave();
+    this.#goneMs = Date.now();
+    await this.#stayAway();
+    // What was confirmed after the application had come back must survive the return of the node.
+    const continuedMs = this.#isServed() ? Date.now() : undefined;
+    history.note(
+      `${node} returns; the application ${continuedMs ? 'has answered' : 'was silent'} without it`,
+    );
+    await this.#return();
+    await afterReturn();
+    await this.#repair();
+    const span = { fromMs: beganMs, untilMs: continuedMs ?? Date.now() };
+    await history.written();
+    const left = history.model.momentOf({ fromMs: beganMs, untilMs: this.#goneMs });
+    const lost = await history.check(this.#rewinds(span));
+    if (lost.length === 0 || this.#givenUp?.Recovery === 'restore') return;
+    await this.#checkReport(lost);
+    if (!takesAside || kind === 'dead-disk') return;
+    await history.operator.until('the old folder is set aside', async () =>
+      (await history.operator.volumes()).every(({ Copies }) =>
+        Copies.some((copy) => copy.Kind === 'aside' && copy.Node === node),
+      ),
+    );
+    await goBackBy(
+      history,
+      withAll(left, lost),
+      `shoal volume restore ${this.#scene.volume.Name} --from-aside --yes`,
+    );
+  }
+
+  async #leave(): Promise<void> {
+    const [{ lab, operator }, { kind, node }] = [this.#history, this.#scene];
+    const server = lab.server(node);
+    if (kind === 'shutdown') return server.shutDown();
+    if (kind === 'stopped-daemon') return server.stop('SIGTERM');
+    if (kind === 'power-cut') return server.powerOff();
+    if (kind === 'dead-disk') return server.disk.cutPower();
+    await operator.run('docker swarm leave --force', node);
+    await operator.join(node);
+  }
+
+  async #stayAway(): Promise<void> {
+    const [{ operator }, { kind, node, end, hasData, isCalm, isAlone }] = [this.#history, this.#scene];
+    if (end === 'soon') return;
+    if (this.#isAutomatic && isCalm) return this.#requireService();
+    if (end === 'next' && hasData && node !== 'm1' && kind !== 'rejoin' && !isAlone) return this.#giveUp();
+    const runsOn = !hasData || kind === 'stopped-daemon';
+    await operator.sees(() => !runsOn && this.#isServed(), LATE_MS);
+    if (runsOn && isCalm) await this.#requireService();
+  }
+
+  async #requireService(): Promise<void> {
+    const [{ operator, client }, { kind, node }, sinceMs] = [this.#history, this.#scene, Date.now()];
+    if (!(await operator.sees(() => client.servedMs > sinceMs)))
+      throw new Violation('promise', `the application stays silent after the ${kind} of ${node}`);
+  }
+
+  /** The operator does not expect the node back, and continues from a copy if status offers that. */
+  async #giveUp(): Promise<void> {
+    const [history, { kind, node }] = [this.#history, this.#scene];
+    await history.operator.sees(async () => {
+      if (kind !== 'stopped-daemon' && this.#isServed()) return true;
+      const command = (await history.advice()).find((each) => GIVES_UP.test(each));
+      if (command === undefined) return false;
+      if (kind === 'stopped-daemon') {
+        history.note(`${node} is switched off, because the manual asks to end the old task first`);
+        await history.lab.server(node).powerOff();
+        this.#goneMs = Date.now();
+      }
+      await this.#follow(command, true);
+      return true;
+    }, LATE_MS);
+  }
+
+  async #follow(command: string, isDataGone: boolean): Promise<void> {
+    const shown = await this.#history.volume();
+    const { code } = await this.#history.operator.try(command);
+    if (code === 0 && isDataGone && GIVES_UP.test(command)) this.#givenUp ??= shown;
+  }
+
+  async #return(): Promise<void> {
+    const [{ lab, operator }, { kind, node }] = [this.#history, this.#scene];
+    const server = lab.server(node);
+    if (kind === 'dead-disk') {
+      await server.powerOff();
+      await server.powerOn('empty');
+      await operator.join(node);
+    } else if (!server.isOn) await server.powerOn();
+    else if (kind === 'stopped-daemon') await server.start();
+    await operator.until('the manager answers', async () => (await operator.nodeStates()).length > 0);
+  }
+
+  /** After a machine has joined anew, the operator does what `next:` says. That is no consent while a server has the data. */
+  async #repair(): Promise<void> {
+    const [history, { kind, hasData }] = [this.#history, this.#scene];
+    const tried = new Set<string>();
+    await history.operator.until('all nodes and volumes are ready', async () => {
+      const [nodes, volumes] = [await history.operator.nodeStates(), await history.operator.volumes()];
+      if (nodes.join() === 'ready,ready,ready' && volumes.every(({ State }) => State === 'ready'))
+        return true;
+      if (kind !== 'rejoin' && kind !== 'dead-disk') return false;
+      const command = (await history.advice()).find(
+        (each) => !tried.has(each) && !/acknowledge|aside|deploy/.test(each),
+      );
+      if (command === undefined) return false;
+      tried.add(command);
+      await this.#follow(command, hasData && kind === 'dead-disk');
+      return false;
+    });
+  }
+
+  /** Returns how far the labels or the operator have let the data go back; nothing if all must be there. */
+  #rewinds(span: Span): Rewind[] {
+    const [{ model, backup, project }, { volume, isCalm, beganMs }] = [this.#history, this.#scene];
+    if (!this.#isAutomatic && this.#givenUp === undefined) return [];
+    const since = (fromMs: number) => model.momentOf({ fromMs, untilMs: this.#goneMs });
+    const shownMs = Date.parse((this.#givenUp ?? volume).Standby?.At ?? '') || 0;
+    const isRestored = this.#givenUp ? this.#givenUp.Recovery === 'restore' : project.policy === 'restore';
+    const copy = isRestored ? backup : since(Math.max(shownMs, isCalm ? beganMs - COPY_AGE_MS_MAX : 0));
+    const rule = isRestored ? 'moment' : 'promise';
+    return [copy ?? [], since(Infinity)].flat().map((to) => ({ ...span, to, rule }));
+  }
+
+  async #checkReport(lost: readonly Write[]): Promise<void> {
+    const { operator, project } = this.#history;
+    const reports = (await operator.problems()).filter(({ Kind }) => (Kind as string) === 'writes-lost');
+    const volumes = project.second === 'unused' ? [await this.#history.volume()] : await operator.volumes();
+    for (const { Name, Losses = [] } of volumes as {
+      Name: string;
+      Losses?: { From: string; Until: string }[];
+    }[]) {
+      const shown = reports.some(({ Summary }) => Summary.includes(Name)) ? Losses : [];
+      checkReported(
+        lost,
+        Name,
+        shown.map(({ From, Until }) => ({ fromMs: Date.parse(From), untilMs: Date.parse(Until) })),
+      );
+    }
+  }
+
+  #isServed(): boolean {
+    return this.#history.client.servedMs > this.#goneMs;
+  }
+}
