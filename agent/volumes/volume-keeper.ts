@@ -183,11 +183,15 @@ export class VolumeKeeper implements AsyncDisposable {
   }
 
   /** A container that still runs keeps the folder, and may write what no copy has. */
-  async #setAside({ generation, isCopied }: { generation: number; isCopied: boolean }): Promise<void> {
+  async #setAside({
+    generation,
+    isCopied,
+    lossId,
+  }: Omit<Extract<FolderChange, { kind: 'setAside' }>, 'kind'>): Promise<void> {
     const { disk, clock } = this.#modules;
     const sinceMs = clock.wallMs();
     const expiry = isCopied && !this.#isInUse() ? { untilMs: sinceMs + COPY_KEPT_MS } : {};
-    await disk.setAside(this.#name, { generation, sinceMs, ...expiry });
+    await disk.setAside(this.#name, { generation, sinceMs, ...expiry, ...(lossId && { lossId }) });
   }
 
   /** Reads the folder again, because a task may have written to it while it stopped. */

@@ -239,11 +239,16 @@ function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
   if (table === 'volume') {
-    const { data, operation, lastBackup } = row as Volume;
+    const { data, operation, lastBackup, copies } = row as Volume;
     return {
       ...row,
       sharedLabels: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
+      losses: undefined,
+      copies: copies.map((copy) => ({
+        ...copy,
+        asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
+      })),
       data: data && { ...data, replacement: undefined, isUnconfirmed: undefined },
       operation: operation && { ...withStoredStep(operation), group: undefined },
     };

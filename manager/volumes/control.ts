@@ -1,10 +1,14 @@
+import type { LossView } from '#proto/api/volumes.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { StorageRun } from '#proto/types/volumes/connections.ts';
+import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import { findNode } from '../control/lookup.ts';
 import { countedUsage } from '../leader/usage-counters.ts';
+import { acknowledged, findLoss } from '../orchestrator/volumes/operations/losses.ts';
+import { put } from '../orchestrator/volumes/operations/operation.ts';
 import { beginRemove } from '../orchestrator/volumes/operations/remove.ts';
 import {
   beginBackup,
@@ -13,6 +17,7 @@ import {
   beginReset,
   cancelOperation,
   type ForceRequest,
+  findVolume,
   type Started,
 } from '../orchestrator/volumes/operations/requests.ts';
 import type { RestoreItem } from '../orchestrator/volumes/operations/restores.ts';
@@ -21,6 +26,7 @@ import type { Expectation } from '../store/changes.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { ConnectionQueue, type NodeRuns, withWaitingAsProgress } from './backups/connections.ts';
+import { lossView } from './losses.ts';
 import { type NodeReport, planReport } from './reports.ts';
 
 export interface VolumesModules {
@@ -103,6 +109,19 @@ export class Volumes {
     return this.#write((view, nowMs) => cancelOperation(view, name, { nowMs }));
   }
 
+  /** Acknowledges one loss of a volume, or all. Returns those that were not acknowledged before. */
+  async acknowledge(name: string, lossId?: number): Promise<LossView[]> {
+    const { shown } = await this.#write((view, nowMs) => {
+      const volume = findVolume(view, name);
+      const chosen = openLossesOf(lossId === undefined ? volume : { losses: [findLoss(volume, lossId)] });
+      return {
+        changes: [put({ ...volume, ...acknowledged(volume, (loss) => chosen.includes(loss)) })],
+        shown: chosen.map((loss) => lossView(view, volume, loss, nowMs)),
+      };
+    });
+    return shown;
+  }
+
   /** Replaces the copies of a node, and its progress with operations. */
   report(report: NodeReport): Promise<void> {
     const { store, clock } = this.#modules;
@@ -127,7 +146,9 @@ export class Volumes {
     return runs;
   }
 
-  #write(plan: (view: StoreView, nowMs: number) => Started): Promise<Started> {
+  #write<Planned extends Pick<Started, 'changes'>>(
+    plan: (view: StoreView, nowMs: number) => Planned,
+  ): Promise<Planned> {
     const { store, mutex, clock } = this.#modules;
     return mutex.run(() =>
       retryOutOfSequence(async () => {

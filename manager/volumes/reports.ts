@@ -3,9 +3,17 @@ import { LIMITS } from '#proto/base/limits.ts';
 import { FIRST_EPOCH, type NodeId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ReportedVolume } from '#proto/types/volumes/assigned.ts';
+import { LOSSES_MAX } from '#proto/types/volumes/losses.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import type { OperationStatus, VolumeBackup, VolumeCopy, VolumeFolder } from '#proto/types/volumes/volume.ts';
+import type {
+  AsideFolder,
+  OperationStatus,
+  VolumeBackup,
+  VolumeCopy,
+  VolumeFolder,
+} from '#proto/types/volumes/volume.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
+import { withEndedLosses } from '../orchestrator/volumes/operations/losses.ts';
 import {
   put,
   replacesData,
@@ -48,9 +56,19 @@ export function boundedReport(volumes: readonly ReportedVolume[]): ReportedVolum
     .map(({ folder, asides, status, ...rest }) => ({
       ...rest,
       ...(folder && { folder: boundedFolder(folder) }),
-      asides: asides.slice(-ASIDES_MAX).map((aside) => ({ ...aside, path: cut(aside.path) })),
+      asides: boundedAsides(asides).map((aside) => ({ ...aside, path: cut(aside.path) })),
       ...(status && { status: boundedStatus(status) }),
     }));
+}
+
+/** Keeps the folders of the newest losses in any case. */
+function boundedAsides(asides: readonly AsideFolder[]): readonly AsideFolder[] {
+  if (asides.length <= ASIDES_MAX) return asides;
+  const ofLosses = asides
+    .filter(({ lossId }) => lossId)
+    .sort((a, b) => a.sinceMs - b.sinceMs)
+    .slice(-LOSSES_MAX);
+  return [...asides.filter((aside) => !ofLosses.includes(aside)), ...ofLosses].slice(-ASIDES_MAX);
 }
 
 function boundedFolder({ stamp, labels, ...rest }: VolumeFolder): VolumeFolder {
@@ -123,7 +141,8 @@ interface Received extends ReportedVolume {
 function reportedRow(row: VolumeRow, report: Received): VolumeRow {
   const others = row.copies.filter(({ nodeId }) => nodeId !== report.nodeId);
   const copies = [...others, ...copyOf(row, report)].sort((a, b) => compareTexts(a.nodeId, b.nodeId));
-  return withoutRemovedData(withOwnStatus({ ...withConfirmation(row, report), copies }, report), report);
+  const reported = withEndedLosses({ ...withConfirmation(row, report), copies }, report.nodeId, report.nowMs);
+  return withoutRemovedData(withOwnStatus(reported, report), report);
 }
 
 function withConfirmation(row: VolumeRow, { nodeId, folder }: Received): VolumeRow {

@@ -80,6 +80,12 @@ function operationRoutes({ writes }: Handlers<VolumeManager>): Route[] {
       'POST /shoal/volumes/{name}/cancel',
       begins((volumes, { ref }) => volumes.cancel(ref)),
     ),
+    implement(
+      'POST /shoal/volumes/{name}/acknowledge',
+      writes(async ({ control }, request) =>
+        json({ Losses: await control.volumes.acknowledge(request.ref, lossQuery(request)) }),
+      ),
+    ),
     implement('DELETE /shoal/volumes/{name}', begins(remove)),
   ];
 }
@@ -94,6 +100,13 @@ function move(volumes: Volumes, request: ApiRequest): Promise<Started> {
 
 function remove(volumes: Volumes, request: ApiRequest): Promise<Started> {
   return volumes.remove(request.ref, { ...nodeQuery(request), ...forceQuery(request) });
+}
+
+function lossQuery(request: ApiRequest): number | undefined {
+  const text = textQuery(request, 'loss');
+  if (text === undefined) return undefined;
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw invalid(`invalid loss ${JSON.stringify(text)}: expected the ID of one of the volume's Losses`);
 }
 
 function forceQuery({ query }: ApiRequest): ForceRequest {

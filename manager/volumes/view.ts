@@ -6,6 +6,7 @@ import type {
   VolumeUserView,
   VolumeView,
 } from '#proto/api/volumes.ts';
+import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
@@ -39,6 +40,7 @@ import { recoveryOf, restorableBackupOf } from '../orchestrator/volumes/recovery
 import { ownFoldersOf } from '../orchestrator/volumes/users.ts';
 import type { StoreView } from '../store/view.ts';
 import { wholeOf } from '../store/view.ts';
+import { lossView } from './losses.ts';
 import { stateOf } from './state.ts';
 
 /** Returns volumes as the API shows them. */
@@ -81,6 +83,7 @@ function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView 
     ...(check && { RepositoryCheck: repositoryView(check) }),
     ...(nextBackupMs !== undefined && { NextBackupAt: timestamp(nextBackupMs) }),
     Copies: copies.flatMap((copy) => copyViews(view, volume, copy)),
+    Losses: openLossesOf(volume).map((loss) => lossView(view, volume, loss, nowMs)),
     CreatedAt: timestamp(volume.createdAtMs),
   };
 }

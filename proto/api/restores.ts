@@ -15,6 +15,10 @@ export interface RestoreWish {
   readonly Alone?: boolean;
   /** Takes the data that the last restore has replaced. */
   readonly Undo?: boolean;
+  /** Takes the data that a loss of one volume has left on its former node, with the volumes that were lost with it. */
+  readonly FromAside?: boolean;
+  /** Chooses among several losses. */
+  readonly LossID?: number;
 }
 
 /** Where the files of a volume come from: a backup, or a folder that was set aside. */
@@ -22,6 +26,8 @@ export interface RestoreSource {
   readonly Name: string;
   readonly BackupID?: string;
   readonly AsidePath?: string;
+  /** The loss that has left `AsidePath`. */
+  readonly LossID?: number;
   /** The name of a new volume that gets the backup. */
   readonly As?: string;
 }

@@ -66,7 +66,29 @@ export interface VolumeView {
   readonly NextBackupAt?: string;
   /** All folders of this name other than the data. */
   readonly Copies: readonly CopyView[];
+  /** The losses of writes that are not acknowledged, the oldest first. Managers of older releases leave it out. */
+  readonly Losses?: readonly LossView[];
   readonly CreatedAt: string;
+}
+
+/** Writes that a failover, or an automatic restore or reset, may have dropped. */
+export interface LossView {
+  /** Volumes that were lost with one task share it. */
+  readonly ID: number;
+  readonly Kind: 'failover' | 'restore' | 'reset';
+  /** When the data was replaced. */
+  readonly At: string;
+  /** Every missing write was confirmed between `From` and `Until`. After a reset, `From` is in 1970. */
+  readonly From: string;
+  readonly Until: string;
+  /** The old task had no lease and may still run, so `Until` is the present. */
+  readonly Ongoing?: boolean;
+  /** The node with the old data. */
+  readonly Node: string;
+  /** The directory of the old data; absent until that node has returned and set it aside. */
+  readonly Path?: string;
+  /** The number of older losses that the span covers, too. */
+  readonly Earlier?: number;
 }
 
 /**
@@ -223,6 +245,11 @@ export const VOLUME_ROUTES = {
   }>('deploy'),
   /** Begins to replace a volume's data by an empty folder. */
   'POST /shoal/volumes/{name}/reset': operation<{ query: OnNode; reply: StartedView }>('deploy'),
+  /** Acknowledges the losses of a volume's writes, or the one with the id `loss`, and returns them. Deletes nothing. */
+  'POST /shoal/volumes/{name}/acknowledge': operation<{
+    query: { loss?: string };
+    reply: { readonly Losses: readonly LossView[] };
+  }>('deploy'),
   /** Ends the operation of a volume; the data stays as it was. */
   'POST /shoal/volumes/{name}/cancel': operation<{ reply: StartedView }>('deploy'),
   /** Begins to delete a volume's data, or the copies on one node. With `force`, forgets them if their node is down. */

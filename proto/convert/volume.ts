@@ -81,6 +81,7 @@ const backupChoice = messageConverter<types.BackupChoice, wire.BackupChoice>('ch
   volume: text,
   backupId: optional(text),
   asidePath: optional(since(RESTORES, text)),
+  lossId: optional(since(RESTORES, uint64)),
 });
 
 const former = messageConverter<NonNullable<types.Replacement['former']>, wire.FormerFolder>(
@@ -109,6 +110,20 @@ const replacement = messageConverter<types.Replacement, wire.Replacement>('repla
     optionalList(messageConverter<types.Rewind, wire.Rewind>('earlier replacement', rewindFields)),
   ),
   former: optional(former),
+});
+
+const loss = messageConverter<types.WriteLoss, wire.WriteLoss>('loss of writes', {
+  id: uint64,
+  kind: rewindFields.kind,
+  nodeId,
+  nodeName: text,
+  stamp,
+  group: list(text),
+  atMs: uint64,
+  fromMs: uint64,
+  untilMs: optional(uint64),
+  earlierCount: optional(uint32),
+  isAcknowledged: optional(flag),
 });
 
 const pendingLoad = messageConverter<types.PendingLoad, wire.PendingLoad>('dump to load', {
@@ -148,6 +163,7 @@ const aside = messageConverter<types.AsideFolder, wire.AsideFolder>('folder that
   generation: uint64,
   sinceMs: uint64,
   untilMs: optional(uint64),
+  lossId: optional(uint64),
 });
 
 const status = messageConverter<types.OperationStatus, wire.OperationStatus>('status of an operation', {
@@ -190,6 +206,8 @@ const VOLUME_FIELDS = {
   users: list(user),
   labels: optional(textMap),
   data: optional(data),
+  // Without `since`, like `replacement`.
+  losses: optional(optionalList(loss)),
   standby: optional(standby),
 };
 const COPY_FIELDS = {

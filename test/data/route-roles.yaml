@@ -132,6 +132,7 @@ deployer:
   - POST /shoal/stacks/{name}/restore-test
   - DELETE /shoal/stacks/{name}/restore-test
   - DELETE /shoal/volumes/{name}
+  - POST /shoal/volumes/{name}/acknowledge
   - POST /shoal/volumes/{name}/backup
   - POST /shoal/volumes/{name}/cancel
   - POST /shoal/volumes/{name}/failover

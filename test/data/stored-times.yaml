@@ -18,6 +18,8 @@ shifted:
   - volume.data.replacement.atMs
   - volume.data.replacement.earlier.asOfMs
   - volume.data.replacement.earlier.atMs
+  - volume.losses.atMs
+  - volume.losses.fromMs
   - volume.operation.progressAtMs
   - volume.operation.standby.atMs
   - volume.operation.startedAtMs
@@ -91,4 +93,5 @@ records, and delays that may come early or late once:
   - service.schedule.runs.endedAtMs
   - service.updatedAtMs
   - volume.createdAtMs
+  - volume.losses.untilMs
   - volume.updatedAtMs

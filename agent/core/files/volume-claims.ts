@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { OperationKind, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import { mayHoldLoss, unacknowledgedText } from '#proto/types/volumes/losses.ts';
+import type { OperationKind, VolumeStamp, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { JsonTable } from '../state.ts';
 
 /** What the swarm needs of a volume of this node. */
@@ -11,6 +12,8 @@ export interface VolumeClaim {
   readonly operation?: OperationKind;
   /** The operation copies the last changes, so no container may begin to write. */
   readonly isFrozen?: boolean;
+  /** The losses that are not acknowledged. The volume stays, and so do the folders with their writes. */
+  readonly losses?: readonly WriteLoss[];
 }
 
 /** The connection to the swarm, while this node's swarm services run. */
@@ -72,7 +75,7 @@ export class VolumeClaims {
     const claim = this.#claims.get(name);
     if (claim === undefined) return false;
     const mayBeNamed = claim.stamp !== undefined && !this.areCurrent;
-    return claim.isNamed || claim.operation !== undefined || mayBeNamed;
+    return claim.isNamed || claim.operation !== undefined || claim.losses !== undefined || mayBeNamed;
   }
 
   /** Throws CONFLICT if no container may begin to write to the volume now. */
@@ -82,7 +85,7 @@ export class VolumeClaims {
   }
 
   /** Throws CONFLICT if a user may not remove the volume now. */
-  requireRemovable(name: string): void {
+  requireRemovable(name: string, aside?: { readonly of: string; readonly generation: number }): void {
     const claim = this.#claims.get(name);
     if (claim?.operation !== undefined) throw busy(`remove ${name}`, name, claim);
     if (this.isNeeded(name))
@@ -90,6 +93,9 @@ export class VolumeClaims {
         'CONFLICT',
         `remove ${name}: volume is in use by a service of the cluster, even while that has no task. To delete the data, remove the service first. "shoal volume reset ${name}" gives it an empty volume`,
       );
+    const owner = aside?.of ?? name;
+    if (this.#claims.get(owner)?.losses?.some((loss) => aside === undefined || mayHoldLoss(loss, aside)))
+      throw new ShoalError('CONFLICT', `remove ${name}: ${unacknowledgedText(owner)}`);
   }
 
   /** Call this before the record of a volume that a user removes is deleted. */

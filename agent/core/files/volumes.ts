@@ -196,7 +196,7 @@ export class LocalVolumes {
 
   async #remove(name: string): Promise<void> {
     this.#requireUnused(name);
-    this.claims.requireRemovable(name);
+    this.claims.requireRemovable(name, this.#byName.get(name)?.aside);
     if (this.#isMounted(name)) {
       await this.#unmount(name);
       this.#requireUnused(name);

@@ -83,9 +83,9 @@ export function withAsides(
   { disk, localCopy }: Pick<BackupModules, 'localCopy'> & { readonly disk: Pick<VolumeDisk, 'read'> },
 ): StepRunner {
   return async (job) => {
-    const wanted = job.operation.restoreFrom?.asidePath;
+    const { asidePath: wanted, volume = job.volume.id } = job.operation.restoreFrom ?? {};
     if (wanted === undefined) return await download(job);
-    const aside = (await disk.read(job.volume.id)).asides.find(({ path }) => path === wanted);
+    const aside = (await disk.read(volume)).asides.find(({ path }) => path === wanted);
     if (aside === undefined) throw refused(`the replaced data is no longer at ${wanted}: restore a backup`);
     await localCopy({ ...job, dataPath: aside.path });
     return { asOfMs: Math.floor(aside.sinceMs) };

@@ -16,7 +16,12 @@ export interface VolumeFacts {
 export type FolderChange =
   | { readonly kind: 'stamp'; readonly stamp: VolumeStamp }
   /** `isCopied`: all of the folder exists elsewhere. */
-  | { readonly kind: 'setAside'; readonly generation: number; readonly isCopied: boolean }
+  | {
+      readonly kind: 'setAside';
+      readonly generation: number;
+      readonly isCopied: boolean;
+      readonly lossId?: number;
+    }
   | { readonly kind: 'promoteStaging' }
   | { readonly kind: 'promoteStandby'; readonly stamp: VolumeStamp }
   | { readonly kind: 'setStagingAside' | 'setStandbyAside'; readonly generation: number }
@@ -31,7 +36,18 @@ export function nextChange(facts: VolumeFacts): FolderChange | undefined {
     const isPending = isSameStamp(local.removed, volume?.data?.stamp);
     return isPending && !hasData(local, local.removed) ? undefined : { kind: 'forgetRemoval' };
   }
-  return stagingChange(facts) ?? standbyChange(facts) ?? folderChange(facts);
+  const change = stagingChange(facts) ?? standbyChange(facts) ?? folderChange(facts);
+  return change?.kind === 'setAside' || change?.kind === 'remove' ? (keeping(facts) ?? change) : change;
+}
+
+/** Keeps the folder of a loss, and that which a restore replaces. Also an empty one: the volumes of a task go back together. */
+function keeping({ volume, local: { folder } }: VolumeFacts): FolderChange | undefined {
+  if (folder?.stamp === undefined || folder.content === 'missing') return undefined;
+  const { generation } = folder.stamp;
+  const loss = volume?.losses?.find(({ stamp }) => isSameStamp(stamp, folder.stamp));
+  const { kind, former } = volume?.data?.replacement ?? {};
+  if (loss === undefined && (kind !== 'restore' || former?.generation !== generation)) return undefined;
+  return { kind: 'setAside', generation, isCopied: false, ...(loss && { lossId: loss.id }) };
 }
 
 /** Whether the node has the data of this generation. */
@@ -105,14 +121,10 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   return isOvertaken || operation !== undefined ? { kind: 'setStagingAside', generation } : undefined;
 }
 
-/** A restore also keeps an empty folder, so that it can be undone. Of an interrupted load, the backup has everything. */
-function makingWay({ volume, local }: VolumeFacts, folder: LocalFolder): FolderChange | undefined {
-  const { pendingLoad, replacement } = volume?.data ?? {};
-  const isFormer = folder.stamp !== undefined && folder.stamp.generation === replacement?.former?.generation;
-  const keepsEmpty = isFormer && local.staging?.kind === 'restore' && folder.content === 'empty';
-  const isHalfLoaded =
-    !isFormer && Boolean(pendingLoad?.interruptions) && isOlder(folder.stamp, volume?.data?.stamp);
-  return clearing(keepsEmpty ? { ...folder, content: 'files' } : folder, isHalfLoaded);
+/** Of an interrupted load, the backup has everything. */
+function makingWay({ volume }: VolumeFacts, folder: LocalFolder): FolderChange | undefined {
+  const { pendingLoad, stamp } = volume?.data ?? {};
+  return clearing(folder, Boolean(pendingLoad?.interruptions) && isOlder(folder.stamp, stamp));
 }
 
 /** A scratch folder stays for the next round of the standby copy, because that then writes only what has changed. */

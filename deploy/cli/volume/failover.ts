@@ -1,5 +1,6 @@
 import type { StartedView, VolumeView } from '#proto/api/volumes.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import { lostWritesText } from '#proto/text/losses.ts';
 import { isLost } from '#proto/text/volumes.ts';
 import { askToConfirm } from '../confirm.ts';
 import { followOperation } from './follow.ts';
@@ -70,6 +71,7 @@ function request(client: Client, name: string, { force }: FailoverOpts): Promise
   return requestOperation(client, 'failover', name, { force: force ? '1' : undefined });
 }
 
-function failedOverText({ Name, Node }: VolumeView): string {
-  return `Volume ${Name} continues on ${Node}.`;
+function failedOverText({ Name, Node, Losses }: VolumeView): string {
+  const loss = Losses?.at(-1);
+  return `Volume ${Name} continues on ${Node}.${loss ? `\nIt may lack ${lostWritesText(loss)}: see "shoal status".` : ''}`;
 }

@@ -31,7 +31,10 @@ export async function showPlan(client: Client, wish: RestoreWish, opts: PlanOpts
     console.log(sourceText(planned));
     const volume = await unlessNotFound(readVolume(client, planned.Name));
     const live = planned.LoadsDump ? undefined : liveWarning(planned, volume);
-    for (const line of [live ?? [], volume ? newerCopyLines(volume, planned.At) : []].flat())
+    for (const line of [
+      live ?? [],
+      volume && !wish.FromAside ? newerCopyLines(volume, planned.At) : [],
+    ].flat())
       console.error(`WARNING: ${line}`);
   }
   if (opts.as === undefined && !opts.isLost) for (const line of effectLines(wish, plan)) console.log(line);
@@ -52,10 +55,10 @@ async function readPlan(client: Client, wish: RestoreWish): Promise<RestorePlan>
 /** Older managers restore one volume at a time. */
 async function planOfOlder(
   client: Client,
-  { Volumes = [], BackupID, At, Undo }: RestoreWish,
+  { Volumes = [], BackupID, At, Undo, FromAside }: RestoreWish,
 ): Promise<RestorePlan> {
   const [Name, second] = Volumes;
-  if (Name === undefined || second || At || Undo)
+  if (Name === undefined || second || At || Undo || FromAside)
     throw refused(
       `upgrade the managers to Shoal ${RESTORES.release}, or restore one volume with "shoal volume restore"`,
     );

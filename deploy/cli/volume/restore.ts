@@ -23,6 +23,8 @@ export interface RestoreOpts {
   readonly as?: string;
   readonly alone?: boolean;
   readonly undo?: boolean;
+  readonly fromAside?: boolean;
+  readonly loss?: number;
   readonly dryRun?: boolean;
   readonly yes: boolean;
   readonly detach: boolean;
@@ -92,13 +94,18 @@ async function planLost(client: Client, lost: readonly string[], opts: RestoreOp
   return plans;
 }
 
-function wishOf(subject: Subject, { at, backup, alone, as, undo }: RestoreOpts): RestoreWish {
+function wishOf(
+  subject: Subject,
+  { at, backup, alone, as, undo, fromAside, loss }: RestoreOpts,
+): RestoreWish {
   return {
     ...subject,
     ...(at !== undefined && { At: at }),
     ...(backup !== undefined && { BackupID: backup }),
-    ...((alone || as !== undefined) && { Alone: true }),
+    ...((alone || (as !== undefined && !fromAside)) && { Alone: true }),
     ...(undo && { Undo: true }),
+    ...(fromAside && { FromAside: true }),
+    ...(loss !== undefined && { LossID: loss }),
   };
 }
 
@@ -107,10 +114,12 @@ function begin(client: Client, { Volumes }: RestorePlan, { node, as }: RestoreOp
   const [only, second] = Volumes;
   if (only?.BackupID !== undefined && second === undefined)
     return requestOperation(client, 'restore', only.Name, { backup: only.BackupID, node, as, alone: '1' });
-  const sources = Volumes.map(({ Name, BackupID, AsidePath }) => ({
+  const sources = Volumes.map(({ Name, BackupID, AsidePath, LossID }, at) => ({
     Name,
     ...(BackupID && { BackupID }),
     ...(AsidePath && { AsidePath }),
+    ...(LossID && { LossID }),
+    ...(as !== undefined && { As: at === 0 ? as : `${as}-${Name}` }),
   }));
   return callApi(client, 'POST /shoal/restores', {
     body: { Volumes: sources, ...(node !== undefined && { Node: node }) },

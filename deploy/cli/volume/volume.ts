@@ -11,9 +11,10 @@ import { withProgress } from '../progress/waiting.ts';
 import { patient, unlessNotFound } from '../stack/retry.ts';
 import { type FailoverOpts, failOver, failOverLost } from './failover.ts';
 import { POLL_MS } from './follow.ts';
+import { acknowledge, lossOption } from './losses.ts';
 import { backUp, cancel, move, type RemoveOpts, remove, reset } from './operations.ts';
 import { type Client, readBackups, readVolume, readVolumes } from './requests.ts';
-import { type RestoreOpts, restore, restoreLost } from './restore.ts';
+import { mapSuccesses, type RestoreOpts, restore, restoreLost } from './restore.ts';
 import { atOption, undoOption } from './restore-options.ts';
 import { ageOf, statusText, VOLUME_HEADINGS, volumeRow } from './text.ts';
 
@@ -29,6 +30,7 @@ export function volumeCommand(): Command {
   addBackups(volume);
   addFailover(volume);
   addRestore(volume);
+  addAcknowledge(volume);
   addDeletions(volume);
   return volume;
 }
@@ -118,6 +120,13 @@ function addRestore(volume: Command): void {
     .addOption(atOption().conflicts('backup'))
     .option('--alone', 'leave the other volumes of that pause as they are')
     .addOption(undoOption().conflicts(['backup', 'as', 'node', 'lost']))
+    .addOption(
+      new Option(
+        '--from-aside',
+        'take the old data that a failover has left on its node, with the lost writes',
+      ).conflicts(['at', 'backup', 'undo', 'node', 'lost']),
+    )
+    .addOption(lossOption('with --from-aside: one of several losses, as "shoal status" names it'))
     .option('--dry-run', 'only show the plan')
     .option('--backup <id>', 'one that "shoal volume backups" lists (default: the newest)')
     .addOption(nodeOption())
@@ -135,9 +144,24 @@ function addRestore(volume: Command): void {
     .action((names: string[], opts: RestoreOpts & { lost?: true }, command: Command) => {
       requireOneOrLost(names[0], opts);
       if (opts.as !== undefined && names.length > 1) throw invalid('--as takes one volume');
+      if (opts.fromAside && names.length > 1)
+        throw invalid('--from-aside takes one volume, and adds those that were lost with it');
+      if (opts.loss !== undefined && !opts.fromAside) throw invalid('--loss needs --from-aside');
       return opts.lost
         ? restoreLost(clientFor(command), opts)
         : restore(clientFor(command), { Volumes: names }, opts);
+    });
+}
+
+function addAcknowledge(volume: Command): void {
+  volume
+    .command('acknowledge <volume...>')
+    .description(
+      'End the problem and the alert about lost writes; the old data stays, and may then be removed',
+    )
+    .addOption(lossOption('only this loss, as "shoal status" names it (default: all)'))
+    .action(async (names: string[], opts: { loss?: number }, command: Command) => {
+      await mapSuccesses(names, (name) => acknowledge(clientFor(command), name, opts));
     });
 }
 

@@ -11,6 +11,7 @@ import { networkRemoval } from '../../orchestrator/network-tasks.ts';
 import { secretAndConfigIdsOf } from '../../orchestrator/secret-versions.ts';
 import { isLost } from '../../orchestrator/slots.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
+import { whyKeptForLoss } from '../../orchestrator/volumes/operations/losses.ts';
 import type { OwnedRow, RowKind } from '../../projects/names.ts';
 import { isOfSwarm, namedReferencesOf } from '../../projects/references.ts';
 import type { Change } from '../../store/changes.ts';
@@ -132,9 +133,10 @@ function usesOutside(view: StoreView, stack: string, leaving: readonly Service[]
 export function whyNotRemovable(
   view: StoreView,
   stack: string,
-  { id, createdBy, labels, users }: Volume,
+  volume: Volume,
   leaving: ReadonlySet<ServiceId> = new Set(),
 ): string | undefined {
+  const { id, createdBy, labels, users } = volume;
   if (createdBy !== stack)
     return `no record says that this stack has created it. To delete it: shoal volume rm ${id}`;
   if ((labels?.[STACK_LABEL] ?? stack) !== stack) return 'another stack has taken it over';
@@ -145,7 +147,7 @@ export function whyNotRemovable(
   const isAwaited = [...view.deployments.unfinished.all()]
     .flatMap((each) => (each.stack === stack ? [] : each.spec.services))
     .some(({ task }) => task.container.mounts?.some(({ source }) => source === id));
-  return isAwaited || users.some(stays) ? IN_USE : undefined;
+  return isAwaited || users.some(stays) ? IN_USE : whyKeptForLoss(volume);
 }
 
 /** Returns the changes that remove all but the volumes, and that leave those to the leader. */

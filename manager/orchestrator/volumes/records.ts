@@ -3,6 +3,7 @@ import type { Stored } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { Change } from '../../store/changes.ts';
 import { mayWriteTable } from '../../store/releases.ts';
@@ -133,7 +134,9 @@ function hasTracesOfRemoved({ wasRemoved, data, users, copies }: Row, uses: read
 }
 
 /** Whether a row has nothing but the outcomes of operations. */
-export function isEmpty({ users, copies, data, operation }: Row): boolean {
+export function isEmpty(row: Row): boolean {
+  const { users, copies, data, operation } = row;
+  if (openLossesOf(row).length > 0) return false;
   return users.length === 0 && copies.length === 0 && data === undefined && operation === undefined;
 }
 

@@ -1,6 +1,6 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
-import type { Replacement, Rewind, Volume, VolumeOperation } from '#proto/types/volumes/volume.ts';
+import type { Replacement, Rewind, Volume, VolumeOperation, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
 import type { Writer } from './writer.ts';
 
@@ -73,12 +73,13 @@ function shiftedVolume(volume: Volume, shift: Shift): Volume {
     startedAtMs: shift(outcome.startedAtMs),
     endedAtMs: shift(outcome.endedAtMs),
   }));
-  const { operation, standby, data } = volume;
+  const { operation, standby, data, losses } = volume;
   const copy = standby && { standby: { ...standby, atMs: shift(standby.atMs) } };
   return {
     ...volume,
     outcomes,
     ...copy,
+    ...(losses && { losses: losses.map((loss) => shiftedLoss(loss, shift)) }),
     ...(data?.replacement && { data: { ...data, replacement: shiftedReplacement(data.replacement, shift) } }),
     ...(operation && { operation: shiftedOperation(operation, shift) }),
   };
@@ -93,6 +94,17 @@ function shiftedReplacement(replacement: Replacement, shift: Shift): Replacement
   });
   const { earlier } = replacement;
   return { ...shifted(replacement), ...(earlier && { earlier: earlier.map(shifted) }) };
+}
+
+/** Nothing tells by which of the two clocks a user's rows are dated, so the span only grows. */
+function shiftedLoss(loss: WriteLoss, shift: Shift): WriteLoss {
+  const { atMs, fromMs, untilMs } = loss;
+  return {
+    ...loss,
+    atMs: shift(atMs),
+    fromMs: Math.min(fromMs, shift(fromMs)),
+    ...(untilMs !== undefined && { untilMs: Math.max(untilMs, shift(untilMs)) }),
+  };
 }
 
 function shiftedOperation(operation: VolumeOperation, shift: Shift): VolumeOperation {

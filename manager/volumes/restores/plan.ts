@@ -89,7 +89,10 @@ function plannedOf(view: StoreView, backup: BackupOfVolume, { access }: Catalog)
   return { ...replacedOf(view, name), BackupID: ID, At, Origin, LoadsDump, ...(Live && { Live }) };
 }
 
-function replacedOf(view: StoreView, Name: string): Pick<PlannedRestore, 'Name' | 'Node' | 'Services'> {
+export function replacedOf(
+  view: StoreView,
+  Name: string,
+): Pick<PlannedRestore, 'Name' | 'Node' | 'Services'> {
   const row = view.volumes.get(Name);
   const nodeId = row?.data?.nodeId;
   const Services = boundSpecsOf(view, row).map(({ name }) => name);
@@ -183,11 +186,12 @@ function formerDataOf(view: StoreView, { id, data, copies }: Volume): PlannedRes
   };
 }
 
-export function itemOf({ Name, BackupID, AsidePath, As }: RestoreSource): RestoreItem {
+export function itemOf({ Name, BackupID, AsidePath, LossID, As }: RestoreSource): RestoreItem {
   return {
     volume: Name,
     ...(BackupID !== undefined && { backupId: BackupID }),
     ...(AsidePath !== undefined && { asidePath: AsidePath }),
+    ...(LossID !== undefined && { lossId: LossID }),
     ...(As !== undefined && { as: As }),
   };
 }

@@ -4,6 +4,7 @@ import { implement } from '#proto/api/routes.ts';
 import {
   booleanField,
   decodeBody,
+  givenCountField,
   givenTextField,
   listField,
   objectField,
@@ -20,6 +21,7 @@ import { RESTORED_VOLUMES_MAX } from '../../orchestrator/volumes/operations/rest
 import type { StoreView } from '../../store/view.ts';
 import type { VolumeManager } from '../routes.ts';
 import { startedView, textQuery } from '../routes.ts';
+import { planFromAside } from './asides.ts';
 import type { CatalogModules } from './catalog.ts';
 import { readCatalog } from './catalog.ts';
 import { stackMoments } from './choice.ts';
@@ -36,6 +38,7 @@ export function restoreRoutes(handlers: Handlers<VolumeManager>, modules: Module
   });
   const plan = reads(async (view, request) => {
     const wish = checkedWish(decodeBody(wishBody, await request.json<unknown>()));
+    if (wish.FromAside) return json(planFromAside(view, wish));
     if (wish.Undo) return json(planUndo(view, wish));
     return json(planRestore(view, wish, await readCatalog(view, wish, required(modules), request.signal)));
   });
@@ -91,12 +94,15 @@ const wishBody = objectField<RestoreWish, RestoreWish>({
   BackupID: ['BackupID', givenTextField],
   Alone: ['Alone', booleanField],
   Undo: ['Undo', booleanField],
+  FromAside: ['FromAside', booleanField],
+  LossID: ['LossID', givenCountField],
 });
 
 const source = objectField<RestoreSource, RestoreSource>({
   Name: ['Name', withDefault(givenTextField, '')],
   BackupID: ['BackupID', givenTextField],
   AsidePath: ['AsidePath', givenTextField],
+  LossID: ['LossID', givenCountField],
   As: ['As', givenTextField],
 });
 
@@ -106,13 +112,15 @@ const restoreBody = objectField<BodyOf<'POST /shoal/restores'>>({
 });
 
 function checkedWish(wish: RestoreWish): RestoreWish {
-  const { Stack, Volumes = [], At, BackupID, Alone, Undo } = wish;
+  const { Stack, Volumes = [], At, BackupID, Alone, Undo, FromAside, LossID } = wish;
   if ((Stack === undefined) === (Volumes.length === 0) || Stack === '')
     throw invalid('expected either Stack or Volumes');
   if (Volumes.length > RESTORED_VOLUMES_MAX)
     throw invalid(`expected at most ${RESTORED_VOLUMES_MAX} volumes, found ${Volumes.length}`);
-  if ([At, BackupID, Undo].filter((given) => given !== undefined).length > 1)
-    throw invalid('expected at most one of At, BackupID and Undo');
+  if ([At, BackupID, Undo, FromAside].filter((given) => given !== undefined).length > 1)
+    throw invalid('expected at most one of At, BackupID, Undo and FromAside');
+  if (FromAside && Volumes.length !== 1) throw invalid('FromAside needs exactly one volume');
+  if (LossID !== undefined && !FromAside) throw invalid('LossID needs FromAside');
   if (Stack !== undefined && (BackupID !== undefined || Alone))
     throw invalid('BackupID and Alone need Volumes');
   if (At !== undefined && !(/^\d{4}-\d\d-\d\dT.*(Z|[+-]\d\d:\d\d)$/.test(At) && Date.parse(At) >= 0))
@@ -125,7 +133,9 @@ function checkedWish(wish: RestoreWish): RestoreWish {
 const BACKUP_ID = /^[0-9a-f]{4,64}$/;
 
 function checkedItemOf(given: RestoreSource): RestoreItem {
-  const { Name, BackupID, AsidePath } = given;
+  const { Name, BackupID, AsidePath, LossID } = given;
+  if (LossID !== undefined && AsidePath === undefined)
+    throw invalid(`volume ${Name}: LossID needs AsidePath`);
   if (BackupID !== undefined && AsidePath !== undefined)
     throw invalid(`volume ${Name}: expected BackupID or AsidePath, found both`);
   if (BackupID === undefined || BACKUP_ID.test(BackupID)) return itemOf(given);

@@ -12,7 +12,8 @@ import type {
 /* What managers and nodes tell each other about volumes. */
 
 /** A volume as a node gets it, if the node has its data or a copy, or works on its operation. */
-export interface AssignedVolume extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'standby'> {
+export interface AssignedVolume
+  extends Pick<Volume, 'id' | 'users' | 'labels' | 'data' | 'standby' | 'losses'> {
   /** The volume's settings, with the swarm's as defaults. Read them with `volumeSettingsOf({ labels: settings })`. */
   readonly settings: LabelMap;
   readonly operation?: AssignedOperation;

@@ -37,6 +37,6 @@ function hasWrites(rewinds: readonly Rewind[], { fromMs, untilMs }: Period): boo
 }
 
 /** Returns the last instant of the data that a replacement has set aside. Its node does that later, and by another clock. */
-export function formerAsOfMs({ atMs }: Replacement): number {
+export function formerAsOfMs({ atMs }: Pick<Rewind, 'atMs'>): number {
   return Math.max(0, atMs - 1);
 }

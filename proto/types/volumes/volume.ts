@@ -28,6 +28,8 @@ export interface Volume extends Stored {
   readonly backupSchedule?: BackupSchedule;
   /** The last standby copy that is complete. */
   readonly standby?: StandbyCopy;
+  /** The last losses of writes, the oldest first. */
+  readonly losses?: readonly WriteLoss[];
   /** A user has removed the data, so the next service starts empty and adopts no copy. Absent while `data` is present. */
   readonly wasRemoved?: boolean;
   /** The stack that declared the volume when no node had it. Only the removal of that stack deletes it. */
@@ -120,6 +122,30 @@ export interface Replacement extends Rewind {
   readonly former?: { readonly nodeId: NodeId; readonly generation: number };
 }
 
+/** Writes that a failover, or an automatic restore or reset, may have left in the replaced folder. */
+export interface WriteLoss {
+  /** Grows with each loss of a volume. Volumes that were lost with one task share it. */
+  readonly id: number;
+  readonly kind: Rewind['kind'];
+  /** The node that had the data. Its machine may return as another node. */
+  readonly nodeId: NodeId;
+  /** The name of that node, which may be removed. */
+  readonly nodeName: string;
+  /** The stamp of the replaced folder. */
+  readonly stamp: VolumeStamp;
+  /** The volumes that shared a task, including this one. */
+  readonly group: readonly string[];
+  /** When the data was replaced. */
+  readonly atMs: number;
+  /** The new data has all writes from before this time; 0 after a reset. */
+  readonly fromMs: number;
+  /** The old task has confirmed no write after this time. Absent while it may still run. */
+  readonly untilMs?: number;
+  /** The number of older losses that this one stands for, too. Its span covers theirs. */
+  readonly earlierCount?: number;
+  readonly isAcknowledged?: boolean;
+}
+
 export interface PendingLoad {
   /** Names the backup by its id, so that each attempt gets the same files. */
   readonly from: BackupChoice;
@@ -166,6 +192,8 @@ export interface AsideFolder {
   readonly sinceMs: number;
   /** When the node deletes the folder. Set only if a move has copied all of it, or it has half of a dump. */
   readonly untilMs?: number;
+  /** The folder was the data until this loss. */
+  readonly lossId?: number;
 }
 
 /** The fields that only some kinds of operations have. */
@@ -248,6 +276,8 @@ export interface BackupChoice {
   readonly backupId?: string;
   /** Takes the folder that the operation's node has set aside at this path, instead of a backup. */
   readonly asidePath?: string;
+  /** The loss of `volume` that has left that folder. */
+  readonly lossId?: number;
 }
 
 /** How far a node is with a step. */

@@ -22,7 +22,10 @@ const users = shortList(
     { slot: count, overlaps: fc.boolean() },
   ),
 );
-const restoreFrom = object<types.BackupChoice>({ volume: text }, { backupId: text, asidePath: text });
+const restoreFrom = object<types.BackupChoice>(
+  { volume: text },
+  { backupId: text, asidePath: text, lossId: count },
+);
 const rewind = { kind: fc.constantFrom('restore', 'failover', 'reset'), atMs: count, asOfMs: count };
 const replacement = object<types.Replacement>(
   { ...rewind, operationId: count },
@@ -31,6 +34,21 @@ const replacement = object<types.Replacement>(
     earlier: shortList(object<types.Rewind>(rewind, { isAutomatic: flag })),
     former: object<NonNullable<types.Replacement['former']>>({ nodeId, generation: count }, {}),
   },
+);
+const losses = shortList(
+  object<types.WriteLoss>(
+    {
+      id: count,
+      kind: rewind.kind,
+      nodeId,
+      nodeName: text,
+      stamp,
+      group: shortList(text),
+      atMs: count,
+      fromMs: count,
+    },
+    { untilMs: count, earlierCount: uint32, isAcknowledged: flag },
+  ),
 );
 const pendingLoad = object<types.PendingLoad>(
   { from: restoreFrom, interruptions: uint32 },
@@ -52,7 +70,10 @@ const data = object<types.VolumeData>(
 );
 const folder = object<types.VolumeFolder>({}, { stamp, sizeBytes: count, labels: textMap, hasDriver: flag });
 const asides = shortList(
-  object<types.AsideFolder>({ path: text, generation: count, sinceMs: count }, { untilMs: count }),
+  object<types.AsideFolder>(
+    { path: text, generation: count, sinceMs: count },
+    { untilMs: count, lossId: count },
+  ),
 );
 const status = object<types.OperationStatus>(
   { operationId: count, step, isDone: flag, copiedBytes: count, totalBytes: count },
@@ -123,6 +144,7 @@ export const anyVolume = object<types.Volume>(
     lastBackup: backup,
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
+    losses,
     wasRemoved: flag,
     createdBy: text,
     sharedLabels: textMap,
@@ -137,6 +159,7 @@ export const anyAssignedVolume = object<assigned.AssignedVolume>(
     labels: textMap,
     data,
     operation: operationWith(fc.record({ images })),
+    losses,
     standby,
   },
 );

@@ -33,6 +33,7 @@ import {
   restoreAction,
   useVolume,
 } from './actions.ts';
+import { lossNotices } from './losses.ts';
 import { RestoreTests } from './restore-tests.ts';
 import { standbyCopy } from './volumes.ts';
 
@@ -70,6 +71,7 @@ export function Volume({ name }: ViewProps): Content {
     },
     loaded(result, (volume) => [
       notices(volume),
+      lossNotices(volume, project),
       html`<div class="grid">${dataCard(volume, project)}${safetyCard(volume)}</div>`,
       volume.Followed && h(Backups, { key: `${name} ${volume.LastBackup?.ID}`, volume, project }),
       testsCard(volume),

@@ -32,7 +32,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
   if (volume === undefined) return undefined;
   // `receiversOf` reads all tasks of the volume's services.
   if (!nodesOf(volume).includes(nodeId) && !receiversOf(view, volume).includes(nodeId)) return undefined;
-  const { id, users, labels, data, standby } = volume;
+  const { id, users, labels, data, standby, losses } = volume;
   // An older node could not read such a kind or step. It takes no part in these operations.
   const need = volume.operation?.load ? RESTORES : volume.operation?.standby && PAUSES;
   const isKnown = need === undefined || runsRelease(view.nodes.get(nodeId), need.release);
@@ -43,6 +43,7 @@ export function assignedVolume(view: StoreView, nodeId: NodeId, name: string): A
     ...(labels && { labels }),
     ...(data && { data }),
     ...(standby && { standby }),
+    ...(losses && { losses }),
     settings: settingLabelsOf(view, volume),
     ...(operation && {
       operation: {

@@ -42,8 +42,16 @@ function rowChanges({ id, row, previous }: RowEvent<'volume'>, view: StoreView):
   return [...new Set(nodes)].map((nodeId) => ({ nodeId, id, isUrgent }));
 }
 
-function sentFields({ users, labels, sharedLabels, data, standby, operation }: Volume): object {
-  return { users, labels, sharedLabels, data, standby, operation: operation && withoutProgress(operation) };
+function sentFields({ users, labels, sharedLabels, data, standby, losses, operation }: Volume): object {
+  return {
+    users,
+    labels,
+    sharedLabels,
+    data,
+    standby,
+    losses,
+    operation: operation && withoutProgress(operation),
+  };
 }
 
 function taskChanges(

@@ -10,6 +10,7 @@ import { dueJobProblemOf } from './due-jobs.ts';
 import { exportProblems } from './export.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
+import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { receiverProblemOf } from './receivers.ts';
@@ -44,6 +45,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...ofServices,
     ...deploymentProblems(context),
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
+    ...[...view.volumes.all()].flatMap((volume) => lossProblems(context, volume)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...missingBackupProblems(context),
     ...repositoryProblems(context),

@@ -13,6 +13,7 @@ import type {
 import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { groupOf } from './group.ts';
+import { lossesAfter } from './losses.ts';
 import type { Operating, VolumeRow } from './operation.ts';
 import { replacesData, settingsOfVolume, succeeded, unfenced } from './operation.ts';
 
@@ -26,7 +27,13 @@ export function committed(view: StoreView, before: Operating, nowMs: number): Vo
   const lastBackup = volume.lastBackup ?? (restoreFrom?.volume === volume.id ? status?.backup : undefined);
   // After a move, the standby copy is still an earlier state of the data. Its new node has no lease yet.
   const kept = kind === 'move' && standby && standby.nodeId !== nodeId && { standby: unfenced(standby) };
-  const row = { ...volume, data, ...kept, ...(lastBackup && { lastBackup }) };
+  const row = {
+    ...volume,
+    data,
+    ...kept,
+    ...lossesAfter(view, before, nowMs),
+    ...(lastBackup && { lastBackup }),
+  };
   if (kind !== 'restore' || data.pendingLoad === undefined) return succeeded(row, nowMs);
   return { ...row, operation: loadOf(volume.operation, data.pendingLoad, nowMs) };
 }
@@ -67,12 +74,17 @@ function historyOf(
   const { kind } = volume.operation;
   const { replacement, pendingLoad } =
     replacesData(kind) && managersRun(view, RESTORES.release)
-      ? { replacement: replacementOf(volume, kind, nowMs), pendingLoad: pendingLoadOf(view, volume) }
+      ? { replacement: replacementOf(view, volume, kind, nowMs), pendingLoad: pendingLoadOf(view, volume) }
       : (kind === 'move' && volume.data) || {};
   return { ...(replacement && { replacement }), ...(pendingLoad && { pendingLoad }) };
 }
 
-function replacementOf(volume: Operating, kind: Replacement['kind'], nowMs: number): Replacement {
+function replacementOf(
+  view: StoreView,
+  volume: Operating,
+  kind: Replacement['kind'],
+  nowMs: number,
+): Replacement {
   const { data, operation } = volume;
   const { id: operationId, isAutomatic } = operation;
   if (data?.replacement && repeatsLoad(volume)) return data.replacement;
@@ -81,14 +93,17 @@ function replacementOf(volume: Operating, kind: Replacement['kind'], nowMs: numb
   const former = data?.pendingLoad ? data.replacement?.former : own;
   const earlier = rewindsOf(data?.replacement).slice(data?.pendingLoad ? 1 : 0, EARLIER_REWINDS_MAX);
   return {
-    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(volume) },
+    ...{ kind, operationId, atMs: nowMs, asOfMs: asOfMsOf(view, volume) },
     ...(former && { former }),
     ...(isAutomatic && { isAutomatic }),
     ...(earlier.length > 0 && { earlier }),
   };
 }
 
-function asOfMsOf({ data, operation: { standby, status, restoreFrom } }: Operating): number {
+function asOfMsOf(view: StoreView, { data, operation: { standby, status, restoreFrom } }: Operating): number {
+  const loss =
+    restoreFrom && view.volumes.get(restoreFrom.volume)?.losses?.find(({ id }) => id === restoreFrom.lossId);
+  if (loss) return formerAsOfMs(loss);
   if (restoreFrom?.asidePath !== undefined && data?.replacement) return formerAsOfMs(data.replacement);
   return standby?.atMs ?? status?.asOfMs ?? status?.backup?.atMs ?? 0;
 }

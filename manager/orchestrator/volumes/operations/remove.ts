@@ -3,12 +3,14 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { isAskedToStop } from '#proto/types/states.ts';
+import { openLossesOf } from '#proto/types/volumes/losses.ts';
 import type { Volume, VolumeCopy } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { boundTasksOf, isOnNode, tasksByVolume } from '../bindings.ts';
 import { whyBusy } from './begin.ts';
 import { nextTasksOf } from './group.ts';
+import { whyKeptForLoss } from './losses.ts';
 import { lossOf, upgradeNeededBy } from './nodes.ts';
 import {
   begun,
@@ -49,6 +51,7 @@ export function beginRemove(
   const volume = findVolume(view, name);
   const sparesData = request.nodeId !== undefined && volume.data !== undefined;
   check(whyBusy(view, [volume]) ?? whyNeeded(view, volume, sparesData, request.nodeId));
+  check(whyKeptForLoss(volume, request.nodeId));
   const nodeId = nodeToClear(view, volume, request, check);
   const operation: NewOperation = {
     id: nextOperationId(view, [volume]),
@@ -130,8 +133,10 @@ export function withoutData({
   lastBackup: _,
   backupSchedule: _schedule,
   standby: _standby,
-  ...volume
+  losses = [],
+  ...rest
 }: VolumeRow): VolumeRow {
+  const volume = openLossesOf({ losses }).length > 0 ? { ...rest, losses } : rest;
   return data === undefined ? volume : { ...volume, wasRemoved: true };
 }
 

@@ -3,8 +3,9 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { INHERITED_SETTINGS, VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { folderOfLoss } from '#proto/types/volumes/losses.ts';
 import { RESTORES } from '#proto/types/volumes/rules.ts';
-import type { BackupChoice, Volume } from '#proto/types/volumes/volume.ts';
+import type { BackupChoice, Volume, WriteLoss } from '#proto/types/volumes/volume.ts';
 import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { wholeOf } from '../../../store/view.ts';
@@ -12,11 +13,12 @@ import { nodeNameOf } from '../../slots.ts';
 import { uidPrefixOf } from '../unused.ts';
 import { asGroup, whyNoRepository } from './begin.ts';
 import { groupOf } from './group.ts';
+import { findLoss } from './losses.ts';
 import { whyNoTarget } from './nodes.ts';
 import type { OperationContext } from './operation.ts';
 import { begun, nextGeneration, nextOperationId, put } from './operation.ts';
 import type { Started } from './requests.ts';
-import { checkFor, NOT_FOLLOWED, nodeForNewData, REQUESTED, started } from './requests.ts';
+import { checkFor, findVolume, NOT_FOLLOWED, nodeForNewData, REQUESTED, started } from './requests.ts';
 import { chooseTarget } from './target.ts';
 
 /* Turns a request to restore volumes into changes of rows, like requests.ts. */
@@ -88,10 +90,12 @@ function checkItems(view: StoreView, items: readonly RestoreItem[]): void {
     );
 }
 
-function checkedTargetOf(view: StoreView, { volume: name, as, asidePath }: RestoreItem): Volume {
+function checkedTargetOf(view: StoreView, { volume: name, as, asidePath, lossId }: RestoreItem): Volume {
   const check = checkFor('restore', name);
-  if (as !== undefined && asidePath !== undefined)
-    throw invalid(`volume ${name}: a folder that was set aside cannot be restored under another name`);
+  if (as !== undefined && asidePath !== undefined && lossId === undefined)
+    throw invalid(
+      `volume ${name}: only the directory of a loss can be restored under another name: add its LossID`,
+    );
   if (as === name)
     throw invalid(
       `cannot restore volume ${name} as ${name}: a new volume needs another name. To replace the data, leave out --as`,
@@ -105,23 +109,37 @@ function checkedTargetOf(view: StoreView, { volume: name, as, asidePath }: Resto
 function nodeFor(
   view: StoreView,
   volume: Volume,
-  { volume: name, as, asidePath }: RestoreItem,
+  item: RestoreItem,
   { wanted, along }: { readonly wanted: NodeId | undefined; readonly along: readonly string[] },
   context: OperationContext,
 ): NodeId {
+  const { volume: name, as, asidePath } = item;
   const check = checkFor('restore', name);
   const original = as === undefined ? undefined : view.volumes.get(name);
   const nodeId =
     asidePath === undefined
       ? (wanted ?? (original && trialNodeOf(view, original, context)))
-      : nodeOfAside(view, volume, asidePath);
+      : nodeOfAside(view, findVolume(view, name), item);
   return nodeForNewData(view, volume, { nodeId, along }, context, check);
 }
 
+export function requireFolderOfLoss(
+  volume: Volume,
+  loss: WriteLoss,
+): NonNullable<ReturnType<typeof folderOfLoss>> {
+  const folder = folderOfLoss(volume, loss);
+  if (folder !== undefined) return folder;
+  throw refused(
+    `no node reports the old data of volume ${volume.id}, which was on ${loss.nodeName}: bring that machine back with its disk, or join it to the swarm again`,
+  );
+}
+
 /** Paths repeat from node to node, so only that of the replaced data counts. */
-function nodeOfAside(view: StoreView, { id, copies, data }: Volume, path: string): NodeId {
-  const nodeId = data?.replacement?.former?.nodeId;
-  const asides = copies.find((copy) => copy.nodeId === nodeId)?.asides ?? [];
+function nodeOfAside(view: StoreView, volume: Volume, { asidePath: path, lossId }: RestoreItem): NodeId {
+  const { id, copies, data } = volume;
+  const lost = lossId === undefined ? undefined : requireFolderOfLoss(volume, findLoss(volume, lossId));
+  const nodeId = (lost ?? data?.replacement?.former)?.nodeId;
+  const asides = lost ? [lost] : (copies.find((copy) => copy.nodeId === nodeId)?.asides ?? []);
   if (nodeId === undefined || !asides.some((aside) => aside.path === path))
     throw refused(`volume ${id} has no replaced data at ${path}: see "shoal volume inspect ${id}"`);
   const name = nodeNameOf(view.nodes, nodeId);
