@@ -82,6 +82,7 @@ export const PARTS: readonly Part[] = [
     isOnline: true,
   },
   { name: 'fleet', files: ['release/fleet/create'], atOnce: 1, isOnline: true },
+  { name: 'absences', files: ['release/fleet/absences'], isOnline: true },
   { name: 'guide', files: ['release/fleet/guide'], isOnline: true },
   { name: 'fleet-upgrade', files: ['release/fleet/{upgrade,guest}'], atOnce: 1, isOnline: true },
   { name: 'builds-1', ...BUILDS, titles: ['* to 500: *', '* to 1000: *', 'classic *'] },

@@ -231,3 +231,39 @@ test.serial(
     t.like(await lab.running('lost'), { node: target, journal: [target] });
   },
 );
+
+test.serial(
+  'failover: the old task is silent before the new one starts from the copy, and status tells of the loss',
+  async (t) => {
+    await lab.create(
+      'site',
+      ...[
+        '--mount',
+        'src=site,dst=/data,volume-label=shoal.volume.on-node-loss=standby',
+        '--publish',
+        '8080:80',
+        '--init',
+      ],
+      ...['--entrypoint', 'sh -c "echo $NODE >>/data/journal; touch /started; exec httpd -f -h /data"'],
+      ...['--stop-grace-period', '0s'],
+    );
+    const { node: source } = await lab.running('site');
+    const target = otherWorker(source);
+    const journalAt = (node: string): Promise<string> =>
+      fetch(`http://${lab.swarm.node(node).address}:8080/journal`, {
+        signal: AbortSignal.timeout(2_000),
+      }).then(
+        (reply) => reply.text(),
+        () => '',
+      );
+    await waitFor('the copy permits a failover', async () => (await lab.volume('site')).Standby?.Automatic);
+
+    await lab.swarm.kill(source);
+
+    t.is(await waitFor('the old task still answers', () => journalAt(source)), `${source}\n`);
+    await waitFor('the copy is the data', async () => (await lab.volume('site')).Node === target);
+    t.is(await journalAt(source), '');
+    t.is(await waitFor('the new task answers', () => journalAt('m1')), `${source}\n${target}\n`);
+    t.regex((await lab.swarm.shoal('m1', 'status', '--json')).out, /writes-lost/);
+  },
+);

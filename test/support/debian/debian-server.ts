@@ -31,6 +31,7 @@ export class DebianServer {
   reboots = 0;
   #isDisposed = false;
   #rebooting: Promise<void> | undefined;
+  #switchedOn: PromiseWithResolvers<void> | undefined;
 
   /** `number` is the last part of its address. */
   private constructor(lan: ServerLan, number: number, namespace: string) {
@@ -67,12 +68,30 @@ export class DebianServer {
       if (this.#isDisposed) return;
       this.#rebooting = (async () => {
         await this.#end();
+        await this.#switchedOn?.promise;
+        if (this.#isDisposed) return;
         await this.#reconnect();
         await this.#boot(root);
         this.reboots++;
         this.followReboots(root);
       })();
     });
+  }
+
+  /** Ends a server that follows reboots, by a command of systemctl or without warning. It stays off until `switchOn`. */
+  async switchOff(how: 'poweroff' | 'reboot' | 'power cut'): Promise<void> {
+    this.#switchedOn = Promise.withResolvers();
+    const ended = once(this.#process as ChildProcess, 'exit');
+    if (how === 'power cut') this.#process?.kill('SIGKILL');
+    else await this.run(`systemctl --no-block ${how}`);
+    await ended;
+    // The namespace outlives the processes, and its rules would go on forwarding packets.
+    await runCommand(['ip', '-n', this.#namespace, 'link', 'set', 'dev', 'eth0', 'down']);
+  }
+
+  async switchOn(): Promise<void> {
+    this.#switchedOn?.resolve();
+    await this.#rebooting;
   }
 
   async #boot(root: string): Promise<void> {
@@ -123,6 +142,7 @@ export class DebianServer {
   /** Ends all its processes. Its files are removed with those of the network. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isDisposed = true;
+    this.#switchedOn?.resolve();
     await this.#rebooting?.catch(() => undefined);
     await this.#end();
   }
