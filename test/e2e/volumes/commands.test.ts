@@ -239,7 +239,7 @@ test.serial(
       'site',
       ...[
         '--mount',
-        'src=site,dst=/data,volume-label=shoal.volume.on-node-loss=standby',
+        'src=site,dst=/data,volume-label=shoal.volume.on-node-loss=standby,volume-label=shoal.volume.standby=2s',
         '--publish',
         '8080:80',
         '--init',
@@ -249,20 +249,24 @@ test.serial(
     );
     const { node: source } = await lab.running('site');
     const target = otherWorker(source);
-    const journalAt = (node: string): Promise<string> =>
+    const journalAt = (node: string): Promise<string | undefined> =>
       fetch(`http://${lab.swarm.node(node).address}:8080/journal`, {
         signal: AbortSignal.timeout(2_000),
       }).then(
         (reply) => reply.text(),
-        () => '',
+        () => undefined,
       );
-    await waitFor('the copy permits a failover', async () => (await lab.volume('site')).Standby?.Automatic);
+    const writtenAtMs = Date.now();
+    await waitFor('a copy with the journal permits a failover', async () => {
+      const { Standby } = await lab.volume('site');
+      return Standby?.Automatic && Date.parse(Standby.At ?? '') > writtenAtMs;
+    });
 
     await lab.swarm.kill(source);
 
     t.is(await waitFor('the old task still answers', () => journalAt(source)), `${source}\n`);
     await waitFor('the copy is the data', async () => (await lab.volume('site')).Node === target);
-    t.is(await journalAt(source), '');
+    t.is(await journalAt(source), undefined);
     t.is(await waitFor('the new task answers', () => journalAt('m1')), `${source}\n${target}\n`);
     t.regex((await lab.swarm.shoal('m1', 'status', '--json')).out, /writes-lost/);
   },
