@@ -3,7 +3,7 @@ import { type Action, mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import { hasRole } from '#proto/types/access/rights.ts';
-import type { Alert } from '#proto/types/alert.ts';
+import { type Alert, withSeenEffects } from '#proto/types/alert.ts';
 import { HIDDEN_DETAILS } from '#proto/types/conditions.ts';
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
@@ -204,7 +204,7 @@ class Scope {
       return undefined;
     // The message of a condition can name the objects of any project.
     const cause = row.kind === 'node-condition' ? HIDDEN_DETAILS : row.cause;
-    return { ...row, cause, effects: row.effects.filter(sees), deliveries: [] };
+    return withSeenEffects({ ...row, cause, deliveries: [] }, sees);
   };
 
   #isShared(network: Network): boolean {

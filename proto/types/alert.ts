@@ -1,3 +1,4 @@
+import { HIDDEN_DETAILS } from './conditions.ts';
 import type { Stored } from './objects.ts';
 import type { Problem, ProblemKind, ProblemLevel } from './problem.ts';
 
@@ -74,4 +75,10 @@ export interface AlertSilence extends Stored {
   readonly untilMs: number;
   readonly author: string;
   readonly comment: string;
+}
+
+/** Returns an alert with only some of its effects. Its cause and command may name the others, such as a lost node's volumes. */
+export function withSeenEffects(alert: Alert, sees: (effect: AlertEffect) => boolean): Alert {
+  if (alert.effects.every(sees)) return alert;
+  return { ...alert, effects: alert.effects.filter(sees), cause: HIDDEN_DETAILS, next: 'shoal status' };
 }

@@ -4,6 +4,7 @@ import { NS_PER_MS } from '#proto/base/duration.ts';
 import { withoutQuotedCredentials } from '#proto/text/credentials.ts';
 import { Findings } from '#proto/text/deployment-problems.ts';
 import { asWarning, noticeFields } from '#proto/text/plans/notices.ts';
+import { projectOfName } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -23,6 +24,7 @@ import type { PreparedStack } from '../control/prepare.ts';
 import { expiryChangeOf } from '../control/prepare.ts';
 import { isRotated } from '../control/rotated.ts';
 import { watchInterruptions } from '../forecast/interruptions.ts';
+import { promiseWarnings } from '../forecast/promises.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
 import { withSourcesOf } from '../history/built-images.ts';
@@ -55,6 +57,10 @@ export async function planStack(
   const isIdle = [writes, removed, down, objects, unfinished, problems].every(({ length }) => length === 0);
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
+  const broken =
+    writes.length > 0
+      ? await promiseWarnings(before, copy.view(), copy.nowMs, sightOf(copy.view(), prepared))
+      : [];
   const Routes = routePlans(before, prepared);
   const NewContainers = writes.filter(changesContainers).map(({ spec }) => spec.name);
   const Places = placeLines(before, prepared, outline);
@@ -82,7 +88,7 @@ export async function planStack(
     ...noticeFields([
       ...notices,
       ...dataNotices(before, outline, isIdle),
-      ...[...warnings, ...warningsOf(before, outline, nowMs)].map(asWarning),
+      ...[...warnings, ...warningsOf(before, outline, nowMs), ...broken].map(asWarning),
       ...[...repeatNotes(copy.view(), outline), ...waitsOf(before, outline)].map(
         (Text): Notice => ({ Level: 'note', Text }),
       ),
@@ -90,6 +96,12 @@ export async function planStack(
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };
+}
+
+/** The forecast has all projects, and only an administrator's plan may name the volumes of others. */
+function sightOf(view: StoreView, { stack, spec }: PreparedStack): (volume: string) => boolean {
+  const project = projectOfName(view, 'stack', stack);
+  return (volume) => !spec.isConfined || projectOfName(view, 'volume', volume) === project;
 }
 
 function expiryOf(prepared: PreparedStack): Pick<StackPlanView, 'Expires'> {

@@ -30,6 +30,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { forecast } from './forecast.ts';
 import { watchInterruptions } from './interruptions.ts';
+import { promiseWarnings } from './promises.ts';
 import { newObstacles } from './volumes.ts';
 
 /** An Engine API request to simulate, such as POST /services/create. */
@@ -146,6 +147,7 @@ async function plan<Manager extends ManagerApiModules>(
     Warnings: [
       ...toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
       ...drainWarnings(before, after),
+      ...(await promiseWarnings(before, after, copy.nowMs)),
     ],
   });
 }

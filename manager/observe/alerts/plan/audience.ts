@@ -1,5 +1,11 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
-import type { Alert, AlertEvent, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
+import {
+  type Alert,
+  type AlertEvent,
+  type AlertReceiver,
+  type AlertSilence,
+  withSeenEffects,
+} from '#proto/types/alert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { StoreView } from '../../../store/view.ts';
 
@@ -46,8 +52,7 @@ export function dueMessages({ alerts }: StoreView, receiver: AlertReceiver, nowM
   const due = [...alerts.all()].flatMap((alert) => {
     const event = nextEvent(alert, receiver, nowMs);
     if (event === undefined) return [];
-    const effects = alert.effects.filter(({ project }) => getsProject(receiver, project));
-    return { alert: { ...alert, effects }, event };
+    return { alert: withSeenEffects(alert, ({ project }) => getsProject(receiver, project)), event };
   });
   return [...Map.groupBy(due, ({ alert }) => alert.problemKey).values()]
     .map((ofKey) => ofKey.reduce((a, b) => (a.alert.number < b.alert.number ? a : b)))

@@ -1,7 +1,7 @@
 import type { Alert } from '#proto/types/alert.ts';
 import type { Problem, ProblemKind } from '#proto/types/problem.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { nodeKey } from '../../status/problems/context.ts';
+import { isPassingKey, nodeKey } from '../../status/problems/context.ts';
 
 /* The waiting times of alerts. They are in the leader's memory only: a new leader waits anew. */
 
@@ -30,10 +30,13 @@ const BEGIN_MS = 20_000;
 /** A lost node causes these before it is down, which takes 30 seconds after an election. Too few tasks are found after 10. */
 const LONGER_BEGIN_MS: Partial<Record<ProblemKind, number>> = {
   'manager-missing': 40_000,
+  'failover-blocked': 40_000,
   'server-errors': 40_000,
   'too-few-tasks': 30_000,
   'job-overdue': 30_000,
 };
+/** A first standby copy has this time. */
+const PASSING_MS = 10 * 60_000;
 /** When its cause has ended, an effect gets this time to end, too. */
 const RECOVERY_MS = 120_000;
 const END_MS = 30_000;
@@ -85,6 +88,7 @@ function keysOfUnknownNodes({ nodes }: StoreView): Set<string> {
 /** Whether a problem of the last check has lasted long enough for an alert of its own. */
 export function hasLasted({ key, kind }: Problem, sightings: Sightings): boolean {
   const { lastedMs = 0, wasEffect = false } = sightings.get(key) ?? {};
+  if (isPassingKey(key)) return lastedMs >= PASSING_MS;
   return lastedMs >= (wasEffect ? RECOVERY_MS : (LONGER_BEGIN_MS[kind] ?? BEGIN_MS));
 }
 

@@ -3,6 +3,7 @@ import { projectOf } from '#proto/types/access/owners.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ProblemSubject } from '#proto/types/problem.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
 import type { RouteRequests } from '../../../orchestrator/controller.ts';
 import { stackOf } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -15,12 +16,26 @@ export interface ProblemContext {
   readonly requests?: Pick<RouteRequests, 'recentOf'> | undefined;
 }
 
+export interface CountedContext extends ProblemContext {
+  /** Counted only if a volume is to be replaced without a command. */
+  readonly usage: CountedNodes | undefined;
+}
+
 /** How long a single failure stays a problem if nothing is tried after it. An operator has seen it by then. */
 export const FAILURE_SHOWN_MS = 24 * 3_600_000;
 
 /** Returns the key of the problem of a node that is down or about to be. */
 export function nodeKey(id: NodeId): string {
   return `node/${id}`;
+}
+
+/** Returns the key of a problem that routine work causes and ends. Its alert begins late. */
+export function passingKey(key: string): string {
+  return `passing/${key}`;
+}
+
+export function isPassingKey(key: string): boolean {
+  return key.startsWith(passingKey(''));
 }
 
 export function serviceSubject(view: StoreView, service: Service): ProblemSubject {

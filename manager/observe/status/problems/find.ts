@@ -4,10 +4,13 @@ import { isRebooting } from '#proto/types/reboot.ts';
 import { isOneOff } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { ServiceState } from '../../../orchestrator/service-state.ts';
+import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
+import { usageCount } from '../../../orchestrator/volumes/promises/usage.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
 import { exportProblems } from './export.ts';
+import { failoverProblems } from './failovers.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
@@ -37,15 +40,18 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ofServices.push(...problemsOfService(context, service));
     yield;
   }
+  const hasPromises = Iterator.from(view.volumes.all()).some((volume) => promiseOf(view, volume));
+  const counted = { ...context, usage: hasPromises ? yield* usageCount(view) : undefined };
   const found = [
-    ...[...view.nodes.all()].flatMap((node) => nodeProblems(context, node)),
+    ...[...view.nodes.all()].flatMap((node) => nodeProblems(counted, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
     ...[clearTextProblemOf(view) ?? []].flat(),
     ...restoredProblems(view),
     ...ofServices,
     ...deploymentProblems(context),
-    ...[...view.volumes.all()].flatMap((volume) => volumeProblems(context, volume)),
     ...[...view.volumes.all()].flatMap((volume) => lossProblems(context, volume)),
+    ...[...view.volumes.all()].flatMap((volume) => volumeProblems(counted, volume)),
+    ...(yield* failoverProblems(counted)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...missingBackupProblems(context),
     ...repositoryProblems(context),

@@ -1,41 +1,68 @@
 import { containsAddress, parseAddress, parseSubnets } from '#proto/base/ip.ts';
-import { ConditionKind, conditionsIn, type NodeCondition } from '#proto/types/conditions.ts';
+import {
+  type Absence,
+  ANNOUNCEMENTS,
+  absenceOf,
+  ConditionKind,
+  conditionsIn,
+  type NodeCondition,
+} from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
 import { barringConditions, isBarring } from '#scheduler/conditions.ts';
-import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
+import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
+import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
+import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { nodeKey, type ProblemContext } from './context.ts';
+import { type CountedContext, nodeKey, passingKey } from './context.ts';
+import { outlookOf } from './lost-data.ts';
+
+const ABSENCE_TEXTS: Readonly<Record<Absence, { readonly going: string; readonly gone: string }>> = {
+  ShuttingDown: { going: 'is shutting down', gone: 'it was shut down' },
+  LeavingSwarm: { going: 'is leaving the swarm', gone: 'it has left the swarm' },
+  DaemonStopped: { going: 'has stopped its daemon', gone: 'its daemon was stopped' },
+};
 
 /** Returns the problems of a node. Conditions that it reported before it went down last until it reports again. */
-export function nodeProblems(context: ProblemContext, node: Node): Problem[] {
+export function nodeProblems(context: CountedContext, node: Node): Problem[] {
   const subject: ProblemSubject = { type: 'node', name: node.description?.hostname || node.id };
   if (isRebooting(node)) return [];
   const conditions = conditionsIn(node.description?.engine.labels, 'ready');
-  const absence = absenceOf(node, subject, conditions);
+  const absence = absenceProblemOf(node, subject);
   if (absence === undefined && node.status.state === 'down') return [];
   const isFull = conditions.some(({ kind }) => kind === ConditionKind.DiskFull);
   const shown = conditions.filter(
-    ({ kind }) => kind !== ConditionKind.ShuttingDown && !(isFull && kind === ConditionKind.DiskNearlyFull),
+    ({ kind }) => !Object.hasOwn(ABSENCE_TEXTS, kind) && !(isFull && kind === ConditionKind.DiskNearlyFull),
   );
-  const cause = node.status.state === 'down' && { causedBy: nodeKey(node.id) };
-  return [
-    ...(absence ? [absence.kind === 'node-down' ? withLosses(context, node, absence) : absence] : []),
-    ...shown.map((condition) => ({ ...conditionProblem(node, subject, condition), ...cause })),
-  ];
+  const problemOf = (condition: NodeCondition): Problem => {
+    const problem = conditionProblem(node, subject, condition);
+    if (node.status.state === 'down') return { ...problem, causedBy: nodeKey(node.id) };
+    return condition.kind === ConditionKind.DiskReadOnly
+      ? (withLosses(context, node, problem) ?? problem)
+      : problem;
+  };
+  const down =
+    absence?.kind === 'node-down' &&
+    (withLosses(context, node, absence) ?? withNamesake(context.view, node, absence));
+  return [...(absence ? [down || absence] : []), ...shown.map(problemOf)];
 }
 
-/** Adds what is left of the node's volumes, and the command that continues from that. */
-function withLosses({ view, nowMs }: ProblemContext, node: Node, problem: Problem): Problem {
+/** Adds what is left of the node's volumes, and how their tasks continue. Returns undefined if it has none in use. */
+function withLosses(context: CountedContext, node: Node, problem: Problem): Problem | undefined {
+  const { view, nowMs } = context;
   const volumes = view.volumes
     .byNode(node.id)
     .filter(({ data, users }) => data?.nodeId === node.id && users.some(({ isBound }) => isBound));
-  if (volumes.length === 0) return withNamesake(view, node, problem);
+  if (volumes.length === 0) return undefined;
   const left = volumes.map((volume) => `${volume.id} (${recoveryText(view, volume, nowMs)})`);
-  const cause = `${problem.cause}. It has the data of ${left.join(', ')}`;
-  return { ...problem, cause, next: recoveryCommandOf(view, volumes) ?? problem.next };
+  const { why, next = problem.next } = outlookOf(context, node.id, volumes);
+  return {
+    ...problem,
+    cause: `${problem.cause}${why ? `; ${why}` : ''}. It has the data of ${left.join(', ')}`,
+    next,
+  };
 }
 
 /** A machine that was set up anew joins as another node, often with the name that it had. */
@@ -48,18 +75,15 @@ function withNamesake({ nodes }: StoreView, { id, description }: Node, problem: 
 }
 
 /** A drained worker may be switched off. */
-function absenceOf(
-  { id, spec, status, manager }: Node,
-  subject: ProblemSubject,
-  conditions: readonly NodeCondition[],
-): Problem | undefined {
+function absenceProblemOf(node: Node, subject: ProblemSubject): Problem | undefined {
+  const { id, spec, status, manager } = node;
   if (spec.availability === 'drain' && manager === undefined) return undefined;
   const { name } = subject;
   const common = { key: nodeKey(id), level: 'warning', subject } as const;
-  const shutdown = conditions.find(({ kind }) => kind === ConditionKind.ShuttingDown);
-  const next = `ssh ${wordFor(id, name)} journalctl -eu shoal`;
+  const absence = absenceOf(node);
+  const next = `ssh ${nodeWordOf(id, name)} journalctl -eu shoal`;
   if (status.state === 'down') {
-    const cause = shutdown ? 'it was shut down' : status.message || 'its daemon does not report';
+    const cause = absence ? ABSENCE_TEXTS[absence].gone : status.message || 'its daemon does not report';
     const summary = `${manager ? 'manager' : 'node'} ${name} is down`;
     const since = status.sinceMs !== undefined && { sinceMs: status.sinceMs };
     return { ...common, kind: 'node-down', summary, cause, next, ...since };
@@ -69,8 +93,11 @@ function absenceOf(
     const summary = `manager ${name} is missing from the quorum`;
     return { ...common, kind: 'manager-missing', summary, cause, next: 'shoal swarm status' };
   }
-  const summary = `node ${name} is shutting down`;
-  return shutdown && { ...common, kind: 'node-condition', summary, cause: shutdown.message, next };
+  if (absence === undefined) return undefined;
+  const summary = `node ${name} ${ABSENCE_TEXTS[absence].going}`;
+  // The seconds of a restart must not count towards the alert of a node that is down.
+  const key = absence === 'DaemonStopped' ? passingKey(common.key) : common.key;
+  return { ...common, key, kind: 'node-condition', summary, cause: ANNOUNCEMENTS[absence], next };
 }
 
 const DISK_SUMMARIES: ReadonlyMap<string, string> = new Map([
@@ -88,13 +115,8 @@ function conditionProblem({ id }: Node, subject: ProblemSubject, condition: Node
     subject,
     summary: `node ${name} ${disk ?? `has the condition ${condition.kind}`}`,
     cause: condition.message,
-    next: disk ? `shoal df ${wordFor(id, name)}` : `ssh ${wordFor(id, name)} shoal doctor`,
+    next: disk ? `shoal df ${nodeWordOf(id, name)}` : `ssh ${nodeWordOf(id, name)} shoal doctor`,
   };
-}
-
-/** A node chooses its name, and operators paste the next command into a shell. */
-function wordFor(id: string, name: string): string {
-  return /^\w[\w.-]*$/.test(name) ? name : id;
 }
 
 /** Returns the key of the problem that keeps all new tasks from a node; undefined if it has none. */
@@ -104,8 +126,14 @@ export function obstacleKeyOf(node: Node): string | undefined {
   return condition && conditionKey(node.id, condition);
 }
 
-function conditionKey(id: Node['id'], { kind }: NodeCondition): string {
-  if (kind === ConditionKind.ShuttingDown) return nodeKey(id);
+/** Returns the key of the problem that has taken a node's data away; undefined if it has none. */
+export function lossKeyOf(view: StoreView, id: Node['id']): string | undefined {
+  if (view.nodes.get(id)?.status.state === 'down') return nodeKey(id);
+  return hasFailedDisk(view, id) ? conditionKey(id, { kind: ConditionKind.DiskReadOnly }) : undefined;
+}
+
+function conditionKey(id: Node['id'], { kind }: Pick<NodeCondition, 'kind'>): string {
+  if (Object.hasOwn(ABSENCE_TEXTS, kind)) return nodeKey(id);
   return `condition/${id}/${DISK_SUMMARIES.has(kind) ? 'disk' : kind}`;
 }
 

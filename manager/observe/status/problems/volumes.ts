@@ -6,14 +6,17 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
 import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operations/begin.ts';
-import { isStandbyOld, whyUnfenceable } from '../../../orchestrator/volumes/operations/failover.ts';
-import { outcomeOf, settingsOfVolume } from '../../../orchestrator/volumes/operations/operation.ts';
+import { isStandbyOld } from '../../../orchestrator/volumes/operations/failover.ts';
+import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts';
+import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
 import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
-import { recoveryCommandOf, recoveryText } from '../../../orchestrator/volumes/recovery.ts';
+import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import { isSplit, liveCopiesOf } from '../../../orchestrator/volumes/sharing.ts';
 import { stateOf } from '../../../volumes/state.ts';
-import { FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
+import { type CountedContext, FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
+import { outlookOf } from './lost-data.ts';
+import { lossKeyOf } from './nodes.ts';
 
 /** A scheduled backup may wait for another operation. */
 const BACKUP_DELAY_MS_MAX = 3_600_000;
@@ -24,12 +27,12 @@ const FOLDERS_NAMED_MAX = 10;
 
 type Fault = Omit<Problem, 'subject'>;
 
-export function volumeProblems(context: ProblemContext, volume: Volume): Problem[] {
+export function volumeProblems(context: CountedContext, volume: Volume): Problem[] {
   const { view } = context;
   const { id: name, data } = volume;
   const subject: ProblemSubject = { type: 'volume', name, project: projectOfName(view, 'volume', name) };
-  const nodeId = data?.nodeId;
-  const cause = nodeId && view.nodes.get(nodeId)?.status.state === 'down' && { causedBy: nodeKey(nodeId) };
+  const causedBy = data?.nodeId && lossKeyOf(view, data.nodeId);
+  const cause = causedBy && { causedBy };
   const faults = [
     lossOf(context, volume),
     loadFailureOf(context, volume),
@@ -43,7 +46,8 @@ export function volumeProblems(context: ProblemContext, volume: Volume): Problem
   return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
 }
 
-function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
+function lossOf(context: CountedContext, volume: Volume): Fault | undefined {
+  const { view, nowMs } = context;
   const { State, Message = '' } = stateOf(view, volume, nowMs);
   const { id, data, users } = volume;
   const isFailingOver = volume.operation?.kind === 'failover' && !hasLiveData(view, volume);
@@ -53,15 +57,15 @@ function lossOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefi
   const waiting = users.flatMap(
     ({ isBound, serviceId }) => (isBound && view.services.get(serviceId)?.spec.name) || [],
   );
-  const loss = State === 'missing' ? `its folder on ${node} is missing` : `its node ${node} is down`;
+  const absence = State === 'missing' ? `its folder on ${node} is missing` : `its node ${node} is down`;
+  const loss = hasFailedDisk(view, data.nodeId) ? `the disk of its node ${node} has failed` : absence;
+  const { why = Message, next = `shoal volume inspect ${id}` } = outlookOf(context, data.nodeId, [volume]);
   const effect = waiting.length > 0 ? `, so no task of ${waiting.join(', ')} can start` : '';
   return {
     ...{ key: `data/${id}`, kind: 'volume-lost', level: waiting.length > 0 ? 'error' : 'warning' },
     summary: `volume ${id}: ${loss}${effect} (${recoveryText(view, volume, nowMs)})`,
-    cause: isFailingOver
-      ? `it is failing over to ${nodeNameOf(view.nodes, volume.operation.nodeId)}`
-      : Message,
-    next: recoveryCommandOf(view, [volume]) ?? `shoal volume inspect ${id}`,
+    cause: isFailingOver ? `it is failing over to ${nodeNameOf(view.nodes, volume.operation.nodeId)}` : why,
+    next,
   };
 }
 
@@ -134,32 +138,21 @@ function stuckOperationOf({ view, nowMs }: ProblemContext, volume: Volume): Faul
 function standbyFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {
   if (!getsStandby(view, volume) || !hasLiveData(view, volume)) return undefined;
   const { id, standby, operation } = volume;
-  const fault = {
-    key: `standby/${id}`,
-    kind: 'standby-failing',
-    level: 'warning',
-    next: `shoal volume inspect ${id}`,
-  } as const;
   const last = outcomeOf(volume, 'standby');
   const waits = isStandbyOld(view, volume, nowMs)
     ? `it waits for ${operation ? `a ${operation.kind}` : 'the volumes that share its tasks'}`
     : undefined;
   const cause =
     standbyObstacleOf(view, volume) ?? (last && last.failures >= STANDBY_FAILURES_MIN ? last.error : waits);
-  if (cause !== undefined) {
-    const summary = `volume ${id}: ${standby ? `its standby copy of ${timeText(standby.atMs)} is not renewed` : 'it gets no standby copy'}`;
-    const isDown = standby && view.nodes.get(standby.nodeId)?.status.state === 'down';
-    return { ...fault, summary, cause, ...(isDown && { causedBy: nodeKey(standby.nodeId) }) };
-  }
-  const open =
-    settingsOfVolume(view, volume).onNodeLoss === 'standby' ? whyUnfenceable(view, volume) : undefined;
-  return open === undefined
-    ? undefined
-    : {
-        ...fault,
-        summary: `volume ${id} cannot fail over by itself`,
-        cause: `${open}, so its old task could not be silenced`,
-      };
+  if (cause === undefined) return undefined;
+  const isDown = standby && view.nodes.get(standby.nodeId)?.status.state === 'down';
+  return {
+    ...{ key: `standby/${id}`, kind: 'standby-failing', level: 'warning' },
+    summary: `volume ${id}: ${standby ? `its standby copy of ${timeText(standby.atMs)} is not renewed` : 'it gets no standby copy'}`,
+    cause,
+    next: `shoal volume inspect ${id}`,
+    ...(isDown && { causedBy: nodeKey(standby.nodeId) }),
+  };
 }
 
 function backupFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault | undefined {

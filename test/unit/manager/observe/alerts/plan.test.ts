@@ -134,6 +134,8 @@ test("alerts: a node's alert reaches a project when it has an effect there, and 
   );
   t.is(watch.alerts.find(({ problemKey }) => problemKey === 'w')?.effects.length, 21);
   const seen = scopedView(watch.sim.view, callerOf('bob', { blog: 'viewer' }), 'view');
+  for (const alert of [seen.alerts.first(), due()[0]?.alert])
+    t.like(alert, { cause: 'only administrators see the details', next: 'shoal status' });
   t.deepEqual(
     [...seen.alerts.all()].map((alert) => alert.effects),
     [effects],

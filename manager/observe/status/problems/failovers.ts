@@ -1,0 +1,36 @@
+import { projectOfName } from '#proto/types/access/owners.ts';
+import type { Problem } from '#proto/types/problem.ts';
+import { type BrokenPromise, brokenPromises } from '../../../orchestrator/volumes/promises/judge.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { type CountedContext, nodeKey, passingKey } from './context.ts';
+import { obstacleKeyOf } from './nodes.ts';
+
+/** Returns a problem for each group of volumes that the loss of a node would not leave as its labels say. */
+export function* failoverProblems({ view, nowMs, usage }: CountedContext): Generator<undefined, Problem[]> {
+  const broken = usage ? yield* brokenPromises(view, { usage, nowMs }) : [];
+  return broken.map((each) => problemOf(view, each));
+}
+
+function problemOf(view: StoreView, broken: BrokenPromise): Problem {
+  const { volume: name, summary, cause, next, isPassing } = broken;
+  const [key, causedBy] = [`failover/${name}`, causeKeyOf(view, broken)];
+  return {
+    ...{
+      key: isPassing ? passingKey(key) : key,
+      kind: 'failover-blocked',
+      level: 'warning',
+      summary,
+      cause,
+      next,
+    },
+    subject: { type: 'volume', name, project: projectOfName(view, 'volume', name) },
+    ...(causedBy && { causedBy }),
+  };
+}
+
+function causeKeyOf({ nodes }: StoreView, { kind, volume, otherNodeId }: BrokenPromise): string | undefined {
+  const other = otherNodeId && nodes.get(otherNodeId);
+  if (other !== undefined) return obstacleKeyOf(other) ?? nodeKey(other.id);
+  if (kind === 'backup') return `backup/${volume}`;
+  return kind === 'copy' ? `standby/${volume}` : undefined;
+}

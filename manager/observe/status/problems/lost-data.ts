@@ -1,0 +1,55 @@
+import { type Absence, absenceOf } from '#proto/types/conditions.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Volume } from '#proto/types/volumes/volume.ts';
+import { nodeWordOf } from '../../../orchestrator/nodes/word.ts';
+import { whyHeldBack, whyRejoined } from '../../../orchestrator/volumes/operations/absences.ts';
+import { obstacleOf } from '../../../orchestrator/volumes/operations/automatic.ts';
+import { replacesData } from '../../../orchestrator/volumes/operations/operation.ts';
+import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
+import { recoveryCommandOf, recoveryOf } from '../../../orchestrator/volumes/recovery.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { type CountedContext, timeText } from './context.ts';
+
+interface Outlook {
+  /** Undefined if the volumes are being replaced, or wait as their labels say. */
+  readonly why: string | undefined;
+  readonly next: string | undefined;
+}
+
+const RETURNS: Readonly<Record<Absence, string>> = {
+  ShuttingDown: 'starting the machine',
+  LeavingSwarm: 'joining the machine again',
+  DaemonStopped: 'starting the daemon',
+};
+
+/** Returns why the tasks of these volumes do not continue without their node or its disk, and the command that helps. */
+export function outlookOf(
+  { view, nowMs, usage }: CountedContext,
+  nodeId: NodeId,
+  volumes: readonly Volume[],
+): Outlook {
+  const waiting = volumes.filter(({ operation }) => !replacesData(operation?.kind));
+  const rejoined = whyRejoined(view, waiting);
+  if (rejoined !== undefined) return { why: rejoined, next: `shoal node rm --force ${nodeId}` };
+  const [node, next] = [view.nodes.get(nodeId), recoveryCommandOf(view, volumes)];
+  const absence =
+    node?.status.state === 'down' && waiting.some((each) => whyHeldBack(view, each)) && absenceOf(node);
+  if (absence) {
+    // A second task beside the old one must not be a matter of pasting a line.
+    const start = `ssh ${nodeWordOf(nodeId, node?.description?.hostname)} systemctl start shoal`;
+    return { why: absenceText(view, absence, waiting), next: absence === 'DaemonStopped' ? start : next };
+  }
+  const obstacles = waiting.flatMap((volume) => (usage && obstacleOf(view, volume, { usage, nowMs })) ?? []);
+  return { why: (obstacles.find(({ isLasting }) => isLasting) ?? obstacles[0])?.reason, next };
+}
+
+function absenceText(view: StoreView, absence: Absence, volumes: readonly Volume[]): string {
+  const held = volumes.some((volume) => promiseOf(view, volume)) ? ', so the failover is held back' : '';
+  const intact = `the node has announced its absence and has all writes${held}: ${RETURNS[absence]} loses nothing`;
+  const command = recoveryCommandOf(view, volumes);
+  if (command === undefined) return intact;
+  const sinceMs = Math.min(...volumes.flatMap((volume) => recoveryOf(view, volume)?.atMs ?? []));
+  const caution =
+    absence === 'DaemonStopped' ? '; the old tasks may still run, so switch the machine off first' : '';
+  return `${intact}. "${command}" continues without it, and loses the writes since ${timeText(sinceMs)}${caution}`;
+}
