@@ -16,7 +16,7 @@ export interface ProblemContext {
   readonly requests?: Pick<RouteRequests, 'recentOf'> | undefined;
 }
 
-export interface CountedContext extends ProblemContext {
+export interface CountedContext extends Omit<ProblemContext, 'requests'> {
   /** Counted only if a volume is to be replaced without a command. */
   readonly usage: CountedNodes | undefined;
 }

@@ -1,5 +1,6 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem } from '#proto/types/problem.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import { type BrokenPromise, brokenPromises } from '../../../orchestrator/volumes/promises/judge.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, nodeKey, passingKey } from './context.ts';
@@ -8,7 +9,11 @@ import { obstacleKeyOf } from './nodes.ts';
 /** Returns a problem for each group of volumes that the loss of a node would not leave as its labels say. */
 export function* failoverProblems({ view, nowMs, usage }: CountedContext): Generator<undefined, Problem[]> {
   const broken = usage ? yield* brokenPromises(view, { usage, nowMs }) : [];
-  return broken.map((each) => problemOf(view, each));
+  // A planned reboot takes room away for some minutes, and raises no alert.
+  const reboots = broken.length > 0 && Iterator.from(view.nodes.all()).some(isRebooting);
+  return broken.map((each) =>
+    problemOf(view, { ...each, isPassing: each.isPassing || (reboots && each.kind === 'placement') }),
+  );
 }
 
 function problemOf(view: StoreView, broken: BrokenPromise): Problem {

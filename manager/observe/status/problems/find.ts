@@ -41,7 +41,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     yield;
   }
   const hasPromises = Iterator.from(view.volumes.all()).some((volume) => promiseOf(view, volume));
-  const counted = { ...context, usage: hasPromises ? yield* usageCount(view) : undefined };
+  const counted = { view, nowMs: context.nowMs, usage: hasPromises ? yield* usageCount(view) : undefined };
   const found = [
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(counted, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),

@@ -7,6 +7,7 @@ import type { StoreView } from '#manager/store/view.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, ManagerStatus, Node, NodeDescription } from '#proto/types/objects.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import type { ClusterWireguard, WireguardStage } from '#proto/types/wireguard.ts';
 import { MINUTE_MS, OperatedCluster } from './volumes/operations/operated-cluster.ts';
 import { mount } from './volumes/reporting-cluster.ts';
@@ -91,7 +92,8 @@ test('reboot: nodes go one at a time and the leader last; tasks without data lea
     t.is(cluster.running(web).filter(({ nodeId }) => isUp({ nodeId })).length, 3);
     t.true([...cluster.view.nodes.all()].filter(({ status }) => status.state === 'down').length <= 1);
     t.is(cluster.describe('data'), data);
-    t.deepEqual(cluster.problems(), []);
+    // The data is on the only manager, with or without a reboot.
+    t.deepEqual(cluster.problems(), isRebooting(cluster.row('a')) ? [] : ['failover-blocked data']);
   });
   t.deepEqual(cluster.restarted, ['b', 'c', 'a']);
   t.deepEqual(rebootQueue(cluster.view), []);
