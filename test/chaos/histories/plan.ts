@@ -64,7 +64,11 @@ export function planOf(seed: number): Plan {
     if ('target' in action && actions.filter((each) => 'target' in each).length === OUTAGES_MAX) continue;
     const needsBackup = action.kind === 'restore' || action.kind === 'dead-disk';
     if (needsBackup && !actions.some(({ kind }) => kind === 'backup')) actions.push({ kind: 'backup' });
-    actions.push(action);
+    const mayUndoMigration = project.hasMigration && ['restore', 'power-cut'].includes(action.kind);
+    // Chance alone would rarely put these three in a row.
+    if (mayUndoMigration && draw(true, false))
+      actions.push({ kind: 'deploy', change: 'version' }, action, { kind: 'deploy', change: 'none' });
+    else actions.push(action);
   }
   return { project, actions: [...actions, ...last] };
 }
