@@ -1,4 +1,4 @@
-import { rename } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
@@ -6,7 +6,7 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import { syncFileSystem } from '../../core/linux/sys.ts';
 import type { StepJob } from '../step-runner.ts';
-import { COPIED_LISTING, NEXT_LISTING } from './helper/protocol.ts';
+import { COPIED_LISTING, NEXT_LISTING, OVERWRITTEN } from './helper/protocol.ts';
 import type { TransferModules, TransferOpts } from './modules.ts';
 import { afterPasses, type PassReport } from './pacing.ts';
 import { listingsPathOf, type PassFigures, type PassRunner, type TargetPass } from './receive.ts';
@@ -45,6 +45,7 @@ export async function recordedPass(pass: TargetPass, modules: Modules): Promise<
   const listings = listingsPathOf(pass.job);
   // Only after the sync: the listing claims that the staging folder has these versions, also after a power loss.
   await rename(join(listings, NEXT_LISTING), join(listings, COPIED_LISTING));
+  await rm(join(listings, OVERWRITTEN), { force: true });
   return report;
 }
 

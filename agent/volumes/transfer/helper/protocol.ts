@@ -24,6 +24,11 @@ export const FILES_FROM = '/tmp/files';
 export const LISTINGS = '/listings';
 /** The listing of the last pass that was complete and synced. */
 export const COPIED_LISTING = 'copied';
+/**
+ * The paths of COPIED_LISTING that later passes may have overwritten. The source can have the listed version there again,
+ * if a folder gets its former name back.
+ */
+export const OVERWRITTEN = 'overwritten';
 /** The listing of the current pass. */
 export const NEXT_LISTING = 'next';
 /** The failure of a helper whose peer has ended first. */

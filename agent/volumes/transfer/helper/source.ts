@@ -2,7 +2,7 @@ import { appendFileSync, type Stats, statfsSync, writeFileSync } from 'node:fs';
 import { syncFileSystemNow } from '../../../core/linux/sys.ts';
 import { ListWriter, readList } from './blocks.ts';
 import { BASE, type Entry, FILES_FROM, type SourceInput, TOP } from './protocol.ts';
-import { entryOf, walk } from './walk.ts';
+import { entryOf, type NamesIn, walk } from './walk.ts';
 
 const [STDIN, STDOUT] = [0, 1];
 const PATHS_PER_WRITE = 10_000;
@@ -14,8 +14,7 @@ const PATHS_PER_WRITE = 10_000;
 const TRACK_MAPPED_WRITES: readonly number[] = [0xef53, 0x58465342, 0x9123683e, 0xf2f52010];
 
 /** What the source remembers of an entry until the target has answered. */
-export interface Listed {
-  readonly path: string;
+export interface Listed extends Pick<Entry, 'path' | 'version'> {
   /** Only of a file with several hard links. */
   readonly inode: number | undefined;
 }
@@ -27,7 +26,7 @@ export function prepareSource(input: SourceInput): void {
   for (const entry of listSource(BASE, input, listed)) listing.add(entry);
   listing.end();
   settle(BASE, input);
-  chooseFiles(listed, readList<number>(STDIN));
+  writePaths(chooseFiles(listed, readList<number>(STDIN)));
 }
 
 /** Yields the source's entries, and adds each to `listed`. */
@@ -35,13 +34,13 @@ export function* listSource(
   base: string,
   { isLast, settleMs }: Omit<SourceInput, 'side'>,
   listed: Listed[],
+  list?: NamesIn,
 ): Generator<Entry, void, undefined> {
   const comparesAllFiles = isLast && !tracksMappedWrites(base);
-  for (const found of walk(base)) {
+  for (const found of walk(base, list)) {
     const { path, stats } = found;
-    const hasVersion = !(comparesAllFiles && stats.isFile()) && isSettled(stats, settleMs);
-    const entry = entryOf(found, hasVersion ? `${stats.ino} ${stats.ctimeMs}` : '');
-    listed.push({ path, inode: entry.links > 1 ? stats.ino : undefined });
+    const entry = entryOf(found, comparesAllFiles && stats.isFile() ? '' : versionOf(stats, settleMs));
+    listed.push({ path, version: entry.version, inode: entry.links > 1 ? stats.ino : undefined });
     yield entry;
   }
 }
@@ -58,18 +57,16 @@ export function settle(base: string, { isLast }: Pick<SourceInput, 'isLast'>): v
   if (!isLast) syncFileSystemNow(`${base}/${TOP}`);
 }
 
-/** Writes the paths at these positions of the listing to FILES_FROM, and returns them. */
+/** Returns the entries to send for these positions of the listing. */
 export function chooseFiles(listed: readonly Listed[], positions: Iterable<number>): Listed[] {
   const isWanted = new Uint8Array(listed.length);
   for (const position of positions) isWanted[position] = 1;
-  const chosen = withAllLinks(listed, isWanted);
-  writePaths(chosen);
-  return chosen;
+  return withAllLinks(listed, isWanted);
 }
 
-/** Whether the next change of the file will give it another ctime. After a step of the clock, a ctime may be in the future. */
-function isSettled({ ctimeMs }: Stats, settleMs: number): boolean {
-  return Math.abs(Date.now() - ctimeMs) >= settleMs;
+/** See Entry. Empty unless the next change of the file will give it another ctime. After a step of the clock, a ctime may be in the future. */
+export function versionOf({ ino, ctimeMs }: Pick<Stats, 'ino' | 'ctimeMs'>, settleMs: number): string {
+  return Math.abs(Date.now() - ctimeMs) >= settleMs ? `${ino} ${ctimeMs}` : '';
 }
 
 /** Returns the wanted entries, and all other paths of their inodes: rsync links only the paths that it sends together. */
@@ -79,7 +76,7 @@ function withAllLinks(listed: readonly Listed[], isWanted: Uint8Array): Listed[]
   return listed.filter(({ inode }, position) => isWanted[position] === 1 || inodes.has(inode));
 }
 
-function writePaths(entries: readonly Listed[]): void {
+export function writePaths(entries: readonly Listed[]): void {
   writeFileSync(FILES_FROM, '');
   for (let at = 0; at < entries.length; at += PATHS_PER_WRITE) {
     const paths = entries.slice(at, at + PATHS_PER_WRITE).map(({ path }) => `${path}\0`);

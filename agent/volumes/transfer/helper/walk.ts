@@ -10,15 +10,21 @@ interface Found {
 
 const STAT_BLOCK_BYTES = 512;
 
+/** Returns the names in a folder that a walk visits. */
+export type NamesIn = (folder: Found, base: string) => readonly string[];
+
+export const namesIn: NamesIn = ({ path }, base) =>
+  unlessMissing(() => readdirSync(fileAt(path, base), 'latin1')) ?? [];
+
 /** Yields the volume's files: each folder before its contents, and names sorted. Skips files that vanish meanwhile. */
-export function* walk(base = BASE): Generator<Found, void, undefined> {
+export function* walk(base = BASE, list = namesIn): Generator<Found, void, undefined> {
   const pending = [TOP];
   for (let path = pending.pop(); path !== undefined; path = pending.pop()) {
     const file = fileAt(path, base);
     const stats = unlessMissing(() => lstatSync(file));
     if (stats === undefined) continue;
-    const names = stats.isDirectory() ? unlessMissing(() => readdirSync(file, 'latin1')) : undefined;
-    for (const name of names?.sort().reverse() ?? []) pending.push(`${path}/${name}`);
+    const names = stats.isDirectory() ? list({ path, stats }, base) : [];
+    for (const name of names.toSorted().reverse()) pending.push(`${path}/${name}`);
     yield { path, stats };
   }
 }

@@ -5,7 +5,7 @@ import { getXattr, listXattrs } from '#agent/core/linux/sys.ts';
 import type { StepJob } from '#agent/volumes/step-runner.ts';
 import type { TransferModules } from '#agent/volumes/transfer/modules.ts';
 import { TransferHelpers } from '#agent/volumes/transfer/modules.ts';
-import { localCopyRunner, moveRunner } from '#agent/volumes/transfer/runners.ts';
+import { localCopyRunner, moveRunner, pausedPasses } from '#agent/volumes/transfer/runners.ts';
 import { transferService } from '#agent/volumes/transfer/service.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -21,13 +21,15 @@ import { timeLimit } from '#test/support/wait-for.ts';
 // Helpers inherit this flag. It loads their modules from a cache, as in a daemon, which saves most of their time.
 process.execArgv.push('--import', join(import.meta.dirname, '../../../../deploy/bin/plain-modules.mjs'));
 
-interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'dataPath'>> {
+interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'dataPath' | 'stagingPath'>> {
   readonly bytesPerSecondMax?: number;
   readonly modules?: Partial<TransferModules>;
   /** The node that asks for the volume; by default the move's target. */
   readonly caller?: TestNode;
   /** Copies without a network. */
   readonly isLocal?: boolean;
+  /** Of the passes of a pause. */
+  readonly settleMs?: number;
 }
 
 /**
@@ -92,11 +94,21 @@ export class TransferLab implements AsyncDisposable {
     await runner(this.#job(step, opts));
   }
 
+  /** Performs the passes of a pause. `lastWrites` runs when the last pass is ready, just before the tasks would be frozen. */
+  async pause(lastWrites: () => void, opts: StepOpts = {}): Promise<void> {
+    const passes = pausedPasses({ hostname: 'node-1', settleMs: opts.settleMs ?? 0 }, this.#modules());
+    await passes.catchUp(this.#job('copy', opts));
+    await passes.copyRest(this.#job('finish', opts), async () => lastWrites());
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.#stack.disposeAsync();
   }
 
-  #job(step: 'copy' | 'finish', { bytesPerSecondMax, onProgress, signal, dataPath }: StepOpts): StepJob {
+  #job(
+    step: 'copy' | 'finish',
+    { bytesPerSecondMax, onProgress, signal, dataPath, stagingPath }: StepOpts,
+  ): StepJob {
     const stamp = { uid: 'uid', generation: 1 };
     const data = { stamp, state: 'ready', nodeId: this.#source.nodeId } as const;
     const times = { startedAtMs: 0, stepAtMs: 0, ...(bytesPerSecondMax && { bytesPerSecondMax }) };
@@ -114,7 +126,7 @@ export class TransferLab implements AsyncDisposable {
         ...times,
       },
       dataPath: dataPath ?? this.data,
-      stagingPath: this.staging,
+      stagingPath: stagingPath ?? this.staging,
       workPath: this.#work,
       onProgress: onProgress ?? (() => undefined),
       signal: signal ?? timeLimit(),
