@@ -11,6 +11,8 @@ import { WrittenVolume } from '../volume/written-volume.ts';
 
 const CLUSTER = 'benchv';
 const LAYOUT: Layout = { bytes: 1_000_000_000 * benchSize(), files: Math.round(10_000 * benchSize()) };
+/** Empty files, because the size of an unchanged file does not matter. */
+const MANY: Layout = { bytes: 0, files: Math.round(200_000 * benchSize()) };
 const WARM_UP: Layout = { bytes: 20_000_000, files: 200 };
 const STOP_MS_MAX = 3_000;
 const PAUSE_MS_MAX = 1_000;
@@ -41,7 +43,20 @@ export const bench: Bench = {
       goal: 1,
       peer: 'goal',
     },
-    { name: 'pause-for-clients', meaning: 'its longest transaction meanwhile', unit: 'ms' },
+    {
+      name: 'pause-for-clients',
+      meaning: 'its longest transaction meanwhile, beside that pause',
+      unit: 'ms',
+      goal: 2,
+      peer: 'pause',
+    },
+    {
+      name: 'pause-many-files',
+      meaning: 'the pause with 200,000 unchanged files and one changed',
+      unit: 'ms',
+      goal: 1,
+      peer: 'goal',
+    },
     { name: 'pause-unchanged', meaning: 'the pause for a volume without changes', unit: 'ms' },
     {
       name: 'standby-memory-10x-files',
@@ -51,7 +66,7 @@ export const bench: Bench = {
       peer: 'Shoal',
     },
   ],
-  slices: ['move', 'large', 'memory', 'pause', 'standby-memory'],
+  slices: ['move', 'large', 'memory', 'pause', 'pause-many-files', 'standby-memory'],
   warmUp: 'warm-up',
   sliceMsMax: 600_000,
   runs: 3,
@@ -78,6 +93,8 @@ class VolumeLab {
   readonly #rsync: string;
   #cluster: LocalCluster | undefined;
   #volumes = 0;
+  /** The samples of the slice `pause` that only one of the two subjects has taken so far. */
+  #pauses: Sample[] | undefined;
 
   constructor(rsync: string) {
     this.#rsync = rsync;
@@ -95,7 +112,11 @@ class VolumeLab {
   }
 
   async ours(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'pause') return await measurePauses(this.#cluster as LocalCluster, `db-${++this.#volumes}`);
+    if (slice === 'pause') return await this.#sharedPauses();
+    if (slice === 'pause-many-files') {
+      await using many = await this.#volume(MANY, 'single', signal);
+      return [{ figure: slice, value: await many.copyToStandby(1) }];
+    }
     if (slice.endsWith('memory'))
       return await this.#memory(slice, { ...LAYOUT, files: 10 * LAYOUT.files }, signal);
     await using volume = await this.#volumeOf(slice, signal);
@@ -104,11 +125,26 @@ class VolumeLab {
   }
 
   async theirs(slice: string, signal: AbortSignal): Promise<Sample[]> {
-    if (slice === 'pause') return [{ figure: 'pause', value: PAUSE_MS_MAX }];
+    if (slice === 'pause') {
+      const { value } = (await this.#sharedPauses()).find(({ figure }) => figure === 'pause') as Sample;
+      return [
+        { figure: 'pause', value: PAUSE_MS_MAX },
+        { figure: 'pause-for-clients', value },
+      ];
+    }
+    if (slice === 'pause-many-files') return [{ figure: slice, value: PAUSE_MS_MAX }];
     if (slice.endsWith('memory')) return await this.#memory(slice, LAYOUT, signal);
     await using volume = await this.#volumeOf(slice, signal);
     const { stopMs, copyMs } = await volume.stopCopyStart(this.#rsync);
     return samplesOf(slice, { stop: STOP_MS_MAX, stopVsCopy: stopMs, whole: copyMs });
+  }
+
+  /** Measures once for both subjects, because the clients' wait is compared with the pause of the same minute. */
+  async #sharedPauses(): Promise<Sample[]> {
+    const samples =
+      this.#pauses ?? (await measurePauses(this.#cluster as LocalCluster, `db-${++this.#volumes}`));
+    this.#pauses = this.#pauses ? undefined : samples;
+    return samples;
   }
 
   async #memory(slice: string, layout: Layout, signal: AbortSignal): Promise<Sample[]> {

@@ -8,8 +8,8 @@ export interface Layout {
   readonly files: number;
 }
 
-/** `small` rewrites small files, and `large` writes into one large file. */
-export type Writer = 'small' | 'large';
+/** `small` rewrites small files, `large` writes into one large file, and `single` rewrites one small file. */
+export type Writer = 'small' | 'large' | 'single';
 
 const FOLDER_FILES = 100;
 const WRITE_BYTES = 50_000;
@@ -31,10 +31,11 @@ export function writeLayout(top: string, { bytes, files }: Layout): void {
  */
 export function writerScript(writer: Writer, { bytes, files }: Layout): string {
   const folders = Math.floor(files / FOLDER_FILES);
-  const place =
-    writer === 'small'
-      ? `of=$((RANDOM % ${folders}))/$((RANDOM % ${FOLDER_FILES}))`
-      : `of=large-0 seek=$((RANDOM % ${Math.floor(bytes / 4 / WRITE_BYTES)}))`;
+  const place = {
+    small: `of=$((RANDOM % ${folders}))/$((RANDOM % ${FOLDER_FILES}))`,
+    large: `of=large-0 seek=$((RANDOM % ${Math.floor(bytes / 4 / WRITE_BYTES)}))`,
+    single: 'of=0/0',
+  }[writer];
   return `cd /data
     note() { read uptime _ </proc/uptime; echo $uptime >$1; }
     trap 'note stopped; exit 0' TERM

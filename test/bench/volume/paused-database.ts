@@ -17,7 +17,7 @@ import type { Sample } from '../subject.ts';
 const PORT = 8000;
 /** pgbench fills 15 MB for each unit. */
 const SCALE = Math.ceil(67 * benchSize());
-const SECONDS = 60;
+const SECONDS = Math.max(30, Math.round(60 * benchSize()));
 
 function setStandby(cluster: E2eCluster, interval: string): Promise<string> {
   return cluster.shoal('m1', ['swarm', 'update', '--label-add', `shoal.volume.standby=${interval}`]);
@@ -55,12 +55,8 @@ export async function measurePauses(local: LocalCluster, name: string): Promise<
     `--log-prefix=${join(folder.path, 'times')}`,
   );
   const untilMs = performance.now() + SECONDS * 1_000;
-  for (
-    let copy = await nextCopy(cluster, name);
-    performance.now() < untilMs;
-    copy = await nextCopy(cluster, name)
-  )
-    pauses.push(copy.PauseMs);
+  // The last round ends after the load, which may have met its pause all the same.
+  while (performance.now() < untilMs) pauses.push((await nextCopy(cluster, name)).PauseMs);
   await load;
 
   await cluster.docker(

@@ -62,16 +62,18 @@ export class WrittenVolume implements AsyncDisposable {
     return { stopMs: stopMsOf(folder), wholeMs: (noted(folder, 'started') - startedAt) * 1000 };
   }
 
-  /** Lets the volume have standby copies for some rounds, and removes the copy. */
-  async copyToStandby(rounds: number): Promise<void> {
-    const times = new Set<string | undefined>([undefined]);
+  /** Lets the volume have standby copies for some rounds, and removes the copy. Returns the longest pause. */
+  async copyToStandby(rounds: number): Promise<number> {
+    const pauses = new Map<string, number>();
     await this.#scale(1, { 'shoal.volume.standby': '1s' });
     await this.#api.until('the copies', async () => {
       // Requests would add to the manager's memory.
       await sleep(1_000);
-      return times.add((await this.#view())?.Standby?.At).size > rounds;
+      const { At, PauseMs = 0 } = (await this.#view())?.Standby ?? {};
+      return At !== undefined && pauses.set(At, PauseMs).size >= rounds;
     });
     await this.#scale(1, { 'shoal.volume.standby': 'never' });
+    return Math.max(...pauses.values());
   }
 
   /** Scales the service to 0, copies the volume with one rsync and syncs the copy, and scales it to 1 again. */
