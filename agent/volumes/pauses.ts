@@ -5,7 +5,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { VolumeDisk } from './disk.ts';
 import type { NodeVolumes } from './node-volumes.ts';
-import type { StepJob, StepRunner } from './step-runner.ts';
+import { PauseOverrunError, type StepJob, type StepRunner } from './step-runner.ts';
 
 /** The passes that make a staging folder show one moment of the data. */
 export interface PausedPasses {
@@ -36,6 +36,12 @@ type Result = Awaited<ReturnType<StepRunner>>;
 interface Meeting {
   readonly jobs: Map<string, StepJob>;
   result?: Promise<Result>;
+}
+
+interface Attempt {
+  readonly frozenMs: number;
+  /** False if a container may have written meanwhile. */
+  readonly isOneMoment: boolean;
 }
 
 const ATTEMPTS_MAX = 3;
@@ -87,13 +93,17 @@ export class Pauses {
     );
   }
 
+  /** All attempts share one limit, and count as one pause. */
   async #copy(given: readonly StepJob[]): Promise<Result> {
     const { passes } = this.#modules;
+    let pauseMs = 0;
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
       const reports = await together(given, (job) => passes.catchUp(job));
-      if (reports.every(({ isUnchanged }) => isUnchanged)) return { pauseMs: 0 };
-      const pauseMs = await this.#copyFrozen(given);
-      if (pauseMs === undefined) continue;
+      if (reports.every(({ isUnchanged }) => isUnchanged)) return { pauseMs };
+      const { frozenMs, isOneMoment } = await this.#copyFrozen(given, limitOf(given) - pauseMs);
+      pauseMs += frozenMs;
+      if (!isOneMoment && pauseMs >= limitOf(given)) throw tooLong(given);
+      if (!isOneMoment) continue;
       await together(given, (job) => passes.sync(job));
       return { pauseMs };
     }
@@ -103,13 +113,9 @@ export class Pauses {
     );
   }
 
-  /** Returns the length of the pause; undefined if a container may have written meanwhile. */
-  async #copyFrozen(jobs: readonly StepJob[]): Promise<number | undefined> {
+  async #copyFrozen(jobs: readonly StepJob[], msMax: number): Promise<Attempt> {
     const { passes, freeze, disk, clock } = this.#modules;
     const names = jobs.map(({ volume }) => volume.id);
-    const msMax = Math.min(
-      ...jobs.map(({ volume }) => volumeSettingsOf({ labels: volume.settings }).pauseMsMax),
-    );
     const [late, ready, started] = [
       new AbortController(),
       Promise.withResolvers<void>(),
@@ -132,12 +138,14 @@ export class Pauses {
       .flatMap((name) => disk.containers(name))
       .filter(({ isRunning, writes }) => isRunning && writes);
     const startedAtMs = clock.monotonicMs();
-    stack.defer(clock.timer(msMax, () => late.abort(tooLong(names, msMax))));
+    stack.defer(clock.timer(msMax, () => late.abort(tooLong(jobs))));
     const frozen = stack.use(await freeze([...new Set(writers.map(({ id }) => id))], msMax));
     started.resolve();
     await untilAborted(copying, late.signal);
-    if (isDisturbed || !frozen.hasHeld()) return undefined;
-    return writers.length === 0 ? 0 : Math.ceil(clock.monotonicMs() - startedAtMs);
+    return {
+      frozenMs: writers.length === 0 ? 0 : Math.ceil(clock.monotonicMs() - startedAtMs),
+      isOneMoment: !isDisturbed && frozen.hasHeld(),
+    };
   }
 }
 
@@ -158,8 +166,13 @@ async function together<T>(
   return results as T[];
 }
 
-function tooLong(names: readonly string[], msMax: number): ShoalError {
-  return new ShoalError(
+function limitOf(jobs: readonly StepJob[]): number {
+  return Math.min(...jobs.map(({ volume }) => volumeSettingsOf({ labels: volume.settings }).pauseMsMax));
+}
+
+function tooLong(jobs: readonly StepJob[]): ShoalError {
+  const [names, msMax] = [jobs.map(({ volume }) => volume.id), limitOf(jobs)];
+  return new PauseOverrunError(
     'DEADLINE_EXCEEDED',
     `the files that had changed in ${names.join(', ')} were not copied within a pause of ${msMax / 1_000} s, and the tasks have continued: raise ${VOLUME_SETTINGS.pauseMsMax.label}, or let a database of this size replicate and dump itself`,
   );

@@ -2,6 +2,7 @@ import { assert } from '#proto/base/assert.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { AssignedOperation, AssignedVolume, TaskImage } from '#proto/types/volumes/assigned.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import { type OperationStep, STEPS, withStoredStep } from '#proto/types/volumes/steps.ts';
@@ -10,7 +11,7 @@ import { namesOf, readableData } from './access.ts';
 import type { StagingPaths, VolumeDisk } from './disk.ts';
 import { replacementObstacle } from './plan/admission.ts';
 import { isOlder, isStagedFor } from './plan/next-change.ts';
-import type { StepJob, StepResult, StepRunner } from './step-runner.ts';
+import { PauseOverrunError, type StepJob, type StepResult, type StepRunner } from './step-runner.ts';
 
 export type StepRunners = Readonly<
   Record<Exclude<OperationStep, 'stop' | 'delete' | 'delete-copies'>, StepRunner>
@@ -82,7 +83,9 @@ export class StepRun implements AsyncDisposable {
     } catch (err) {
       if (this.#aborting.signal.aborted) return;
       log.warn('an operation on a volume has failed', { volume: this.#volume.id, kind, step, err });
-      this.#status = { ...this.#status, error: messageOf(err) };
+      const { pauseMsMax } = volumeSettingsOf({ labels: this.#volume.settings });
+      const overrun = err instanceof PauseOverrunError && { pauseMs: Math.ceil(pauseMsMax) };
+      this.#status = { ...this.#status, error: messageOf(err), ...overrun };
     }
     onEnd();
   }

@@ -1,3 +1,4 @@
+import { ShoalError } from '#proto/base/errors.ts';
 import type { AssignedOperation, AssignedVolume } from '#proto/types/volumes/assigned.ts';
 import type { OperationStatus } from '#proto/types/volumes/volume.ts';
 
@@ -25,5 +26,8 @@ export interface StepJob {
  * staging folder is synced. A rejection fails the operation, and users read its message.
  */
 export type StepRunner = (job: StepJob) => Promise<StepResult>;
+
+/** A pause has run into its limit. The leader then delays the next one. */
+export class PauseOverrunError extends ShoalError {}
 
 export type StepResult = Pick<OperationStatus, 'backup' | 'pauseMs' | 'asOfMs' | 'isInterrupted'>;

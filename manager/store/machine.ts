@@ -243,6 +243,7 @@ function hashed(table: TableName, row: object): object {
     return {
       ...row,
       sharedLabels: undefined,
+      lastPause: undefined,
       lastBackup: lastBackup && { ...lastBackup, isMissing: undefined },
       losses: undefined,
       copies: copies.map((copy) => ({

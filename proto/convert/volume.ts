@@ -196,6 +196,12 @@ const backupSchedule = messageConverter<types.BackupSchedule, wire.BackupSchedul
   sinceMs: uint64,
 });
 
+const lastPause = messageConverter<types.LastPause, wire.LastPause>('last pause', {
+  operationId: uint64,
+  lengthMs: uint64,
+  overruns: uint32,
+});
+
 const taskImage = messageConverter<assigned.TaskImage, wire.TaskImage>('image of a task', {
   image: text,
   registryAuth: optional(registryAuth),
@@ -297,6 +303,8 @@ export const volume = rowConverter<types.Volume, wire.Volume>('volume', {
   outcomes: list(outcome),
   lastBackup: optional(backup),
   backupSchedule: optional(backupSchedule),
+  // Without `since`: it is set only while all managers know it, and an older one may drop it.
+  lastPause: optional(lastPause),
   wasRemoved: optional(flag),
   // Without `since`: if an older leader drops it, the volume outlives its stack.
   createdBy: optional(text),

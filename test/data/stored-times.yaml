@@ -36,6 +36,7 @@ durations:
   - restoreTest.run.timeoutMs
   - ssoProvider.loginMs
   - stack.expiry.lifetimeMs
+  - volume.lastPause.lengthMs
   - volume.operation.standby.pauseMs
   - volume.operation.status.pauseMs
   - volume.standby.pauseMs

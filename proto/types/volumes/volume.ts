@@ -26,6 +26,7 @@ export interface Volume extends Stored {
   /** The last backup that succeeded. */
   readonly lastBackup?: VolumeBackup;
   readonly backupSchedule?: BackupSchedule;
+  readonly lastPause?: LastPause;
   /** The last standby copy that is complete. */
   readonly standby?: StandbyCopy;
   /** The last losses of writes, the oldest first. */
@@ -47,6 +48,15 @@ export interface StandbyCopy {
   readonly pauseMs?: number;
   /** The data's node lets the packets of the volume's tasks pass only while it has a lease (agent/volumes/leases.ts). */
   readonly isFenced?: boolean;
+}
+
+/** The last pause of the volume's tasks, for a standby copy or a backup. */
+export interface LastPause {
+  readonly operationId: number;
+  /** After an overrun: the volume's limit at that time. */
+  readonly lengthMs: number;
+  /** The pauses in a row that have run into their limit. */
+  readonly overruns: number;
 }
 
 export interface BackupSchedule {
@@ -292,7 +302,7 @@ export interface OperationStatus {
   readonly error?: string;
   /** The backup that was written or restored. */
   readonly backup?: VolumeBackup;
-  /** How long the step has paused the tasks. */
+  /** How long the step has paused the tasks. With `error`, it is present only after an overrun, and is the volume's limit. */
   readonly pauseMs?: number;
   /** The downloaded files have all writes from before this time. */
   readonly asOfMs?: number;

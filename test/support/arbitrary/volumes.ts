@@ -142,6 +142,7 @@ export const anyVolume = object<types.Volume>(
       ),
     ),
     lastBackup: backup,
+    lastPause: object<types.LastPause>({ operationId: count, lengthMs: count, overruns: uint32 }, {}),
     backupSchedule: object<types.BackupSchedule>({ rule: text, sinceMs: count }, {}),
     standby,
     losses,

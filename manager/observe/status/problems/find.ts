@@ -16,6 +16,7 @@ import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
+import { pauseProblemOf } from './pauses.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { withRestoreTests } from './restore-tests.ts';
 import { restoredProblems } from './restored.ts';
@@ -53,6 +54,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.volumes.all()].flatMap((volume) => volumeProblems(counted, volume)),
     ...(yield* failoverProblems(counted)),
     ...[managersBackupProblemOf(context) ?? []].flat(),
+    ...[...view.volumes.all()].flatMap((volume) => pauseProblemOf(context, volume) ?? []),
     ...missingBackupProblems(context),
     ...repositoryProblems(context),
     ...certificateProblems(context),

@@ -21,6 +21,7 @@ import {
   succeeded,
   type VolumeRow,
 } from './operation.ts';
+import { withPause } from './pauses.ts';
 import { afterRemoval } from './remove.ts';
 import { assignedTasksOf, mayStopAtMs, writersOf } from './stop.ts';
 
@@ -63,7 +64,7 @@ function peersInStep(view: StoreView, volume: Operating): Peers {
 
 function planOperation(pass: Pass, peers: Peers): Plan {
   const ended = endingOf(pass.view, peers, pass);
-  if (ended.length > 0) return indivisible(ended.map(put));
+  if (ended.length > 0) return indivisible(ended.map((row) => put(withPause(pass.view, row, peers))));
   const { operation } = peers[0] as Operating;
   const deadline = waitUntil(Math.min(...peers.map((volume) => deadlineOf(pass.view, volume))));
   if (operation.step === 'stop') return joinPlans([planStop(pass, peers), deadline]);
@@ -101,7 +102,9 @@ function stopTasks(view: StoreView, peers: Peers): Change[] {
 function afterStep(pass: Pass, peers: Peers): Change[] {
   const { operation } = peers[0] as Operating;
   if (nextStepOf(operation) !== undefined)
-    return peers.map((volume) => put({ ...volume, operation: continued(volume.operation, pass.nowMs) }));
+    return peers
+      .map((volume) => ({ ...volume, operation: continued(volume.operation, pass.nowMs) }))
+      .map((row) => put(withPause(pass.view, row, peers)));
   const followers = operation.kind === 'move' ? unusedOf(pass.view, peers) : [];
   return [...peers.map((volume) => completed(pass, volume)), ...followers].map(put);
 }

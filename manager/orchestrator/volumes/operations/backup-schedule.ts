@@ -14,6 +14,7 @@ import { type CronExpression, parseCron } from '../../schedules/cron.ts';
 import { nextTime } from '../../schedules/next-time.ts';
 import { backupGroupOf, hasData, type Placed, startBackup, whyNoBackup, whyNotLoaded } from './begin.ts';
 import { failed, outcomeOf, put, retryAtMs, settingLabelsOf, type VolumeRow } from './operation.ts';
+import { backoffOf } from './pauses.ts';
 
 const { label: LABEL } = INHERITED_SETTINGS.backupSchedule;
 
@@ -53,6 +54,11 @@ export function nextBackupAtMs(view: StoreView, volume: Volume): number | undefi
   const isFirst = last === undefined && backupModeOf(settingLabelsOf(view, volume)) === 'pause';
   if (isFirst && scheduledMs !== undefined) return Math.min(scheduledMs, schedule.sinceMs + FIRST_PAUSED_MS);
   const isRetried = last?.isAutomatic && last.failures > 0 && last.failures <= RETRIES_MAX;
+  const backoff = backoffOf(view, volume, 'backup');
+  if (backoff && scheduledMs !== undefined)
+    return isRetried || (backoff.isLifted && last?.isAutomatic)
+      ? backoff.untilMs
+      : Math.max(scheduledMs, backoff.untilMs);
   return scheduledMs !== undefined && isRetried
     ? Math.min(scheduledMs, retryAtMs(last, FIRST_RETRY_MS))
     : scheduledMs;

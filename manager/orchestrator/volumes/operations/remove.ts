@@ -132,6 +132,7 @@ export function withoutData({
   data,
   lastBackup: _,
   backupSchedule: _schedule,
+  lastPause: _pause,
   standby: _standby,
   losses = [],
   ...rest

@@ -33,6 +33,7 @@ import {
   unfenced,
   type VolumeRow,
 } from './operation.ts';
+import { backoffOf } from './pauses.ts';
 import { chooseTarget, standbyNodeOf } from './target.ts';
 
 const FIRST_RETRY_MS = 5_000;
@@ -148,14 +149,21 @@ export function standbyObstacleOf(view: StoreView, volume: Placed): string | und
 
 function dueAtMs(view: StoreView, volume: Placed): number {
   const [everyMs, last] = [intervalOf(view, volume) ?? 0, outcomeOf(volume, 'standby')];
+  const backoff = backoffOf(view, volume, 'standby');
+  if (backoff) return backoff.untilMs;
   if (last?.failures)
-    return Math.min(retryAtMs(last, FIRST_RETRY_MS), last.endedAtMs + Math.max(everyMs, MINUTE_MS));
+    return Math.min(retryAtMs(last, FIRST_RETRY_MS), last.endedAtMs + Math.max(everyMs, MINUTE_MS), ...readyTimesOf(view).filter((atMs) => atMs > last.endedAtMs));
   const { standby } = volume;
   if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
   return Math.min(
     standby.atMs + everyMs,
     ...migrationTimesOf(view, volume).filter((atMs) => atMs > standby.atMs),
   );
+}
+
+/** Returns when the nodes have become ready. A failed round may have lacked one of them. */
+function readyTimesOf({ nodes }: StoreView): number[] {
+  return [...nodes.all()].flatMap(({ status }) => (status.state === 'ready' && status.sinceMs) || []);
 }
 
 /** Returns when deployments that ran jobs in the stacks of a volume have ended. A failover to an older copy repeats these. */

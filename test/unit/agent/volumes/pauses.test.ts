@@ -1,6 +1,6 @@
 import test from 'ava';
 import { type PausedPasses, Pauses } from '#agent/volumes/pauses.ts';
-import type { StepJob } from '#agent/volumes/step-runner.ts';
+import { PauseOverrunError, type StepJob } from '#agent/volumes/step-runner.ts';
 import { untilAborted } from '#proto/rpc/streams.ts';
 import { assignmentsWith, dataOf, operationOf, volumeOf } from '#test/support/volumes/assigned-volumes.ts';
 import { NodeLab } from './node-lab.ts';
@@ -61,6 +61,21 @@ test('pause: it ends at its limit, and the error names the label', async (t) => 
   await lab.clock.advance(11_000);
   await failed;
   t.deepEqual(events, ['freeze c1', 'thaw']);
+});
+
+test('pause: repeated attempts share one limit', async (t) => {
+  await using lab = new NodeLab();
+  const { events, both } = scene(lab, {
+    async copyRest({ signal }, untilStart) {
+      await untilStart();
+      lab.disk.setContainers('wal', [WRITER]);
+      await lab.clock.sleep(9_000, signal);
+    },
+  });
+  const failed = t.throwsAsync(both(), { instanceOf: PauseOverrunError });
+  await lab.clock.advance(11_000);
+  t.deepEqual(events, ['freeze c1', 'thaw', 'freeze c1', 'thaw']);
+  await failed;
 });
 
 test('pause: a failed copy thaws the tasks', async (t) => {

@@ -56,6 +56,16 @@ test('standby: a failed round keeps the copy, and after three another node is tr
   t.not(cluster.volume('data').standby?.nodeId, other);
 });
 
+test('standby: after failures, a round begins as soon as the node of the copy is back', (t) => {
+  const { cluster, other } = withCopy(STANDBY);
+  cluster.lose(other);
+  for (const ms of [MINUTE_MS, MINUTE_MS, 1_000]) cluster.advance(ms);
+  t.truthy(cluster.outcomeOf('data', 'standby')?.failures);
+  cluster.nodeState(other, 'ready');
+  cluster.settle();
+  t.like(cluster.volume('data').standby, { nodeId: other, atMs: cluster.nowMs });
+});
+
 test('standby: a move takes the place of a round, and goes to the copy', (t) => {
   const { cluster, other } = withCopy(STANDBY);
   cluster.stall('upload');
