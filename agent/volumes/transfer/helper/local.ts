@@ -14,7 +14,15 @@ import { unlessMissing } from '../../../core/linux/files/handle.ts';
 import { CHANNEL_FD } from '../../../core/linux/processes/confined/spec.ts';
 import { LOCAL_SOURCE, type LocalInput, type PassPlan, PEER_ENDED } from './protocol.ts';
 import { maybeReflink, wantsReflink } from './reflinks.ts';
-import { chooseFiles, type Listed, listSource, settle, tracksMappedWrites, versionOf, writePaths } from './source.ts';
+import {
+  chooseFiles,
+  type Listed,
+  listSource,
+  settle,
+  tracksMappedWrites,
+  versionOf,
+  writePaths,
+} from './source.ts';
 import { Survey } from './survey.ts';
 import { clearFor } from './target.ts';
 import { fileAt } from './walk.ts';

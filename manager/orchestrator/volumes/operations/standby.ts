@@ -152,7 +152,11 @@ function dueAtMs(view: StoreView, volume: Placed): number {
   const backoff = backoffOf(view, volume, 'standby');
   if (backoff) return backoff.untilMs;
   if (last?.failures)
-    return Math.min(retryAtMs(last, FIRST_RETRY_MS), last.endedAtMs + Math.max(everyMs, MINUTE_MS), ...readyTimesOf(view).filter((atMs) => atMs > last.endedAtMs));
+    return Math.min(
+      retryAtMs(last, FIRST_RETRY_MS),
+      last.endedAtMs + Math.max(everyMs, MINUTE_MS),
+      ...readyTimesOf(view).filter((atMs) => atMs > last.endedAtMs),
+    );
   const { standby } = volume;
   if (standby === undefined || (!standby.isFenced && wantsFence(view, volume))) return 0;
   return Math.min(

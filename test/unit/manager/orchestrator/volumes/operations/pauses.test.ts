@@ -1,6 +1,7 @@
 import test from 'ava';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { mount } from '../reporting-cluster.ts';
 import { MINUTE_MS, OperatedCluster, REPOSITORY } from './operated-cluster.ts';
 
 const OVERRUN = { error: 'any text', pauseMs: 10_000 };
@@ -47,7 +48,7 @@ for (const [kind, labels, advice] of [
     const cluster = inPause(labels);
     cluster.answer('data', OVERRUN);
     t.regex(warningOf(cluster), /reached the limit of 10 s.*the next attempt is at/);
-    cluster.database(['data'], { ...labels, ...RAISED });
+    cluster.deploy('db', [mount('data', { ...labels, ...RAISED })]);
     t.is(minutesUntilPause(cluster), 0);
     cluster.answer('data', { error: 'no space left' });
     t.is(minutesUntilPause(cluster), 1);
