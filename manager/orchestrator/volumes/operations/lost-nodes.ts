@@ -40,8 +40,12 @@ export function nodeLossPolicyOf(view: StoreView, volume: Volume): NodeLossPolic
   const { onNodeLoss, nodeLossDelayMs: delayMs } = settingsOfVolume(view, volume);
   const ownDelayMs = INHERITED_SETTINGS.nodeLossDelayMs.label in settingLabelsOf(view, volume) ? delayMs : 0;
   // A failover waits out the lease, and is withdrawn if the node returns meanwhile.
-  if (onNodeLoss !== undefined)
-    return { action: onNodeLoss, delayMs: onNodeLoss === 'standby' ? ownDelayMs : delayMs };
+  if (onNodeLoss === 'standby') return { action: onNodeLoss, delayMs: ownDelayMs };
+  // A cache must not delay the failover of the database beside it.
+  const failsOver = (other: Volume): boolean => settingsOfVolume(view, other).onNodeLoss === 'standby';
+  if (onNodeLoss === 'empty' && groupOf(view, volume).some(failsOver))
+    return { action: onNodeLoss, delayMs: ownDelayMs };
+  if (onNodeLoss !== undefined) return { action: onNodeLoss, delayMs };
   const hasCopy = (volume.lastBackup ?? volume.standby) !== undefined;
   return !volume.data?.isAdopted || hasCopy || hasFailedDisk(view, volume.data.nodeId)
     ? { action: 'wait', delayMs }

@@ -169,7 +169,7 @@ for (const [ofData, ofOther, expected] of [
     cluster.deploy('db', [mount('data', { [LOSS]: ofData }), mount('other', ofOther && { [LOSS]: ofOther })]);
     cluster.advance(2 * MINUTE_MS);
     cluster.lose('a');
-    cluster.advance(11 * MINUTE_MS);
+    cluster.advance(expected ? MINUTE_MS : 11 * MINUTE_MS);
     t.is(cluster.volume('other').data?.replacement?.kind, expected);
   });
 
