@@ -121,7 +121,7 @@ function stagingChange(facts: VolumeFacts): FolderChange | undefined {
   return isOvertaken || operation !== undefined ? { kind: 'setStagingAside', generation } : undefined;
 }
 
-/** Of an interrupted load, the backup has everything. */
+/** The folder of an interrupted load may expire, because the backup has everything. */
 function makingWay({ volume }: VolumeFacts, folder: LocalFolder): FolderChange | undefined {
   const { pendingLoad, stamp } = volume?.data ?? {};
   return clearing(folder, Boolean(pendingLoad?.interruptions) && isOlder(folder.stamp, stamp));

@@ -213,6 +213,7 @@ export function nodeForNewData(
   check: Check,
 ): NodeId {
   check(whyBusy(view, [volume]));
+  check(hasLiveData(view, volume) ? undefined : whyRejoined(view, [volume]));
   const group = groupOf(view, volume);
   check(
     whyBusy(

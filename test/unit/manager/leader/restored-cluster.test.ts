@@ -3,6 +3,7 @@ import { resumption, suspendedView } from '#manager/control/suspensions.ts';
 import { pendingVolumesOf } from '#manager/deployments/removal/volumes.ts';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
 import { forceNewClusterChanges } from '#manager/leader/force-new-cluster.ts';
+import { acknowledged } from '#manager/orchestrator/volumes/operations/losses.ts';
 import { beginBackup, beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
 import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import type { Change } from '#manager/store/changes.ts';
@@ -119,7 +120,7 @@ test('trial: a scheduled job neither continues its run nor begins one', async (t
   t.deepEqual(cluster.view.tasks.byNode('spare' as NodeId), []);
 });
 
-test('stack rm after a failover: deletes the data, and names the node that has the rest', async (t) => {
+test('stack rm after a failover: deletes the data once the loss is acknowledged, and names the node that has the rest', async (t) => {
   const cluster = await open();
   const labels = { 'shoal.volume.standby': '1m', 'com.docker.stack.namespace': 'shop' };
   const id = cluster.database(['data'], labels, { labels: { 'com.docker.stack.namespace': 'shop' } });
@@ -128,6 +129,10 @@ test('stack rm after a failover: deletes the data, and names the node that has t
   cluster.request((view, context) => beginFailover(view, 'data', {}, context));
   cluster.folder('data', 'a', { labels });
   cluster.commit([REMOVAL, { kind: 'delete', table: 'service', id }]);
+  cluster.advance(5 * MINUTE_MS);
+  t.regex(cluster.describe('data'), /2 ready$/);
+  cluster.changeVolume('data', (volume) => acknowledged(volume, () => true));
+  cluster.commit([REMOVAL]);
   cluster.advance(5 * MINUTE_MS);
   const pending = pendingVolumesOf(cluster.view, cluster.view.stacks.get('shop') as Stack, cluster.nowMs);
   t.is(cluster.describe('data'), 'no data');

@@ -170,3 +170,14 @@ test('from aside: brings back the writes before the failover, also of volumes wi
   t.deepEqual([has(cluster.loss().atMs - 10), has(cluster.loss().atMs + 10)], [true, false]);
   t.deepEqual(cluster.problems, []);
 });
+
+test('a restore or reset is refused while a machine that has joined again has the lost data', (t) => {
+  const cluster = Cluster.lost(REPOSITORY);
+  cluster.node('d');
+  cluster.folder('data', 'd', { stamp: (cluster.volume('data') as Placed).data.stamp, sizeBytes: 100 });
+  const { view, context } = cluster;
+  const refusal = { message: /has joined again as d/ };
+  t.throws(() => beginReset(view, 'data', {}, context), refusal);
+  t.throws(() => beginRestore(view, { items: [{ volume: 'data' }] }, context), refusal);
+  t.notThrows(() => beginRestore(view, { items: [{ volume: 'data', as: 'copy' }] }, context));
+});
