@@ -47,6 +47,8 @@ const RESTORES: Readonly<Record<Restore['form'], (history: History) => Promise<v
   },
   async removed(history) {
     const volumes = await history.operator.volumes();
+    for (const { Name, Losses } of volumes)
+      if (Losses?.length) await history.operator.try(`shoal volume acknowledge ${Name}`);
     await history.operator.run('shoal stack rm --volumes --yes shop');
     await restoreStack(history, volumes);
     await history.deploy('none');

@@ -1,7 +1,15 @@
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { goBackBy } from './backups.ts';
 import type { History } from './history.ts';
-import { checkReported, type Rewind, type Span, Violation, type Write, withAll } from './model.ts';
+import {
+  checkReported,
+  type Moment,
+  type Rewind,
+  type Span,
+  Violation,
+  type Write,
+  withAll,
+} from './model.ts';
 import type { Outage } from './plan.ts';
 import { STANDBY_MS } from './project.ts';
 
@@ -98,17 +106,18 @@ class Absence {
     const lost = await history.check(this.#rewinds(span));
     if (lost.length === 0 || this.#givenUp?.Recovery === 'restore') return;
     await this.#checkReport(lost);
-    if (!takesAside || kind === 'dead-disk') return;
-    await history.operator.until('the old folder is set aside', async () =>
-      (await history.operator.volumes()).every(({ Copies }) =>
-        Copies.some((copy) => copy.Kind === 'aside' && copy.Node === node),
-      ),
-    );
-    await goBackBy(
-      history,
-      withAll(left, lost),
-      `shoal volume restore ${this.#scene.volume.Name} --from-aside --yes`,
-    );
+    if (takesAside && kind !== 'dead-disk') await this.#takeAside(withAll(left, lost));
+  }
+
+  async #takeAside(left: Moment): Promise<void> {
+    const history = this.#history;
+    const { Name, Losses = [] } = await history.volume();
+    const id = Math.max(...Losses.map(({ ID }) => ID));
+    await history.operator.until('the loss names the old folders', async () => {
+      const losses = (await history.operator.volumes()).flatMap((volume) => volume.Losses ?? []);
+      return losses.every(({ ID, Path }) => ID !== id || Path !== undefined);
+    });
+    await goBackBy(history, left, `shoal volume restore ${Name} --from-aside --loss ${id} --yes`);
   }
 
   async #leave(): Promise<void> {
@@ -206,12 +215,9 @@ class Absence {
 
   async #checkReport(lost: readonly Write[]): Promise<void> {
     const { operator, project } = this.#history;
-    const reports = (await operator.problems()).filter(({ Kind }) => (Kind as string) === 'writes-lost');
+    const reports = (await operator.problems()).filter(({ Kind }) => Kind === 'writes-lost');
     const volumes = project.second === 'unused' ? [await this.#history.volume()] : await operator.volumes();
-    for (const { Name, Losses = [] } of volumes as {
-      Name: string;
-      Losses?: { From: string; Until: string }[];
-    }[]) {
+    for (const { Name, Losses = [] } of volumes) {
       const shown = reports.some(({ Summary }) => Summary.includes(Name)) ? Losses : [];
       checkReported(
         lost,
