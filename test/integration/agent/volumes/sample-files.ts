@@ -11,7 +11,7 @@ const ACL = Buffer.from(
   'hex',
 );
 /** cap_net_bind_service=ep. */
-const CAPABILITY = Buffer.from('0100000200040000000000000000000000000000', 'hex');
+export const CAPABILITY = Buffer.from('0100000200040000000000000000000000000000', 'hex');
 
 const libc = koffi.load('libc.so.6');
 const mmap = libc.func('void* mmap(void*, size_t, int, int, int, long)');

@@ -5,7 +5,7 @@ import test from 'ava';
 import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
 import { mount, setXattr } from '#agent/core/linux/sys.ts';
 import { nullLog } from '#proto/base/log.ts';
-import { MB, mapped, writeEveryKind, writeFiles } from './sample-files.ts';
+import { CAPABILITY, MB, mapped, writeEveryKind, writeFiles } from './sample-files.ts';
 import { describeTree, TransferLab } from './transfer-lab.ts';
 
 for (const isLocal of [false, true]) {
