@@ -9,10 +9,12 @@ import {
 import {
   withHastyShutdown,
   withOneStandbyFolder,
+  withoutCondition,
   withoutFences,
   withoutGate,
   withoutStopForMoves,
   withoutWaitingForLostNodes,
+  withShortLosses,
 } from '../../support/sim/faults/volume-bugs.ts';
 import { findViolation } from '../../support/sim/find-violation.ts';
 
@@ -70,17 +72,32 @@ const PLANTED_WITH_VOLUMES = [
   },
 ] as const;
 
+const PLANTED_IN_EVENTS = [
+  {
+    what: 'a shutdown is taken for a loss',
+    plant: () => withoutCondition('ShuttingDown'),
+    sign: /^generation lost: /,
+    event: 'absence',
+  },
+  {
+    what: 'no failover follows a dead disk',
+    plant: () => withoutCondition('DiskReadOnly'),
+    sign: /^promise broken: /,
+    event: 'loss',
+  },
+  { what: 'a reported loss omits writes', plant: withShortLosses, sign: /^loss unreported: /, event: 'loss' },
+] as const;
+
 const ALL = [
   ...PLANTED.map((bug) => ({ ...bug, hasVolumes: false })),
   ...PLANTED_WITH_VOLUMES.map((bug) => ({ ...bug, hasVolumes: true })),
+  ...PLANTED_IN_EVENTS,
 ];
 
-for (const { what, plant, sign, hasVolumes } of ALL)
+for (const { what, plant, sign, ...opts } of ALL)
   test.serial(`planted bug found: ${what}`, async (t) => {
     using _ = plant();
-    const { seed, violation } = await findViolation({ sign }, (seed) =>
-      simulateCluster({ seed, hasVolumes }),
-    );
+    const { seed, violation } = await findViolation({ sign }, (seed) => simulateCluster({ seed, ...opts }));
     t.log(`seed ${seed}: ${violation}`);
     t.regex(violation, sign);
   });

@@ -1,5 +1,6 @@
 import type { Executor, TaskContext, TaskController } from '#agent/exec/executor.ts';
 import { DataPlaneUpdater } from '#agent/session/applied-version.ts';
+import { NOTHING_ASSIGNED } from '#agent/session/assigned.ts';
 import { type ManagerCallsModules, managerCalls } from '#agent/session/manager-calls.ts';
 import { Managers } from '#agent/session/managers.ts';
 import { Session } from '#agent/session/session.ts';
@@ -7,11 +8,15 @@ import { Leases } from '#agent/volumes/leases.ts';
 import { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { Worker } from '#agent/worker/worker.ts';
+import { absenceAnnouncer } from '#deploy/node/swarm/volumes/departure.ts';
+import { Conditions } from '#proto/base/conditions.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import { reportedVolume } from '#proto/convert/volume.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
+import { withConditions } from '#proto/types/conditions.ts';
+import { isBarring } from '#scheduler/conditions.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 import { type Owner, type SkewedClock, whileAlive } from '../time.ts';
 import { startWithVolumes } from '../volumes/containers.ts';
@@ -36,10 +41,12 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
     if (!owner.gone) node.managers = known;
   };
   const managers = new Managers(node.managers, { random, write });
-  const { volumes, gate, leases } = startVolumes(node, modules, (avoid) => {
+  const manager: ManagerCallsModules['manager'] = (avoid) => {
     const current = session?.status().manager;
     return current !== undefined && current !== avoid ? current : managers.pick(avoid);
-  });
+  };
+  const conditions = new Conditions({ log });
+  const { volumes, gate, leases } = startVolumes(node, modules, manager);
   const worker = new Worker({
     ...{ clock, log, executor, gate },
     hostname: node.name,
@@ -48,6 +55,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
       put: (record) => void (owner.gone || records.set(record.task.id, record)),
       delete: (taskId) => void (owner.gone || records.delete(taskId)),
     },
+    refusal: () => conditions.list().find(isBarring)?.message,
     report: (taskId, status) => session?.report(taskId, status),
   });
   let session: Session | undefined;
@@ -79,6 +87,10 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
     onCertificateFailure: () => undefined,
     localAddr: () => node.controlAddr,
   });
+  conditions.onChange(() => session.describe(withConditions(description, conditions.list())));
+  const assigned = (): NodeAssignments => node.assigned ?? NOTHING_ASSIGNED;
+  node.conditions = conditions;
+  node.announce = absenceAnnouncer({ ...modules, manager, assigned, conditions, leases });
 }
 
 /** As in deploy/node/swarm/volumes/open.ts. */
@@ -87,7 +99,7 @@ function startVolumes(
   modules: AgentModules,
   manager: ManagerCallsModules['manager'],
 ): { volumes: NodeVolumes; gate: VolumeGate; leases: Leases } {
-  const [disk, leases] = [diskFor(node.disk, modules), startLeases(node, modules, manager)];
+  const [disk, leases] = [diskFor(node, modules), startLeases(node, modules, manager)];
   const callManager = managerCalls('Volumes', { ...modules, manager });
   const volumes: NodeVolumes = new NodeVolumes({
     ...modules,
@@ -114,6 +126,7 @@ function startLeases(node: SimNode, modules: AgentModules, manager: ManagerCalls
     storage: {
       read: () => node.kernel.leaseTerms,
       write(terms) {
+        node.requireDisk();
         if (!owner.gone) node.kernel.leaseTerms = terms;
       },
     },

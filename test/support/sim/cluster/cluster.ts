@@ -14,6 +14,7 @@ import type { ProcessState, SimManager, SmallEntries } from '../group/manager.ts
 import { type Owner, SkewedClock } from '../time.ts';
 import { TraceLog } from '../trace-log.ts';
 import { Ledger } from '../volumes/ledger.ts';
+import { leaderTime } from '../volumes/reported-losses.ts';
 import type { RunnerModules } from '../volumes/runners.ts';
 import { startAgent } from './agent-process.ts';
 import { type CallProcess, SimCalls } from './calls.ts';
@@ -50,7 +51,10 @@ export class SimCluster {
   readonly calls: SimCalls;
   readonly nodes: SimNode[] = [];
   readonly random: Random;
-  readonly ledger = new Ledger((violation) => this.group.checker.violate(violation));
+  readonly ledger = new Ledger(
+    (violation) => this.group.checker.violate(violation),
+    leaderTime(() => this.group),
+  );
   /** Called for each entry that a manager applies. Each returns the violation that it finds. */
   readonly rules: ((view: StoreView, batch: EventBatch) => string | undefined)[] = [brokenJobRule];
   readonly #log: Log;
@@ -339,6 +343,7 @@ export class SimCluster {
     node.daemon = owner;
     this.#clocks.set(owner, clock);
     node.isOff = false;
+    node.hasAnnounced = false;
     if (node.managers.length === 0)
       node.managers = this.nodes.flatMap(({ controlAddr: addr }) => (addr === undefined ? [] : [{ addr }]));
     const dialer = this.calls.dialer(this.#processOf(node, owner));

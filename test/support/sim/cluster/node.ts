@@ -3,7 +3,9 @@ import type { KnownManager } from '#agent/session/managers.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import type { NodeVolumes } from '#agent/volumes/node-volumes.ts';
 import type { TaskRecord } from '#agent/worker/worker.ts';
+import type { Conditions } from '#proto/base/conditions.ts';
 import type { NetworkState, NodeAssignments } from '#proto/types/assignments.ts';
+import type { Absence } from '#proto/types/conditions.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
@@ -40,6 +42,12 @@ export class SimNode {
   daemon: Owner | undefined;
   /** The volumes of its last daemon, which the targets of moves ask. */
   volumes: NodeVolumes | undefined;
+  /** The conditions of its last daemon. */
+  conditions: Conditions | undefined;
+  announce: ((absence: Absence) => Promise<void>) | undefined;
+  /** Its daemon has ended in good order, whether or not a manager has heard of it. */
+  hasAnnounced = false;
+  hasDeadDisk = false;
 
   constructor(name: string, raft: SimManager | undefined, time: SimTime) {
     this.name = name;
@@ -59,6 +67,16 @@ export class SimNode {
   /** Address of its manager for agents. */
   get controlAddr(): string | undefined {
     return this.raft?.identity.controlAddr;
+  }
+
+  /** The daemon and the containers go on, but nothing is written to volumes. */
+  loseDisk(): void {
+    this.hasDeadDisk = true;
+    this.conditions?.set('DiskReadOnly', 'the data root cannot be written');
+  }
+
+  requireDisk(): void {
+    if (this.hasDeadDisk) throw new Error('input/output error');
   }
 
   losePower(): void {

@@ -1,5 +1,5 @@
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
-import { volumeSteps } from '../volumes/steps.ts';
+import { eventSteps, type VolumeEvent, volumeSteps } from '../volumes/steps.ts';
 import { SimCluster } from './cluster.ts';
 import { ClusterFaults } from './cluster-faults.ts';
 import type { SimNode } from './node.ts';
@@ -10,6 +10,8 @@ export interface ClusterHistoryOpts {
   readonly seed: number;
   /** Whether the services have volumes. By default the seed decides. */
   readonly hasVolumes?: boolean;
+  /** Makes it a short history of volumes, with nothing but this event. */
+  readonly event?: VolumeEvent | undefined;
   /** Called with a line of text for each event. */
   readonly tell?: (line: string) => void;
 }
@@ -42,7 +44,7 @@ const AHEAD_MS_MAX = 60_000;
  * services. Never throws.
  */
 export async function simulateCluster(opts: ClusterHistoryOpts): Promise<ClusterHistoryReport> {
-  const { seed, tell, hasVolumes = seedHasVolumes(seed) } = opts;
+  const { seed, tell, event, hasVolumes = event !== undefined || seedHasVolumes(seed) } = opts;
   const random = seededRandom(seed);
   const managers = randomInt(random, 3) === 0 ? 1 : 3;
   const agents = 1 + randomInt(random, 3);
@@ -61,12 +63,16 @@ export async function simulateCluster(opts: ClusterHistoryOpts): Promise<Cluster
     () => loseNode(cluster, operators),
     async () => (random.next() < STRANDED_SHARE ? strandManager(cluster) : undefined),
   ];
-  const steps = [
-    ...(hasVolumes ? volumeSteps(cluster, operators, faults, seed % FAILOVERS_EVERY === 0) : serviceSteps),
-    () => cluster.during(operators.removeAll()),
-    () => cluster.converge(),
-    async () => checkEmpty(cluster),
-  ];
+  const steps = event
+    ? eventSteps(cluster, operators, event)
+    : [
+        ...(hasVolumes
+          ? volumeSteps(cluster, operators, faults, seed % FAILOVERS_EVERY === 0)
+          : serviceSteps),
+        () => cluster.during(operators.removeAll()),
+        () => cluster.converge(),
+        async () => checkEmpty(cluster),
+      ];
   for (const step of steps) if (cluster.violation === undefined) await untilViolation(cluster, step());
   const { violation, group } = cluster;
   cluster.note(violation === undefined ? 'nothing wrong' : `VIOLATION ${violation}`);

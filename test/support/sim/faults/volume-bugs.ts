@@ -1,5 +1,7 @@
 import { VolumeGate } from '#agent/worker/volume-gate.ts';
 import type { Draft, StoreView } from '#manager/store/view.ts';
+import type { ConditionKind } from '#proto/base/conditions.ts';
+import { Conditions } from '#proto/base/conditions.ts';
 import { MemoryDisk } from '#test/support/volumes/memory-disk.ts';
 import { SimKernel } from '../volumes/kernel.ts';
 import { withPlan } from './cluster-bugs.ts';
@@ -47,6 +49,27 @@ export function withOneStandbyFolder(): Disposable {
     const paths = await openStaging.call(this, name, staging);
     this.files(paths.standbyPath)?.clear();
     return paths;
+  });
+}
+
+/** Nodes keep a condition to themselves. */
+export function withoutCondition(hidden: ConditionKind): Disposable {
+  const { list } = Conditions.prototype;
+  return withMethod(Conditions.prototype, 'list', function (this: Conditions) {
+    return list.call(this).filter(({ kind }) => kind !== hidden);
+  });
+}
+
+/** A loss is said to begin with the failover, and not with the copy. */
+export function withShortLosses(): Disposable {
+  return withPlan('volume-operations', (view, context, correct) => {
+    const plan = correct(view, context);
+    const changes = plan.changes.map((change) => {
+      if (change.kind !== 'putVolume' || change.volume.losses === undefined) return change;
+      const losses = change.volume.losses.map((loss) => ({ ...loss, fromMs: loss.atMs }));
+      return { ...change, volume: { ...change.volume, losses } };
+    });
+    return { ...plan, changes };
   });
 }
 

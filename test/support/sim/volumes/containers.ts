@@ -25,7 +25,7 @@ export async function startWithVolumes(
     disk.setContainers(volume, [...others(), container]);
     const stamp = (await disk.read(volume)).folder?.stamp;
     const writer: Writer = {
-      ...{ volume, stamp, files, isRunning },
+      ...{ volume, stamp, files, isRunning, hasDisk: () => !node.hasDeadDisk },
       ...{ isFrozen: () => node.kernel.isFrozen(task.id), isSilent: () => node.kernel.isSilent(task.id) },
       ...{ taskId: task.id, service: revision.serviceName, node: node.name },
     };

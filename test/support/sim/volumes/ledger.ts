@@ -1,7 +1,9 @@
 import type { StoreView } from '#manager/store/view.ts';
+import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
 import type { OperationKind, Volume, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { Files } from '#test/support/volumes/memory-disk.ts';
+import { type Moment, whyUnreported } from './reported-losses.ts';
 
 /** A running container with the folder that it got at its start. */
 export interface Writer {
@@ -12,6 +14,7 @@ export interface Writer {
   readonly stamp: VolumeStamp | undefined;
   readonly files: Files;
   readonly isRunning: () => boolean;
+  readonly hasDisk: () => boolean;
   readonly isFrozen: () => boolean;
   /** Its packets are dropped. */
   readonly isSilent: () => boolean;
@@ -22,11 +25,14 @@ interface Lineage {
   /** Each write is a file. */
   readonly writes: Set<string>;
   readonly writers: Set<Writer>;
+  /** When a failover or the leader replaced it. Later writes are lost, too. */
+  dropped?: Moment;
 }
 
 /**
  * Records every write of every task, and checks the promises of volumes: never two writers, never an empty start after the
- * first, no write lost, no answer of an old task after a failover. Only users may give up data, by a command or a label.
+ * first, no write lost, no answer of an old task after a failover. Data is given up only by a user's command, or as its
+ * labels say after the simulation has taken its node away. The writes that this drops must be reported.
  */
 export class Ledger {
   /** The simulated repository: the files of the newest backup of each volume. */
@@ -35,29 +41,30 @@ export class Ledger {
   readonly restored = new Map<string, Files>();
   /** Committed operations. */
   commits = 0;
+  /** Whether the leader may replace the data that a volume has on a node. */
+  isExcused: (name: string, kind: OperationKind, nodeId: NodeId) => boolean = () => false;
+  readonly #now: () => Moment;
+  /** The writes of which a client has learned. */
+  readonly #confirmed = new Map<string, Moment>();
   readonly #violate: (violation: string) => void;
   readonly #lineages = new Map<string, Lineage>();
   readonly #permits = new Set<string>();
   /** The writes that each standby copy must have, by volume and operation. */
-  readonly #copied = new Map<string, ReadonlySet<string>>();
+  readonly #copied = new Map<string, { readonly writes: ReadonlySet<string>; readonly era: number }>();
   /** The writers of the data that a failover has replaced under a lease. */
   readonly #replaced: Lineage['writers'][] = [];
   #rows = new Map<string, Volume>();
   #version = 0;
   #writeCount = 0;
 
-  constructor(violate: (violation: string) => void) {
+  constructor(violate: (violation: string) => void, now: () => Moment) {
+    this.#now = now;
     this.#violate = violate;
   }
 
   /** Records that a user has asked to replace or delete the data of a volume. */
   permit(name: string, kind: OperationKind): void {
     this.#permits.add(`${kind} ${name}`);
-  }
-
-  /** Records that a label lets the leader replace the data of all volumes. */
-  permitAll(kind: OperationKind): void {
-    this.#permits.add(kind);
   }
 
   /** Follows the generations in the store. Every manager calls this with each version. */
@@ -75,23 +82,52 @@ export class Ledger {
     const lineage = was && this.#lineages.get(keyOf(name, was));
     const { kind: current, step, id } = after?.operation ?? {};
     if (current === 'standby' && step === 'pause' && !this.#copied.has(`${name} ${id}`))
-      this.#copied.set(`${name} ${id}`, new Set(lineage?.writes));
+      this.#copied.set(`${name} ${id}`, { writes: new Set(lineage?.writes), era: this.#now().era });
     if (isSameStamp(was, is)) return;
     const isSameVolume = is !== undefined && was?.uid === is.uid;
     const kind = isSameVolume ? lastCommitOf(after) : 'remove';
     if (isSameVolume) this.commits += 1;
-    const isPermitted =
-      kind === 'move' || this.#permits.has(`${kind}`) || this.#permits.has(`${kind} ${name}`);
-    if (!isPermitted && lineage?.writes.size)
-      this.#violate(`generation lost: no user has asked for the ${kind} of volume ${name}`);
+    if (before && kind !== 'move' && lineage?.writes.size) this.#checkCause(before, kind);
     if (is === undefined) return;
     const restored = kind === 'restore' ? this.restored.get(`${name} ${before?.operation?.id}`) : undefined;
     const copied = this.#copied.get(`${name} ${after?.data?.standbyId}`);
     if (kind === 'failover' && before?.operation?.isAutomatic && lineage)
       this.#replaced.push(lineage.writers);
     this.#checkSilence();
-    const fresh: Lineage = { writes: new Set(copied ?? restored?.keys()), writers: new Set() };
+    const fresh: Lineage = { writes: new Set(copied?.writes ?? restored?.keys()), writers: new Set() };
     this.#lineages.set(keyOf(name, is), (kind === 'move' && lineage) || fresh);
+    const isLoss = kind === 'failover' || (kind !== 'move' && before?.operation?.isAutomatic);
+    if (!isLoss || !lineage) return;
+    lineage.dropped = this.#now();
+    for (const write of lineage.writes.difference(fresh.writes))
+      this.#checkReported(name, was, write, [lineage.dropped, copied ?? lineage.dropped]);
+  }
+
+  #checkCause({ id: name, data, operation }: Volume, kind: OperationKind | undefined): void {
+    const isAllowed = operation?.isAutomatic
+      ? kind && data?.nodeId && this.isExcused(name, kind, data.nodeId)
+      : this.#permits.has(`${kind} ${name}`);
+    if (!isAllowed)
+      this.#violate(
+        `generation lost: no command and no fault of ${data?.nodeId} calls for the ${kind} of volume ${name}`,
+      );
+  }
+
+  /** `ends` tell which clocks have dated the loss. */
+  #checkReported(
+    name: string,
+    stamp: VolumeStamp,
+    write: string,
+    ends: readonly Pick<Moment, 'era'>[],
+  ): void {
+    const [row, moment] = [this.#rows.get(name), this.#confirmed.get(write)];
+    if (moment === undefined || row?.data?.stamp.uid !== stamp.uid) return;
+    const reason = whyUnreported(
+      row,
+      stamp,
+      ends.every(({ era }) => era === moment.era) ? moment.atMs : undefined,
+    );
+    if (reason !== undefined) this.#violate(`loss unreported: ${write} of volume ${name}: ${reason}`);
   }
 
   /** Checks the folder of a container that has just started, and lets it write. */
@@ -143,9 +179,14 @@ export class Ledger {
   }
 
   #write(writer: Writer): void {
+    if (!writer.hasDisk()) return;
     const id = `write-${++this.#writeCount}`;
     writer.files.set(id, writer.taskId);
-    this.#lineageOf(writer)?.writes.add(id);
+    const lineage = this.#lineageOf(writer);
+    lineage?.writes.add(id);
+    if (!writer.isSilent()) this.#confirmed.set(id, this.#now());
+    if (lineage?.dropped && writer.stamp)
+      this.#checkReported(writer.volume, writer.stamp, id, [lineage.dropped]);
   }
 
   #lineageOf({ volume, stamp }: Writer): Lineage | undefined {

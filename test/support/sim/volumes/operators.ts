@@ -1,15 +1,18 @@
-import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { Operators } from '../cluster/operators.ts';
 import { pick } from '../cluster/random-specs.ts';
+import { Outages } from './outages.ts';
 import {
   corrected,
   DATA_SERVICES,
   PASSWORD_SECRET,
+  policyOf,
   randomDataService,
   randomScale,
   randomVolumeLabels,
+  type VolumeLabels,
 } from './specs.ts';
 
 const PAUSE_MS_MAX = 3_000;
@@ -18,17 +21,35 @@ const PAUSE_MS_MAX = 3_000;
 export class VolumeOperators {
   readonly #cluster: SimCluster;
   readonly #operators: Operators;
-  readonly #labels: LabelMap;
+  readonly #labels: VolumeLabels;
 
-  constructor(cluster: SimCluster, operators: Operators, failsOver: boolean) {
+  constructor(cluster: SimCluster, operators: Operators, onNodeLoss: string) {
     this.#cluster = cluster;
     this.#operators = operators;
-    this.#labels = randomVolumeLabels(cluster.random, failsOver);
-    const policy = this.#labels['shoal.volume.on-node-loss'];
-    if (policy !== 'wait')
-      cluster.ledger.permitAll(
-        policy === 'standby' ? 'failover' : policy === 'restore' ? 'restore' : 'reset',
-      );
+    this.#labels = randomVolumeLabels(cluster.random, onNodeLoss);
+    const outages = new Outages(cluster);
+    cluster.ledger.isExcused = (name, kind, nodeId) => {
+      const policy = policyOf(this.#labels, name);
+      // The owner of a cache prefers a running task to its data.
+      if (kind === 'reset') return policy === 'empty' && outages.isAway(nodeId);
+      return policy === (kind === 'failover' ? 'standby' : kind) && outages.isLost(nodeId);
+    };
+  }
+
+  /** Whether the labels say that a volume goes on from a copy when its node is lost. */
+  isPromised(name: string): boolean {
+    const sharesTask = this.#cluster.view()?.services.byName('db') !== undefined;
+    const policy = policyOf(this.#labels, name, sharesTask);
+    return policy === 'standby' || policy === 'restore';
+  }
+
+  get hasPromises(): boolean {
+    return this.#volumes().some(({ id }) => this.isPromised(id));
+  }
+
+  async acknowledgeAll(): Promise<void> {
+    for (const { id } of this.#volumes().filter(({ losses }) => losses))
+      await this.#operators.try(`acknowledge ${id}`, ({ control }) => control.volumes.acknowledge(id));
   }
 
   /** Creates the password of the backups and some services. */
@@ -92,6 +113,7 @@ export class VolumeOperators {
   }
 
   async removeVolumes(): Promise<void> {
+    await this.acknowledgeAll();
     for (const { id } of this.#volumes()) await this.#remove(id);
   }
 
@@ -134,7 +156,10 @@ export class VolumeOperators {
 
   async #replace(name: string, kind: 'failover' | 'restore' | 'reset', node?: string): Promise<void> {
     const names = kind === 'restore' && name === 'wal' && node !== undefined ? ['data', 'wal'] : [name];
-    for (const each of names) this.#cluster.ledger.permit(each, kind);
+    // A failover takes the other lost volume of the task along.
+    const isOfDb = ['data', 'wal'].includes(name);
+    for (const each of kind === 'failover' && isOfDb ? ['data', 'wal'] : names)
+      this.#cluster.ledger.permit(each, kind);
     await this.#operators.try(`${kind} ${names} on ${node}`, ({ control: { volumes } }) => {
       if (kind === 'failover') return volumes.failOver(name, {});
       return kind === 'reset'

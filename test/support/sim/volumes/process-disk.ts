@@ -1,17 +1,20 @@
 import type { VolumeDisk } from '#agent/volumes/disk.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { SimNode } from '../cluster/node.ts';
 import { type Owner, whileAlive } from '../time.ts';
 
 const CHANGE_MS_MAX = 50;
 
 /** Returns a machine's volumes as one daemon sees them: changes take time, and none happens after the daemon's end. */
 export function diskFor(
-  disk: VolumeDisk,
+  node: SimNode,
   { owner, clock, random }: { owner: Owner; clock: Clock; random: Random },
 ): VolumeDisk {
+  const disk: VolumeDisk = node.disk;
   const later = async <T>(change: () => Promise<T>): Promise<T> => {
     await clock.sleep(random.next() * CHANGE_MS_MAX);
+    node.requireDisk();
     return await change();
   };
   return {

@@ -72,6 +72,7 @@ class Steps {
     const files = await this.#read(source?.disk.files(path), job);
     if (this.#modules.reach(source?.id) === undefined)
       throw new Error('the connection to the source has broken');
+    source?.requireDisk();
     return this.#fillStaging(files, job);
   };
 
@@ -115,6 +116,7 @@ class Steps {
     ledger.writeAll();
     onProgress({ copiedBytes: 0, totalBytes: files.size });
     await clock.sleep(random.next() ** 2 * STEP_MS_MAX, signal);
+    this.#node.requireDisk();
     if (random.next() < FAILING_SHARE) throw new Error('no space left on device');
     return files;
   }

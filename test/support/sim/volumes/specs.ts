@@ -4,33 +4,57 @@ import { pick, randomService } from '../cluster/random-specs.ts';
 
 export const PASSWORD_SECRET = 'password';
 
+const SHARD = 'shard-{{.Task.Slot}}';
 /** `db` has two volumes, `admin` shares one of them, and `shards` has one for each slot. */
-const MOUNTS = { db: ['data', 'wal'], admin: ['data'], shards: ['shard-{{.Task.Slot}}'] } as const;
+const MOUNTS = { db: ['data', 'wal'], admin: ['data'], shards: [SHARD] } as const;
 const SHARDS_MAX = 3;
 
 export type DataService = keyof typeof MOUNTS;
 export const DATA_SERVICES = Object.keys(MOUNTS) as DataService[];
 
-/** Returns the labels of all volumes of a history. */
-export function randomVolumeLabels(random: Random, failsOver: boolean): LabelMap {
-  const onNodeLoss = failsOver ? 'standby' : pick(random, ['wait', 'wait', 'restore', 'empty']);
-  return {
+/** The labels of the volumes of a history, by the source of their mounts. */
+export type VolumeLabels = Readonly<Record<(typeof MOUNTS)[DataService][number], LabelMap>>;
+
+const POLICY = 'shoal.volume.on-node-loss';
+
+/** One volume of `db` has this rule for a lost node. The other has the same, none, or one of its own. */
+export function randomVolumeLabels(random: Random, rule: string): VolumeLabels {
+  const backups = {
     'shoal.backup.repository': '/backups',
     'shoal.backup.password-secret': PASSWORD_SECRET,
     'shoal.backup.mode': pick(random, ['stop', 'live', 'pause']),
-    ...((failsOver || random.next() < 0.3) && {
+  };
+  const labelsFor = (policy: string): LabelMap => ({
+    ...backups,
+    ...((policy === 'standby' || random.next() < 0.3) && {
       'shoal.volume.standby': `${2 + randomInt(random, 20)}s`,
     }),
-    'shoal.volume.on-node-loss': onNodeLoss,
+    [POLICY]: policy,
     'shoal.volume.on-node-loss.after': `${randomInt(random, 10)}s`,
-  };
+  });
+  const main = labelsFor(rule);
+  const other = pick(random, [main, backups, labelsFor(pick(random, ['wait', 'restore', 'empty', rule]))]);
+  const [data, wal] = random.next() < 0.7 ? [main, other] : [other, main];
+  return { data, wal, [SHARD]: main };
+}
+
+/** Returns what the manual says of a volume whose node is lost. One without a rule follows its task's other, unless that is `empty`. */
+export function policyOf(labels: VolumeLabels, name: string, sharesTask = true): string | undefined {
+  if (name !== 'data' && name !== 'wal') return labels[SHARD][POLICY];
+  const shared = labels[name === 'data' ? 'wal' : 'data'][POLICY];
+  return labels[name][POLICY] ?? (shared === 'empty' || !sharesTask ? 'wait' : shared);
 }
 
 /** Returns a random service with volumes. Its labels name no other services, and it needs no networks or ports. */
-export function randomDataService(name: DataService, labels: LabelMap, random: Random): ServiceSpec {
+export function randomDataService(name: DataService, labels: VolumeLabels, random: Random): ServiceSpec {
   const { endpoint: _, labels: own = {}, ...spec } = randomService(name, random);
   const mounts = MOUNTS[name].map(
-    (source, at): Mount => ({ type: 'volume', source, target: `/data${at}`, volume: { labels } }),
+    (source, at): Mount => ({
+      type: 'volume',
+      source,
+      target: `/data${at}`,
+      volume: { labels: labels[source] },
+    }),
   );
   return {
     ...spec,

@@ -1,11 +1,13 @@
 import { LIMITS } from '#proto/base/limits.ts';
-import { TaskState } from '#proto/types/states.ts';
+import { type NodeAvailability, TaskState } from '#proto/types/states.ts';
 import type { SimCluster } from '../cluster/cluster.ts';
 import type { ClusterFaults } from '../cluster/cluster-faults.ts';
-import type { SimNode } from '../cluster/node.ts';
 import type { Operators } from '../cluster/operators.ts';
 import { pick } from '../cluster/random-specs.ts';
+import { allGo, depart, oneGoes } from './absences.ts';
 import { VolumeOperators } from './operators.ts';
+import { testPromise } from './promises.ts';
+import { nodeWithData } from './writing.ts';
 
 /** A move takes some seconds, and a node is down after 15. */
 const STORM_MS_MAX = 45_000;
@@ -16,9 +18,35 @@ const REPAIRS_MAX = 8;
 const LOSSES = 2;
 const WRITE_EVERY_MS = 3_000;
 
+/** What happens to the node of some data in a cluster at rest. */
+const EVENTS = { loss: testPromise, absence: oneGoes, 'absence of all': allGo, reboot: rebootData };
+export type VolumeEvent = keyof typeof EVENTS;
+export const VOLUME_EVENTS = Object.keys(EVENTS) as VolumeEvent[];
+
+/** Returns the steps of a short history without other faults. */
+export function eventSteps(
+  cluster: SimCluster,
+  operators: Operators,
+  event: VolumeEvent,
+): (() => Promise<void>)[] {
+  const users = new VolumeOperators(cluster, operators, cluster.random.next() < 0.7 ? 'standby' : 'restore');
+  // Otherwise the first manager would have most data.
+  const spared = cluster.random.next() < 0.6 ? cluster.nodes.filter(({ raft }) => raft) : [];
+  const setSpared = (to: NodeAvailability) => spared.map((node) => () => cluster.availability(node.name, to));
+  return [
+    ...setSpared('pause'),
+    () => cluster.during(users.prepare()),
+    () => cluster.during(users.correctAll()),
+    () => settle(cluster, users),
+    ...setSpared('active'),
+    () => EVENTS[event](cluster, users, operators),
+    () => settle(cluster, users),
+  ];
+}
+
 /**
  * Returns the steps of a history in which users move, back up and restore volumes, and change their services, while nodes fail.
- * Then a node with data is drained, or is lost and returns. The ledger checks every start of a task.
+ * Then a node with data is lost, goes in good order, or is drained. The ledger checks every start of a task.
  */
 export function volumeSteps(
   cluster: SimCluster,
@@ -26,7 +54,8 @@ export function volumeSteps(
   faults: ClusterFaults,
   failsOver: boolean,
 ): (() => Promise<void>)[] {
-  const users = new VolumeOperators(cluster, operators, failsOver);
+  const onNodeLoss = failsOver ? 'standby' : pick(cluster.random, ['wait', 'wait', 'restore', 'empty']);
+  const users = new VolumeOperators(cluster, operators, onNodeLoss);
   return [
     () => cluster.during(users.prepare()),
     () => faults.storm(cluster.random.next() * STORM_MS_MAX, [users, users]),
@@ -34,7 +63,8 @@ export function volumeSteps(
     () => cluster.during(users.correctAll()),
     () => settle(cluster, users),
     () => (failsOver ? loseDataInStorms(cluster, users, faults) : Promise.resolve()),
-    () => (failsOver ? rebootData(cluster, operators, users) : Promise.resolve()),
+    () => pick(cluster.random, Object.values(EVENTS))(cluster, users, operators),
+    () => settle(cluster, users),
     () => (cluster.random.next() < 0.5 ? drainData(cluster) : loseData(cluster, users)),
     () => cluster.during(users.removeServices()),
     () => cluster.converge(),
@@ -76,15 +106,6 @@ function silentTask({ nodes }: SimCluster): string | undefined {
     executor.running().filter((id) => kernel.isSilent(id) || kernel.isFrozen(id)),
   );
   return silent.map((id) => `task ${id} is silent or frozen`)[0];
-}
-
-function nodeWithData(cluster: SimCluster, among: readonly SimNode[]): SimNode | undefined {
-  return among.find(({ id }) =>
-    cluster
-      .view()
-      ?.volumes.byNode(id)
-      .some(({ data }) => data?.nodeId === id),
-  );
 }
 
 async function drainData(cluster: SimCluster): Promise<void> {
@@ -140,9 +161,9 @@ async function loseDataInStorms(
 }
 
 /** A planned reboot replaces no data, although the node is away for longer than a failover takes. */
-async function rebootData(cluster: SimCluster, operators: Operators, users: VolumeOperators): Promise<void> {
+async function rebootData(cluster: SimCluster, users: VolumeOperators, operators: Operators): Promise<void> {
   const node = nodeWithData(cluster, cluster.workers);
-  if (node === undefined) return;
+  if (node === undefined || !users.hasPromises) return;
   const { ledger, random } = cluster;
   const commits = ledger.commits;
   const stepOf = () => cluster.view()?.nodes.get(node.id)?.reboot?.step;
@@ -155,14 +176,13 @@ async function rebootData(cluster: SimCluster, operators: Operators, users: Volu
     await cluster.run(WRITE_EVERY_MS);
   if (stepOf() === 'restarting') {
     ledger.writeAll();
-    cluster.crash(node.name, true);
+    await depart(cluster, node, 'ShuttingDown');
     await cluster.run(LOST_AFTER_MS + (1 + random.next()) * LIMITS.volumeLeaseMs);
     cluster.restart(node.name);
   }
   await cluster.converge(() => stepOf() && `the reboot of ${node.name} is in the step ${stepOf()}`);
   if (ledger.commits > commits)
     cluster.group.checker.violate(`generation lost: during the reboot of ${node.name}`);
-  await settle(cluster, users);
 }
 
 function checkData(cluster: SimCluster): void {
