@@ -37,7 +37,7 @@ export async function runOutage(history: History, outage: Outage): Promise<void>
   const { operator } = history;
   const drained = outage.isAlone && outage.target === 'data' && otherWorkerOf(await history.volume());
   if (drained) await operator.run(`docker node update --availability drain ${drained}`);
-  const scene = await sceneOf(history, outage);
+  const scene = await sceneOf(history, { ...outage, isAlone: drained !== false });
   await new Absence(history, scene).run(async () => {
     if (drained) await operator.run(`docker node update --availability active ${drained}`);
   });
