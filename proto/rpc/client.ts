@@ -32,7 +32,8 @@ const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   'grpc-node.flow_control_window': WINDOW_BYTES,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 2_000,
-  'grpc.client_idle_timeout_ms': 5 * 60_000,
+  // Nothing pings an idle connection. It must not outlast a reboot of its peer, or the next call is reset.
+  'grpc.client_idle_timeout_ms': 7_000,
   // grpc-js would share connections between different client certificates.
   'grpc.use_local_subchannel_pool': 1,
   'grpc.service_config_disable_resolution': 1,
