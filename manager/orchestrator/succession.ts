@@ -1,4 +1,5 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
+import { absenceOf } from '#proto/types/conditions.ts';
 import { preStopMsMax, RESTART_DEFAULTS, STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -39,6 +40,9 @@ export function decideRestart(state: ServiceState, slot: Slot, nowMs: number): R
   if (!keepsSpec(state, slot, ended)) return { kind: 'now', attempt: 0 };
   if (ended.startAfterMs !== undefined && nowMs < ended.startAfterMs)
     return { kind: 'wait', untilMs: ended.startAfterMs };
+  // A task that ends with its machine has not crashed.
+  if (absenceOf(ended.nodeId && state.view.nodes.get(ended.nodeId)) === 'ShuttingDown')
+    return { kind: 'now', attempt: ended.attempt ?? 0 };
   // The last attempt always waits for the restart delay, so that a short registry outage cannot use up all attempts.
   const isLast = restarts + 1 === policy.maxAttempts;
   const delayMs = !isLast && triesAnotherNode(state, slot, ended) ? 0 : restartDelayMs(ended, policy);
