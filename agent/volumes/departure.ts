@@ -7,11 +7,14 @@ import type { NodeAssignments } from '#proto/types/assignments.ts';
 import type { Absence } from '#proto/types/conditions.ts';
 import { ANNOUNCEMENTS } from '#proto/types/conditions.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import type { AssignedVolume, Departure } from '#proto/types/volumes/assigned.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
+import type { Departure } from '#proto/types/volumes/assigned.ts';
 import type { Leases } from './leases.ts';
 
 export interface DepartureModules {
   readonly assigned: () => Pick<NodeAssignments, 'volumes'>;
+  /** On a manager, returns the settings of all volumes: its absence may cost the quorum. */
+  readonly managedSettings?: () => readonly LabelMap[];
   readonly conditions: ConditionReporter;
   readonly leases: Pick<Leases, 'hasFences'>;
   /** Calls `Volumes.MayDepart` of a manager. */
@@ -32,13 +35,16 @@ const POLL_MS = 500;
  */
 export async function announceAbsence(absence: Absence, modules: DepartureModules): Promise<void> {
   const { assigned, conditions, leases, log } = modules;
-  if (!leases.hasFences && !assigned().volumes.values().some(isReplacedByCopy)) return;
+  const own = assigned()
+    .volumes.values()
+    .map(({ settings }) => settings);
+  if (!leases.hasFences && ![...own, ...(modules.managedSettings?.() ?? [])].some(isReplacedByCopy)) return;
   conditions.set(absence, ANNOUNCEMENTS[absence]);
   const reason = await untilPrepared(modules);
   if (reason !== undefined) log.warn('this node goes before its volumes are prepared for that', { reason });
 }
 
-function isReplacedByCopy({ settings }: AssignedVolume): boolean {
+function isReplacedByCopy(settings: LabelMap): boolean {
   const { onNodeLoss } = volumeSettingsOf({ labels: settings });
   return onNodeLoss === 'standby' || onNodeLoss === 'restore';
 }

@@ -50,7 +50,12 @@ export class NodeVolumes implements AsyncDisposable {
     this.#modules = modules;
     this.changes = new Changes(clock);
     const isExpected = (): boolean => (this.#assigned?.volumes.size ?? 0) > 0;
-    this.#reporter = new VolumeReporter({ ...modules, collect: () => this.#collect(), isExpected });
+    this.#reporter = new VolumeReporter({
+      ...modules,
+      collect: () => this.#collect(),
+      isExpected,
+      isAwaited: () => isHeldBack(this.#assigned),
+    });
     const reconcile = (name: string): void => void this.#reconcile(name);
     this.#sizes = new VolumeSizes({
       ...modules,
@@ -77,7 +82,8 @@ export class NodeVolumes implements AsyncDisposable {
           void this.#reconcile(name);
     }
     // Complete assignments come with a new `self`. Their manager may have been upgraded or restored from a backup.
-    if (before?.self !== assigned.self) this.#reporter.repeat();
+    if (before?.self !== assigned.self || (isHeldBack(assigned) && !isHeldBack(before)))
+      this.#reporter.repeat();
     this.changes.notify();
   }
 
@@ -205,6 +211,13 @@ export class NodeVolumes implements AsyncDisposable {
       assigned.get(name)?.users.length || folder?.stamp || assigned.get(name)?.operation ? 0 : 1;
     return all.sort((a, b) => rank(a) - rank(b)).slice(0, LIMITS.volumesPerNodeMax);
   }
+}
+
+function isHeldBack(assigned: NodeAssignments | undefined): boolean {
+  return (
+    assigned?.volumes.values().some(({ data }) => data?.isHeldBack && data.nodeId === assigned.self.nodeId) ??
+    false
+  );
 }
 
 /** Lets any number of callers wait for the next change of something that they then read again. */

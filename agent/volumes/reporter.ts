@@ -11,6 +11,8 @@ export interface ReporterModules {
   readonly collect: () => readonly ReportedVolume[] | undefined;
   /** Whether the managers have volumes for this node. Otherwise they need no empty report. */
   readonly isExpected: () => boolean;
+  /** Whether the managers wait for a sign of this node. */
+  readonly isAwaited: () => boolean;
   /** Calls `Volumes.Report` of a manager. */
   readonly send: (volumes: readonly ReportedVolume[], signal: AbortSignal) => Promise<void>;
   readonly clock: Clock;
@@ -22,6 +24,7 @@ const PROGRESS_EVERY_MS = 1_000;
 const RETRY = { firstMs: 100, maxMs: 10_000 };
 /** Corrects what a late duplicate of an earlier report may have overwritten. */
 const REPEAT_EVERY_MS = 5 * 60_000;
+const AWAITED_EVERY_MS = 2_000;
 /** The answers of a cluster with managers older than 0.4.0. */
 const TOO_OLD: readonly FailureCode[] = ['NOT_IMPLEMENTED', 'FAILED_PRECONDITION'];
 /** A change of the leader explains fewer failures in a row. */
@@ -83,7 +86,7 @@ export class VolumeReporter implements AsyncDisposable {
       await send(volumes, signal);
       this.#hasTold = volumes.length > 0;
       this.#failures = 0;
-      this.#repeatAfter(REPEAT_EVERY_MS);
+      this.#repeatAfter(this.#modules.isAwaited() ? AWAITED_EVERY_MS : REPEAT_EVERY_MS);
     } catch (err) {
       this.#accepted = undefined;
       if (!signal.aborted) this.#retry(err);

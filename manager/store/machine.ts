@@ -250,7 +250,7 @@ function hashed(table: TableName, row: object): object {
         ...copy,
         asides: copy.asides.map((aside) => ({ ...aside, lossId: undefined })),
       })),
-      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined },
+      data: data && { ...data, replacement: undefined, isUnconfirmed: undefined, isHeldBack: undefined },
       operation: operation && { ...withStoredStep(operation), group: undefined },
     };
   }

@@ -13,6 +13,7 @@ import type {
   VolumeFolder,
 } from '#proto/types/volumes/volume.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
+import { isQuorumDeparting } from '../orchestrator/volumes/operations/absences.ts';
 import { withEndedLosses } from '../orchestrator/volumes/operations/losses.ts';
 import {
   put,
@@ -114,13 +115,25 @@ export function planReport(view: StoreView, { nodeId, volumes }: NodeReport, now
   const changed = [...reports.values()].flatMap((report) => {
     const stored = view.volumes.get(report.name);
     const before = stored ? withoutStoredFields(stored) : emptyRow(report.name);
-    const row = reportedRow(before, { ...report, nodeId, nowMs: Math.floor(nowMs), wasRestored });
+    const row = reportedRow(withoutHold(view, before, nodeId), {
+      ...report,
+      nodeId,
+      nowMs: Math.floor(nowMs),
+      wasRestored,
+    });
     return sameValue(before, row) ? [] : { row, version: stored?.version ?? 0 };
   });
   return {
     expects: changed.map(({ row, version }) => ({ table: 'volume', id: row.id, version })),
     changes: changed.map(({ row }) => put(row)),
   };
+}
+
+/** A node that reports to managers who stay can announce its own absence again. */
+function withoutHold(view: StoreView, row: VolumeRow, nodeId: NodeId): VolumeRow {
+  if (row.data?.nodeId !== nodeId) return row;
+  const { isHeldBack, ...data } = row.data;
+  return isHeldBack && !isQuorumDeparting(view) ? { ...row, data } : row;
 }
 
 function nothingUnder(name: string): ReportedVolume {

@@ -145,6 +145,7 @@ const data = messageConverter<types.VolumeData, wire.VolumeData>('data of a volu
   movedFrom: optional(nodeId),
   isUnused: optional(flag),
   isUnconfirmed: optional(flag),
+  isHeldBack: optional(flag),
   standbyId: optional(since(PAUSES, uint64)),
   // Without `since`, like an operation's `group`: it is set only while all managers know it, and an older one may drop it.
   replacement: optional(replacement),

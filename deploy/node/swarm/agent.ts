@@ -19,6 +19,7 @@ import { type Membership, type MembershipModules, openMembership } from '#agent/
 import { openClockWatch } from '#agent/session/open-clock-watch.ts';
 import { socketManagers } from '#agent/task-api/managers.ts';
 import { TaskSockets } from '#agent/task-api/sockets.ts';
+import type { DepartureModules } from '#agent/volumes/departure.ts';
 import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import { leaveVolumes } from '#agent/volumes/leave.ts';
@@ -60,6 +61,7 @@ export interface AgentOpts {
 
 export interface AgentModules
   extends Pick<MembershipModules, 'identity' | 'localAddr' | 'ownCa' | 'onExport'>,
+    Pick<DepartureModules, 'managedSettings'>,
     Pick<VolumesModules, 'peerServer' | 'repositories'> {
   readonly machine: Machine;
   /** See ClockWatchModules. */

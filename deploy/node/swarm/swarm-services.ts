@@ -24,6 +24,8 @@ import type { PeerIdentity, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { withSwarmDefaults } from '#proto/types/settings/read.ts';
+import type { LabelMap } from '#proto/types/specs.ts';
 import { AccessPortKeeper } from '../access/keeper.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { openExport } from '../export.ts';
@@ -124,6 +126,7 @@ export async function startSwarmServices(
         localAddr: () => localManager(manager.current),
         ownCa: () => leadingCa(manager.current),
         areOthersOff: () => areOthersOff(manager.current),
+        managedSettings: () => volumeSettingsIn(manager.current),
       },
     ),
   );
@@ -223,6 +226,11 @@ function areOthersOff(own: LocalManager | undefined): boolean {
   const others = nodes.filter(({ id, status }) => id !== own?.nodeId && status.state === 'ready');
   const off = others.filter((node) => clockOffIn(conditionsOf(node)) !== undefined);
   return off.length > Math.max(1, others.length / 2);
+}
+
+function volumeSettingsIn(own: LocalManager | undefined): LabelMap[] {
+  const { volumes, cluster } = own?.store.view() ?? {};
+  return [...(volumes?.all() ?? [])].map(({ labels }) => withSwarmDefaults(labels, cluster?.spec.labels));
 }
 
 /** The cluster's events join those of this machine, and are kept with them. */

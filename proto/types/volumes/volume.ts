@@ -110,6 +110,8 @@ export interface VolumeData {
   readonly pendingLoad?: PendingLoad;
   /** No node has reported the data since the managers were restored or recovered. Nothing replaces or deletes a copy by itself. */
   readonly isUnconfirmed?: boolean;
+  /** The node has not reported since the managers gave up their quorum. No automatic restore replaces the data. */
+  readonly isHeldBack?: boolean;
 }
 
 /** A restore, failover or reset, as a step of the data back in time. */

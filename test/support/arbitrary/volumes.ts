@@ -64,6 +64,7 @@ const data = object<types.VolumeData>(
     standbyId: count,
     isUnused: flag,
     isUnconfirmed: flag,
+    isHeldBack: flag,
     replacement,
     pendingLoad,
   },

@@ -16,6 +16,9 @@ interface Outlook {
   readonly next: string | undefined;
 }
 
+/** For this long a machine is expected back, and the command that loses writes is named, but not advised. */
+const REBOOT_MS_MAX = 10 * 60_000;
+
 const RETURNS: Readonly<Record<Absence, string>> = {
   ShuttingDown: 'starting the machine',
   LeavingSwarm: 'joining the machine again',
@@ -37,7 +40,12 @@ export function outlookOf(
   if (absence) {
     // A second task beside the old one must not be a matter of pasting a line.
     const start = `ssh ${nodeWordOf(nodeId, node?.description?.hostname)} systemctl start shoal`;
-    return { why: absenceText(view, absence, waiting), next: absence === 'DaemonStopped' ? start : next };
+    const staysAway = nowMs - (node?.status.sinceMs ?? 0) >= REBOOT_MS_MAX;
+    const ofMachine = staysAway ? next : 'shoal node ls';
+    return {
+      why: absenceText(view, absence, waiting),
+      next: absence === 'DaemonStopped' ? start : ofMachine,
+    };
   }
   const obstacles = waiting.flatMap((volume) => (usage && obstacleOf(view, volume, { usage, nowMs })) ?? []);
   return { why: (obstacles.find(({ isLasting }) => isLasting) ?? obstacles[0])?.reason, next };

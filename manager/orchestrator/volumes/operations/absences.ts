@@ -2,7 +2,9 @@ import { type Absence, absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
+import { FAILOVERS } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { rejoinedCopyOf } from '../data.ts';
@@ -42,7 +44,19 @@ export function isFailoverSuspended(view: StoreView, volume: Volume): boolean {
   return absenceAt(view, volume) !== undefined || (hasLiveData(view, volume) && isQuorumDeparting(view));
 }
 
-function isQuorumDeparting(view: StoreView): boolean {
+/** Returns the row with its automatic restore held back, for the same reason; undefined if it stays as it is. */
+export function withHeldRestore(view: StoreView, volume: Volume): VolumeRow | undefined {
+  const { data } = volume;
+  if (!data?.nodeId || data.isHeldBack || settingsOfVolume(view, volume).onNodeLoss !== 'restore')
+    return undefined;
+  const isKnown =
+    managersRun(view, FAILOVERS.release) && runsRelease(view.nodes.get(data.nodeId), FAILOVERS.release);
+  return isKnown && hasLiveData(view, volume) && isQuorumDeparting(view)
+    ? { ...volume, data: { ...data, isHeldBack: true } }
+    : undefined;
+}
+
+export function isQuorumDeparting(view: StoreView): boolean {
   const managers = managersOf(view);
   const staying = managers.filter((node) => node.status.state !== 'down' && absenceOf(node) === undefined);
   return managers.some(absenceOf) && staying.length <= managers.length / 2;

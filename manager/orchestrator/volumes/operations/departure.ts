@@ -2,7 +2,7 @@ import { absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Departure } from '#proto/types/volumes/assigned.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { reasonToHandOver } from './absences.ts';
+import { reasonToHandOver, withHeldRestore } from './absences.ts';
 import { hasData, type Placed, whyBusy } from './begin.ts';
 import { Transfers } from './decision.ts';
 import { decideMove } from './displaced.ts';
@@ -20,16 +20,19 @@ export function mayDepart(view: StoreView, nodeId: NodeId, context: OperationCon
   return {
     isNoted:
       isAnnounced &&
-      Iterator.from(view.volumes.all()).every((volume) => withoutUnwantedFence(view, volume) === undefined),
+      Iterator.from(view.volumes.all()).every(
+        (volume) => !withoutUnwantedFence(view, volume) && !withHeldRestore(view, volume),
+      ),
     isMoving: own.some((volume) => isHandedOver(view, volume, context)),
   };
 }
 
-/** The node waits for its turn among moves, but neither for a backup, which may take hours, nor for a second attempt. */
+/** The node waits for its turn among moves, and for the leader to end a backup; but neither for a restore, which may take hours, nor for a second attempt. */
 function isHandedOver(view: StoreView, volume: Placed, context: OperationContext): boolean {
   if (reasonToHandOver(view, volume) === undefined) return false;
-  if (volume.operation?.kind === 'move') return true;
-  if (whyBusy(view, groupOf(view, volume)) !== undefined) return false;
+  const group = groupOf(view, volume);
+  if (group.some(({ operation }) => operation?.kind === 'move' || operation?.kind === 'backup')) return true;
+  if (whyBusy(view, group) !== undefined) return false;
   const decision = decideMove(view, volume, { ...context, transfers: new Transfers(view) });
   return decision?.kind === 'begin' || (decision?.kind === 'wait' && decision.untilMs === undefined);
 }

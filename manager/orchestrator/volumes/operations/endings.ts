@@ -5,8 +5,8 @@ import { holdsTasks, isSameStamp, standbyIntervalOf } from '#proto/types/volumes
 import { STEPS } from '#proto/types/volumes/steps.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { nodeNameOf } from '../../slots.ts';
-import { whyRejoined } from './absences.ts';
-import { hasLiveData } from './begin.ts';
+import { reasonToHandOver, whyRejoined } from './absences.ts';
+import { hasData, hasLiveData } from './begin.ts';
 import { reasonToMove } from './causes.ts';
 import { groupOf } from './group.ts';
 import { dataLossOf, lossOf } from './nodes.ts';
@@ -109,9 +109,19 @@ function errorOf(view: StoreView, volume: Operating, nowMs: number): string | un
   return (
     // A disk that is only read-only may still give a backup.
     (step === 'upload' ? lossOf : dataLossOf)(view, nodeId) ??
+    whyBackupYields(view, volume) ??
     conflictOf(view, volume) ??
     (nowMs >= deadlineOf(view, volume) ? timeoutOf(view, volume) : undefined)
   );
+}
+
+/** The backup would end with its node anyway, and keeps the data from moving in time. */
+function whyBackupYields(view: StoreView, volume: Operating): string | undefined {
+  if (volume.operation.kind !== 'backup') return undefined;
+  return groupOf(view, volume)
+    .filter(hasData)
+    .map((each) => reasonToHandOver(view, each))
+    .find(Boolean);
 }
 
 /** Returns what has changed in the volume's data or users so that the operation would do harm. */

@@ -101,6 +101,8 @@ function refusalOf(view: StoreView, volume: Volume): string | undefined {
   if (action === 'standby')
     return volume.standby && !volume.standby.isFenced ? whyUnfenced(view, volume) : undefined;
   if (action === 'wait') return `volume ${id} waits for the operator: ${waysOutOf(view, volume)}`;
+  if (volume.data?.isHeldBack)
+    return `its node has not reported since the managers were stopped, and may have been shut down with them: start it, or ${waysOutOf(view, volume)}`;
   // The repository may have backups of an earlier volume with this name.
   if (lastBackup === undefined)
     return `volume ${id} has no backup: run "shoal volume reset ${id}" to start empty`;

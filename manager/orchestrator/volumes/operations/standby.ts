@@ -12,7 +12,7 @@ import { stateOf, volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
-import { isFailoverSuspended, vitalManagersOf, whyHeldBack } from './absences.ts';
+import { isFailoverSuspended, vitalManagersOf, whyHeldBack, withHeldRestore } from './absences.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
 import { whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
@@ -66,7 +66,10 @@ export const standbyController: Controller = {
 
 function planCopy(view: StoreView, volume: Volume, context: OperationContext): Plan {
   const isIdle = volume.operation === undefined;
-  const row = withoutUnwantedFence(view, volume) ?? (isIdle ? withoutUnwanted(view, volume) : undefined);
+  const row =
+    withoutUnwantedFence(view, volume) ??
+    withHeldRestore(view, volume) ??
+    (isIdle ? withoutUnwanted(view, volume) : undefined);
   if (row !== undefined) return { changes: [put(row)] };
   return isIdle ? planRound(view, volume, context) : EMPTY_PLAN;
 }
@@ -165,9 +168,9 @@ function dueAtMs(view: StoreView, volume: Placed): number {
   );
 }
 
-/** Returns when the nodes have become ready. A failed round may have lacked one of them. */
+/** Returns when the ready nodes have last changed. A failed round may have lacked one of them. */
 function readyTimesOf({ nodes }: StoreView): number[] {
-  return [...nodes.all()].flatMap(({ status }) => (status.state === 'ready' && status.sinceMs) || []);
+  return [...nodes.all()].flatMap(({ status, updatedAtMs }) => (status.state === 'ready' ? updatedAtMs : []));
 }
 
 /** Returns when deployments that ran jobs in the stacks of a volume have ended. A failover to an older copy repeats these. */

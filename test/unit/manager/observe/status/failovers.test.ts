@@ -233,6 +233,8 @@ for (const kind of ['ShuttingDown', 'LeavingSwarm'])
     );
     pair.lose('a');
     t.regex(pair.problems('node-down')[0]?.cause ?? '', /held back.*loses nothing/);
+    t.like(pair.problems('node-down'), [{ next: 'shoal node ls' }]);
+    pair.advance(600_000);
     t.like(pair.problems('node-down'), [{ next: 'shoal volume failover data' }]);
     pair.folder('data', 'c', { ...pair.volume('data').copies[0]?.folder, sizeBytes: 1 });
     for (const each of ['node-down', 'volume-lost'] as const)

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { mayDepart } from '#manager/orchestrator/volumes/operations/departure.ts';
 import { beginBackup, beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { planReport } from '#manager/volumes/reports.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
@@ -88,13 +89,14 @@ test('a stopped daemon: its task needs no lease, and only a later round permits 
   t.is(cluster.volume('data').data?.nodeId, other);
 });
 
-test('a shutdown does not wait for a backup, and ends the lease all the same', (t) => {
-  const { cluster } = withCopy({ ...AUTOMATIC, ...REPOSITORY });
+test('a backup yields to the move at a shutdown', (t) => {
+  const { cluster, other } = withCopy({ ...AUTOMATIC, ...REPOSITORY });
   cluster.stall('upload');
   cluster.request((view, context) => beginBackup(view, 'data', context));
   report(cluster, 'a', 'ShuttingDown');
   t.deepEqual(departureOf(cluster), { isNoted: true, isMoving: false });
-  t.falsy(cluster.volume('data').standby?.isFenced);
+  t.like(cluster.volume('data').data, { nodeId: other, movedFrom: 'a' });
+  t.is(cluster.outcomeOf('data', 'backup')?.error, 'node a shuts down');
 });
 
 for (const [kind, generation] of [
@@ -180,4 +182,32 @@ test('a volume gives up its copy with the label that it has followed', (t) => {
     cluster.advance(2 * MINUTE_MS);
     t.is(cluster.volume('other').standby !== undefined, policy === 'standby');
   }
+});
+
+for (const reportsAgain of [false, true])
+  test(`after the only manager's shutdown, a node that has ${reportsAgain ? 'reported again is' : 'not reported is not'} replaced by a backup`, (t) => {
+    const { cluster } = withCopy({ [LOSS]: 'restore', ...REPOSITORY });
+    cluster.changeVolume('data', () => ({ lastBackup: { id: 'b', atMs: 1, sizeBytes: 1 } }));
+    const volumes = cluster.volume('data').copies.map((copy) => ({ ...copy, name: 'data' }));
+    const reportVolumes = () =>
+      cluster.commit(planReport(cluster.view, { nodeId: 'a' as NodeId, volumes }, cluster.nowMs).changes);
+    cluster.node('c', { role: 'manager' });
+    report(cluster, 'c', 'ShuttingDown');
+    reportVolumes();
+    report(cluster, 'c');
+    if (reportsAgain) reportVolumes();
+    cluster.lose('a');
+    cluster.advance(11 * MINUTE_MS);
+    t.is(cluster.volume('data').data?.stamp.generation, reportsAgain ? 2 : 1);
+  });
+
+test('a task that a shutdown has stopped counts as no restart', (t) => {
+  const { cluster, db } = withCopy({});
+  report(cluster, 'a', 'ShuttingDown');
+  cluster.crash(db);
+  report(cluster, 'a');
+  t.deepEqual(
+    cluster.running(db).map(({ attempt = 0 }) => attempt),
+    [0],
+  );
 });
