@@ -89,8 +89,10 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   });
   conditions.onChange(() => session.describe(withConditions(description, conditions.list())));
   const assigned = (): NodeAssignments => node.assigned ?? NOTHING_ASSIGNED;
+  const managedSettings = () =>
+    [...(node.raft?.life?.store?.view().volumes.all() ?? [])].map(({ labels = {} }) => labels);
   node.conditions = conditions;
-  node.announce = absenceAnnouncer({ ...modules, manager, assigned, conditions, leases });
+  node.announce = absenceAnnouncer({ ...modules, manager, assigned, managedSettings, conditions, leases });
 }
 
 /** As in deploy/node/swarm/volumes/open.ts. */
