@@ -106,6 +106,8 @@ export class Server<D extends Disk | undefined = Disk> {
     const { lan } = this.#modules;
     await (disk === 'kept' ? this.disk?.restorePower() : this.disk?.format());
     await addNode(lan, this.node.cluster, this.node.name, numberOf(this.node));
+    // A neighbour may already have learnt the new link's random address, and would use it for up to a minute.
+    await inNode(this.node, ['tee', '/proc/sys/net/ipv4/conf/eth0/arp_notify'], '1');
     await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'address', this.#mac]);
     this.#isOn = true;
     await fence(this.node, lan);
