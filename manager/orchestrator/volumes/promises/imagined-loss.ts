@@ -21,8 +21,6 @@ import { usageWith } from './usage.ts';
 /** A time at which all delays have passed. */
 export const EVENTUALLY_MS = Number.MAX_SAFE_INTEGER;
 
-/** Other transfers only delay a restore. */
-const NO_TRANSFERS = new Transfers(new TablesView(new Tables(), 0));
 
 /** A private copy of the cluster in which one node is down, and the leader's decisions succeed at once. */
 export class ImaginedLoss {
@@ -30,6 +28,8 @@ export class ImaginedLoss {
   /** Includes the tasks that have left the node so far. */
   readonly usage: CountedNodes;
   readonly #nodeId: NodeId;
+  /** Other transfers only delay a restore. */
+  readonly #noTransfers = new Transfers(new TablesView(new Tables(), 0));
   readonly #arrived = new NodeCounters((id, version) => this.view.revision(id, version));
 
   /** `volumes` take the place of the stored rows. */
@@ -55,7 +55,7 @@ export class ImaginedLoss {
   /** Lets the leader decide until all volumes of a group have another node. Returns its reason if it refuses. */
   replace(group: readonly Volume[]): string | undefined {
     const { view, usage } = this;
-    const context = { usage, transfers: NO_TRANSFERS, nowMs: EVENTUALLY_MS };
+    const context = { usage, transfers: this.#noTransfers, nowMs: EVENTUALLY_MS };
     let target: NodeId | undefined;
     // Each decision replaces at least one volume, but not always the one that was asked about.
     for (const { id } of group.flatMap(() => group)) {

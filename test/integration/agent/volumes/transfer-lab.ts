@@ -28,7 +28,7 @@ interface StepOpts extends Partial<Pick<StepJob, 'onProgress' | 'signal' | 'data
   readonly caller?: TestNode;
   /** Copies without a network. */
   readonly isLocal?: boolean;
-  /** Of the passes of a pause. */
+  /** Applies to the passes of a pause. */
   readonly settleMs?: number;
 }
 
