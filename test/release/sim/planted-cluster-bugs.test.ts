@@ -59,12 +59,6 @@ const PLANTED_WITH_VOLUMES = [
     sign: /^two writers: /,
   },
   { what: 'a move misses the last writes', plant: withoutStopForMoves, sign: /^write lost: / },
-  { what: 'the old task answers after a failover', plant: withoutFences, sign: /answers after the failover/ },
-  {
-    what: 'a round writes into the last good copy',
-    plant: withOneStandbyFolder,
-    sign: /^(write lost|empty start): /,
-  },
   {
     what: 'the data of a lost node is given up unasked',
     plant: withoutWaitingForLostNodes,
@@ -73,6 +67,18 @@ const PLANTED_WITH_VOLUMES = [
 ] as const;
 
 const PLANTED_IN_EVENTS = [
+  {
+    what: 'the old task answers after a failover',
+    plant: withoutFences,
+    sign: /answers after the failover/,
+    event: 'loss',
+  },
+  {
+    what: 'a round writes into the last good copy',
+    plant: withOneStandbyFolder,
+    sign: /^(write lost|empty start): /,
+    event: 'loss',
+  },
   {
     what: 'a shutdown is taken for a loss',
     plant: () => withoutCondition('ShuttingDown'),

@@ -41,6 +41,10 @@ async function prepare(cluster: SimCluster, users: VolumeOperators, node: SimNod
   const other = pick(random, nodes);
   if (other !== node && random.next() < 0.5) await cluster.availability(other.name, 'pause');
   await writeFor(cluster, CLEAN_WITHIN_MS, () => problemsOf(cluster)?.length === 0);
+  // The worst moment: the next copy is half written.
+  const volumes = () => cluster.view()?.volumes.byNode(node.id) ?? [];
+  const isCopied = () => volumes().some(({ operation }) => operation?.step === 'replicate');
+  if (random.next() < 0.5) await writeFor(cluster, CLEAN_WITHIN_MS, isCopied);
 }
 
 async function loseAndRepair(cluster: SimCluster, node: SimNode, names: readonly string[]): Promise<void> {
