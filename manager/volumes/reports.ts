@@ -154,8 +154,26 @@ interface Received extends ReportedVolume {
 function reportedRow(row: VolumeRow, report: Received): VolumeRow {
   const others = row.copies.filter(({ nodeId }) => nodeId !== report.nodeId);
   const copies = [...others, ...copyOf(row, report)].sort((a, b) => compareTexts(a.nodeId, b.nodeId));
-  const reported = withEndedLosses({ ...withConfirmation(row, report), copies }, report.nodeId, report.nowMs);
+  const reported = withEndedLosses(
+    { ...withConfirmation(withRejoinedFormer(row, report), report), copies },
+    report.nodeId,
+    report.nowMs,
+  );
   return withoutRemovedData(withOwnStatus(reported, report), report);
+}
+
+/** A machine that has joined again reports the very folder that its former node had set aside. */
+function withRejoinedFormer(row: VolumeRow, { nodeId, asides }: Received): VolumeRow {
+  const { data } = row;
+  if (data?.replacement?.former === undefined) return row;
+  const { former } = data.replacement;
+  const known = row.copies.find((copy) => copy.nodeId === former.nodeId)?.asides ?? [];
+  const hasIt = known.some(
+    (each) => each.generation === former.generation && asides.some((aside) => sameValue(aside, each)),
+  );
+  return hasIt
+    ? { ...row, data: { ...data, replacement: { ...data.replacement, former: { ...former, nodeId } } } }
+    : row;
 }
 
 function withConfirmation(row: VolumeRow, { nodeId, folder }: Received): VolumeRow {

@@ -1,9 +1,12 @@
 import { humanSize } from '#proto/base/bytes.ts';
 import { projectOfName } from '#proto/types/access/owners.ts';
+import { absenceOf } from '#proto/types/conditions.ts';
 import type { Problem, ProblemSubject } from '#proto/types/problem.ts';
+import { isRebooting } from '#proto/types/reboot.ts';
 import { whyRestoreIgnoresErrors } from '#proto/types/volumes/restore-command.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import { whyHeldBack } from '../../../orchestrator/volumes/operations/absences.ts';
 import { nextBackupAtMs } from '../../../orchestrator/volumes/operations/backup-schedule.ts';
 import { hasLiveData, whyNotLoaded } from '../../../orchestrator/volumes/operations/begin.ts';
 import { isStandbyOld } from '../../../orchestrator/volumes/operations/failover.ts';
@@ -11,8 +14,10 @@ import { hasFailedDisk } from '../../../orchestrator/volumes/operations/nodes.ts
 import { outcomeOf } from '../../../orchestrator/volumes/operations/operation.ts';
 import { getsStandby, standbyObstacleOf } from '../../../orchestrator/volumes/operations/standby.ts';
 import { whyStopWaits } from '../../../orchestrator/volumes/operations/stop.ts';
+import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { recoveryText } from '../../../orchestrator/volumes/recovery.ts';
 import { isSplit, liveCopiesOf } from '../../../orchestrator/volumes/sharing.ts';
+import type { StoreView } from '../../../store/view.ts';
 import { stateOf } from '../../../volumes/state.ts';
 import { type CountedContext, FAILURE_SHOWN_MS, nodeKey, type ProblemContext, timeText } from './context.ts';
 import { outlookOf } from './lost-data.ts';
@@ -43,7 +48,19 @@ export function volumeProblems(context: CountedContext, volume: Volume): Problem
     backupFaultOf(context, volume),
     unsafeRestoreOf(volume),
   ];
-  return faults.flatMap((fault) => (fault ? { ...fault, subject, ...cause } : []));
+  const standsAlone = ({ kind }: Fault): boolean => kind === 'volume-lost' && isStranded(view, volume);
+  return faults.flatMap((fault) => (fault ? { ...fault, subject, ...(!standsAlone(fault) && cause) } : []));
+}
+
+/** Whether a promised failover is held back while no task runs. The node's alert was sent earlier, and did not tell that. */
+function isStranded(view: StoreView, volume: Volume): boolean {
+  const node = volume.data?.nodeId && view.nodes.get(volume.data.nodeId);
+  const isPlanned = isRebooting(node) || absenceOf(node) === 'DaemonStopped';
+  return (
+    !isPlanned &&
+    volume.operation === undefined &&
+    Boolean(promiseOf(view, volume) && whyHeldBack(view, volume))
+  );
 }
 
 function lossOf(context: CountedContext, volume: Volume): Fault | undefined {

@@ -2,7 +2,7 @@ import { type Absence, absenceOf } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
-import { FAILOVERS } from '#proto/types/volumes/rules.ts';
+import { dataFolderOf, FAILOVERS } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { managersRun, runsRelease } from '../../../store/releases.ts';
 import type { StoreView } from '../../../store/view.ts';
@@ -22,6 +22,9 @@ const PAST: Readonly<Record<Absence, string>> = {
   LeavingSwarm: 'it has left the swarm in good order, and has all the data. Join it again',
   DaemonStopped: 'only its daemon was stopped, so its tasks may still run. Start the daemon',
 };
+
+/** Without a standby copy, as just after another node's reboot, more would take longer than most reboots. */
+const UNCOPIED_BYTES_MAX = 4 * 1024 ** 3;
 
 /** Returns the absence of the node that has a volume's data, unless its disk has failed. */
 function absenceAt(view: StoreView, { data }: VolumeRow): Absence | undefined {
@@ -75,10 +78,13 @@ function managersOf({ nodes }: StoreView): Node[] {
 /** Returns why data that asks for a failover moves before its node goes. The standby copy makes that move short. */
 export function reasonToHandOver(view: StoreView, volume: Placed): string | undefined {
   const { nodeId } = volume.data;
-  const absence = volume.standby && absenceAt(view, volume);
+  const isQuick =
+    volume.standby !== undefined || (dataFolderOf(volume)?.sizeBytes ?? 0) <= UNCOPIED_BYTES_MAX;
+  const absence = isQuick ? absenceAt(view, volume) : undefined;
   if (absence === undefined || absence === 'DaemonStopped' || isRebooting(view.nodes.get(nodeId)))
     return undefined;
-  if (settingsOfVolume(view, volume).onNodeLoss !== 'standby') return undefined;
+  const isUsed = volume.users.some(({ isBound }) => isBound);
+  if (!isUsed || settingsOfVolume(view, volume).onNodeLoss !== 'standby') return undefined;
   const name = nodeNameOf(view.nodes, nodeId);
   if (absence === 'ShuttingDown') return `node ${name} shuts down`;
   const [manager, second] = managersOf(view);

@@ -169,7 +169,7 @@ function volumeToRestore(view: StoreView, source: string, name: string): Volume 
   if (known?.data !== undefined || known?.copies.some(({ folder }) => folder !== undefined))
     throw new ShoalError(
       'CONFLICT',
-      `cannot restore volume ${source} as ${name}: that volume exists. Choose another name, or run "shoal volume rm ${name}"`,
+      `cannot restore volume ${source} as ${name}: that volume exists. Choose another name${known.users.length > 0 ? '' : `, or run "shoal volume rm ${name}"`}`,
     );
   const labels = repositoryLabelsOf(view.volumes.get(source));
   const empty = { id: name, version: 0, createdAtMs: 0, updatedAtMs: 0, users: [], copies: [], outcomes: [] };

@@ -234,6 +234,7 @@ for (const kind of ['ShuttingDown', 'LeavingSwarm'])
     pair.lose('a');
     t.regex(pair.problems('node-down')[0]?.cause ?? '', /held back.*loses nothing/);
     t.like(pair.problems('node-down'), [{ next: 'shoal node ls' }]);
+    t.true(pair.alertsAfter(2 * MINUTE_MS).includes('volume-lost'));
     pair.advance(600_000);
     t.like(pair.problems('node-down'), [{ next: 'shoal volume failover data' }]);
     pair.folder('data', 'c', { ...pair.volume('data').copies[0]?.folder, sizeBytes: 1 });

@@ -211,3 +211,26 @@ test('a task that a shutdown has stopped counts as no restart', (t) => {
     [0],
   );
 });
+
+test('a shutdown also hands over data that has no copy yet, unless that would take long', (t) => {
+  for (const sizeBytes of [1e6, 1e11]) {
+    const cluster = new OperatedCluster();
+    cluster.stall('upload');
+    cluster.database(['data'], AUTOMATIC);
+    cluster.folder('data', 'a', { ...cluster.volume('data').copies[0]?.folder, sizeBytes });
+    report(cluster, 'a', 'ShuttingDown');
+    t.is(cluster.volume('data').data?.nodeId === 'a', sizeBytes > 1e6);
+  }
+});
+
+test('replaced data is found on its machine after that has joined again', (t) => {
+  const { cluster } = withCopy();
+  cluster.lose('a');
+  const formerAfter = (node: string, sinceMs: number) => {
+    const volumes = [{ name: 'data', asides: [{ path: '/data.aside-1/_data', generation: 1, sinceMs }] }];
+    cluster.commit(planReport(cluster.view, { nodeId: node as NodeId, volumes }, cluster.nowMs).changes);
+    return cluster.volume('data').data?.replacement?.former?.nodeId;
+  };
+  cluster.node('d');
+  t.deepEqual([formerAfter('a', 1), formerAfter('d', 2), formerAfter('d', 1)], ['a', 'a', 'd']);
+});
