@@ -24,6 +24,8 @@ export class History implements AsyncDisposable {
   readonly client: Client;
   /** What the newest backup of production must have. */
   backup: Moment | undefined;
+  /** The end of the last outage. */
+  wholeSinceMs = 0;
 
   constructor(
     { project, checkout }: { readonly project: Project; readonly checkout: string },

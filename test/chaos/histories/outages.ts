@@ -17,7 +17,7 @@ import { STANDBY_MS } from './project.ts';
 const LATE_MS = 65_000;
 /** How long the operator waits for "No problems". If they stay, nothing is promised. */
 const CALM_MS_MAX = 30_000;
-/** A copy that status has not complained of is at most this old, also on a busy machine. */
+/** While all nodes run and status does not complain, a copy is renewed within this time, also on a busy machine. */
 const COPY_AGE_MS_MAX = STANDBY_MS + 120_000;
 /** These tell of the past, and excuse no failover. */
 const PAST_PROBLEMS: readonly string[] = ['writes-lost', 'job-due'];
@@ -41,6 +41,7 @@ export async function runOutage(history: History, outage: Outage): Promise<void>
   await new Absence(history, scene).run(async () => {
     if (drained) await operator.run(`docker node update --availability active ${drained}`);
   });
+  history.wholeSinceMs = Date.now();
 }
 
 async function sceneOf(history: History, outage: Outage): Promise<Scene> {
@@ -203,12 +204,16 @@ class Absence {
 
   /** Returns how far the labels or the operator have let the data go back; nothing if all must be there. */
   #rewinds(span: Span): Rewind[] {
-    const [{ model, backup, project }, { volume, isCalm, beganMs }] = [this.#history, this.#scene];
+    const [{ model, backup, project, wholeSinceMs }, { volume, isCalm, beganMs }] = [
+      this.#history,
+      this.#scene,
+    ];
     if (!this.#isAutomatic && this.#givenUp === undefined) return [];
     const since = (fromMs: number) => model.momentOf({ fromMs, untilMs: this.#goneMs });
     const shownMs = Date.parse((this.#givenUp ?? volume).Standby?.At ?? '') || 0;
     const isRestored = this.#givenUp ? this.#givenUp.Recovery === 'restore' : project.policy === 'restore';
-    const copy = isRestored ? backup : since(Math.max(shownMs, isCalm ? beganMs - COPY_AGE_MS_MAX : 0));
+    const dueMs = beganMs - COPY_AGE_MS_MAX;
+    const copy = isRestored ? backup : since(Math.max(shownMs, isCalm && dueMs > wholeSinceMs ? dueMs : 0));
     const rule = isRestored ? 'moment' : 'promise';
     return [copy ?? [], since(Infinity)].flat().map((to) => ({ ...span, to, rule }));
   }
