@@ -23,7 +23,7 @@ export interface MembershipOpts {
 }
 
 export interface MembershipModules
-  extends Pick<SessionModules, 'consumer' | 'statuses' | 'localAddr'>,
+  extends Pick<SessionModules, 'consumer' | 'statuses' | 'storedVersion' | 'localAddr'>,
     Pick<RpcDialerModules, 'redirect'> {
   /** Identity of a node that has joined. Its owner starts and stops the local manager when the role changes. */
   readonly identity: NodeIdentity;

@@ -29,6 +29,8 @@ export interface SessionModules {
   readonly consumer: { onAssigned(assigned: NodeAssignments): void };
   /** Returns the status of every task on this node. All are sent again if the managers may have missed a report. */
   readonly statuses: () => Iterable<readonly [TaskId, TaskStatus]>;
+  /** Returns the version of the newest assignments from which this node has stored a task or a lease. */
+  readonly storedVersion?: () => number;
   /** Called with new cluster information; the session itself stores the list of managers. */
   readonly onCluster: (update: ClusterUpdate) => void;
   /** Called when a session failed because this node's certificate or the manager's is not valid any more. */
@@ -284,8 +286,10 @@ export class Session implements AsyncDisposable {
   /** Stores and passes on new assignments. Throws if they are older than this node's, so that another manager is tried. */
   #take(assigned: NodeAssignments, complete: boolean): void {
     const known = this.#assigned;
-    if (complete && this.#isBehind(assigned.version) && !this.#isRestored()) {
-      const found = `it is at version ${assigned.version}, this node at ${known.version}`;
+    // A manager without a leader may be any time behind, and would take running tasks and their fences away.
+    const needed = complete && this.#search !== undefined ? (this.#modules.storedVersion?.() ?? 0) : 0;
+    if (assigned.version < needed || (complete && this.#isBehind(assigned.version) && !this.#isRestored())) {
+      const found = `it is at version ${assigned.version}, this node at ${Math.max(needed, known.version)}`;
       throw new ShoalError('UNAVAILABLE', `the manager is behind: ${found}`);
     }
     this.#behindSinceMs = undefined;

@@ -58,15 +58,20 @@ export class Leases implements AsyncDisposable {
 
   /** Call this before volumes and tasks get the same assignments. */
   assign(assigned: NodeAssignments): void {
-    const next = nextTerms(this.#terms, assigned);
+    const next = { ...this.#terms, ...nextTerms(this.#terms, assigned) };
     if (sameValue(next, this.#terms)) return;
-    this.#change(next);
+    this.#change({ ...next, version: assigned.version });
     void this.#renewals.run();
   }
 
   /** Returns the volumes whose leases this node renews for another. */
   grantedTo(peer: NodeId): string[] {
     return this.#terms.granted.filter(({ holder }) => holder === peer).map(({ name }) => name);
+  }
+
+  /** See LeaseTerms. */
+  get version(): number {
+    return this.#terms.version ?? 0;
   }
 
   /** Whether a task would fall silent without this daemon. */

@@ -16,6 +16,8 @@ export interface TaskRecord {
   readonly task: AssignedTask;
   readonly context: TaskContext;
   readonly status: TaskStatus;
+  /** The version of the assignments that brought the task. */
+  readonly version?: number;
   /** The task has registry credentials. Like secrets, they are never stored on the node. */
   readonly lacksAuth?: true;
 }
@@ -100,6 +102,11 @@ export class Worker implements AsyncDisposable {
     await Promise.allSettled([...this.#entries.values()].map(({ manager }) => manager.drain()));
   }
 
+  /** The version of the assignments that brought the newest task. */
+  get version(): number {
+    return Math.max(0, ...this.#entries.values().map(({ record }) => record.version ?? 0));
+  }
+
   /** Returns the status of every task. Sent again to a manager that may have missed some. */
   statuses(): [TaskId, TaskStatus][] {
     return [...this.#entries].map(([taskId, { record }]) => [taskId, record.status]);
@@ -120,7 +127,7 @@ export class Worker implements AsyncDisposable {
     if (revision === undefined || isTerminal(task.state) || this.#removing.has(task.id)) return;
     const context = this.#contextOf(task, revision, assigned);
     const status = { state: task.state, atMs: this.#modules.clock.wallMs(), message: 'assigned' };
-    this.#start(this.#accept({ task, context, status }));
+    this.#start(this.#accept({ task, context, status, version: assigned.version }));
   }
 
   /** Stores the record of a new task. If the node can't take it, returns it as rejected, so that it goes to another node. */

@@ -11,6 +11,8 @@ export interface LeaseTerms {
   readonly granted: readonly { readonly name: string; readonly holder: NodeId }[];
   /** Tasks that no longer need a lease, and may still have their fence. */
   readonly released: readonly TaskId[];
+  /** The version of the assignments that changed them last. */
+  readonly version?: number;
 }
 
 export interface HeldLease {

@@ -133,6 +133,7 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const attachments = offerAttachments(manager, modules, stack);
   offerImages(opts, manager, modules, stack);
   const maybeReboot = rebootWhenAsked({ conditions, log });
+  const storedVersion = (): number => Math.max(worker.version, leases.version);
   const onAssigned = (next: NodeAssignments): void => {
     maybeReboot(next.self);
     dataPlane.update(next, (version) => membership?.session.setAppliedVersion(version));
@@ -142,7 +143,12 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   membership = stack.use(
     await openMembership(
       { dir: opts.dir, managers: opts.managers, description: describe() },
-      { ...modules, ...{ conditions }, consumer: { onAssigned }, statuses: () => worker.statuses() },
+      {
+        ...modules,
+        ...{ conditions, storedVersion },
+        consumer: { onAssigned },
+        statuses: () => worker.statuses(),
+      },
     ),
   );
   const { session } = membership;

@@ -83,6 +83,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
       },
     },
     statuses: () => worker.statuses(),
+    storedVersion: () => Math.max(worker.version, leases.version),
     onCluster: () => undefined,
     onCertificateFailure: () => undefined,
     localAddr: () => node.controlAddr,

@@ -48,3 +48,14 @@ test('unserved node: stops asking others when its manager can serve it again', a
   await at.clock.advance(60_000);
   t.deepEqual([at.lines.length, line.ended], [calls, false]);
 });
+
+test('restarted node: takes assignments from before its tasks only from a manager with a leader', async (t) => {
+  await using at = await scene({ managers: ['m1:1'], storedVersion: 100 });
+  await welcomeUnserved(await at.line());
+  await at.clock.advance(60_000);
+  await welcomeUnserved(await at.line());
+  t.deepEqual(at.assigned, []);
+  (await at.line()).welcome({ complete: true, version: 90 });
+  await settlePromises();
+  t.is(at.session.assigned().version, 90);
+});

@@ -112,6 +112,7 @@ interface SceneOpts {
   readonly local?: () => string | undefined;
   /** Why the manager at an address cannot serve agents; empty if it can. */
   readonly cannotServe?: (addr: string) => string;
+  readonly storedVersion?: number;
   readonly statuses?: () => [TaskId, TaskStatus][];
 }
 
@@ -139,6 +140,7 @@ export async function scene(opts: SceneOpts = {}): Promise<Scene> {
     log: nullLog,
     consumer: { onAssigned: (next) => void assigned.push(next) },
     statuses: opts.statuses ?? (() => []),
+    storedVersion: () => opts.storedVersion ?? 0,
     onCluster: (next) => void updates.push(next),
     onCertificateFailure: () => undefined,
     localAddr: opts.local ?? (() => undefined),
