@@ -24,6 +24,7 @@ import { EngineDisk } from '#agent/volumes/engine-disk.ts';
 import type { Leases } from '#agent/volumes/leases.ts';
 import { leaveVolumes } from '#agent/volumes/leave.ts';
 import { LoadMeter } from '#agent/worker/load-meter.ts';
+import type { VolumeGate } from '#agent/worker/volume-gate.ts';
 import { type TaskRecord, type TaskRecords, Worker } from '#agent/worker/worker.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
@@ -118,18 +119,10 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   const { volumes, gate } = stack.use(
     openVolumes(opts, { ...modules, manager, leases, isConnected, peerAddrOf }),
   );
-  const worker = stack.use(
-    new Worker({
-      ...{ clock, executor, gate },
-      log: log.child('worker'),
-      hostname: opts.hostname,
-      records: recordsIn(modules.machine),
-      refusal: () => refusalOf(modules.machine),
-      report: (taskId, status) => membership?.session.report(taskId, status),
-    }),
-  );
+  const withSession = { ...modules, executor, session: () => membership?.session };
+  const worker = stack.use(workerOf(opts, gate, withSession));
   worker.resume();
-  const dataPlane = openDataPlane(opts, { ...modules, executor, session: () => membership?.session }, stack);
+  const dataPlane = openDataPlane(opts, withSession, stack);
   const attachments = offerAttachments(manager, modules, stack);
   offerImages(opts, manager, modules, stack);
   const maybeReboot = rebootWhenAsked({ conditions, log });
@@ -166,16 +159,30 @@ export async function startAgent(opts: AgentOpts, modules: AgentModules): Promis
   };
 }
 
-interface DataPlaneModules extends AgentModules {
+interface ExecutingModules extends AgentModules {
   readonly executor: Executor;
   /** Undefined until the session is open. */
   readonly session: () => Membership['session'] | undefined;
 }
 
+function workerOf(
+  { hostname }: AgentOpts,
+  gate: VolumeGate,
+  { machine, executor, session, clock, log }: ExecutingModules,
+): Worker {
+  return new Worker({
+    ...{ clock, executor, gate, hostname },
+    log: log.child('worker'),
+    records: recordsIn(machine),
+    refusal: () => refusalOf(machine),
+    report: (taskId, status) => session()?.report(taskId, status),
+  });
+}
+
 /** Returns the updater of the node's network and routes. A node with the mock executor serves no routes. */
 function openDataPlane(
   opts: AgentOpts,
-  { executor, session, machine, clock, log, metrics }: DataPlaneModules,
+  { executor, session, machine, clock, log, metrics }: ExecutingModules,
   stack: AsyncDisposableStack,
 ): DataPlaneUpdater {
   if (opts.executor === 'mock') return stack.use(new DataPlaneUpdater(executor, clock, log));

@@ -89,11 +89,18 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
     localAddr: () => node.controlAddr,
   });
   conditions.onChange(() => session.describe(withConditions(description, conditions.list())));
+  offerAbsences(node, { ...modules, manager, conditions, leases });
+}
+
+function offerAbsences(
+  node: SimNode,
+  modules: AgentModules & ManagerCallsModules & { readonly conditions: Conditions; readonly leases: Leases },
+): void {
   const assigned = (): NodeAssignments => node.assigned ?? NOTHING_ASSIGNED;
   const managedSettings = () =>
     [...(node.raft?.life?.store?.view().volumes.all() ?? [])].map(({ labels = {} }) => labels);
-  node.conditions = conditions;
-  node.announce = absenceAnnouncer({ ...modules, manager, assigned, managedSettings, conditions, leases });
+  node.conditions = modules.conditions;
+  node.announce = absenceAnnouncer({ ...modules, assigned, managedSettings });
 }
 
 /** As in deploy/node/swarm/volumes/open.ts. */
