@@ -70,5 +70,8 @@ export function codeOf(error: unknown): FailureCode {
 
 /** Returns the message of any thrown value. */
 export function messageOf(error: unknown): string {
+  // The message of a SuppressedError names no cause. Browsers lack the class.
+  if (error instanceof Error && 'suppressed' in error && 'error' in error)
+    return `${messageOf(error.suppressed)}; the cleanup has failed, too: ${messageOf(error.error)}`;
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,6 +1,5 @@
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { inspect } from 'node:util';
 import { messageOf } from '#proto/base/errors.ts';
 import { openLab } from '../lab.ts';
 import { backUp, disaster, drill, restore, SPARE } from './backups.ts';
@@ -48,7 +47,7 @@ async function passes(seed: number, opts: HistoryOpts, interrupt: AbortSignal): 
     );
     return true;
   } catch (error) {
-    const reason = error instanceof SuppressedError ? inspect(error) : messageOf(error);
+    const reason = messageOf(error);
     console.log(`seed ${seed}: ${error instanceof Violation ? 'VIOLATION' : 'STUCK'}: ${reason}`);
     if (!opts.verbose) console.log(lines.join('\n').replace(/^/gm, '    '));
     return false;
