@@ -9,6 +9,7 @@ import { volumesInScope } from '../../in-scope.ts';
 import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import type { Placed } from './begin.ts';
 import { asGroup, hasData, hasLiveData } from './begin.ts';
+import { reasonToMove } from './causes.ts';
 import { loadOf } from './commit.ts';
 import { deadlineOf } from './endings.ts';
 import { groupOf } from './group.ts';
@@ -76,7 +77,10 @@ function planUnit(pass: Pass, unit: readonly Pending[]): Plan {
 /** Begins when a task wants to start. After a failure, that needs a change of a service. */
 function begin(pass: Pass, unit: readonly Pending[]): VolumeRow[] {
   const { view, nowMs } = pass;
-  if (wantedTasksOf(view, unit).length === 0 || !unit.every((volume) => hasLiveData(view, volume))) return [];
+  const tasks = wantedTasksOf(view, unit);
+  if (tasks.length === 0 || !unit.every((volume) => hasLiveData(view, volume))) return [];
+  // Files that were restored before their service existed may be on a node where it cannot run. A load would block their move.
+  if (tasks.every(({ nodeId }) => nodeId === undefined) && reasonToMove(view, unit) !== undefined) return [];
   const origin = { id: nextOperationId(view, unit), reason: 'a task needs its dump', startedAtMs: nowMs };
   if (!unit.some(isTouched))
     return unit.map((volume) => ({

@@ -162,3 +162,15 @@ test('restore: a task that refuses its data after three seconds has failed', (t)
   cluster.report(cluster.running(db)[0] as Task, { state: TaskState.Failed });
   t.is(result(), 'failed');
 });
+
+test('load: files on a node that does not suit their first service move before it', (t) => {
+  const cluster = new OperatedCluster();
+  cluster.database(['data'], DUMP);
+  restore(cluster, { volume: 'data', as: 'trial' });
+  cluster.answer('trial', { backup });
+  cluster.stall('load');
+  const on = cluster.volume('trial').data?.nodeId === 'a' ? 'b' : 'a';
+  const copy = cluster.deploy('copy', [mount('trial', DUMP)], { on });
+  t.like(cluster.running(copy), [{ nodeId: on }]);
+  t.like(cluster.volume('trial').operation, { step: 'load', nodeId: on });
+});
