@@ -35,6 +35,14 @@ const POLL_MS = 500;
  */
 export async function announceAbsence(absence: Absence, modules: DepartureModules): Promise<void> {
   const { assigned, conditions, leases, log } = modules;
+  // Also for data that waits: the managers then advise no restore over it.
+  if (
+    absence === 'LeavingSwarm' &&
+    assigned()
+      .volumes.values()
+      .some(({ data }) => data)
+  )
+    conditions.set(absence, ANNOUNCEMENTS[absence]);
   const own = assigned()
     .volumes.values()
     .map(({ settings }) => settings);

@@ -92,10 +92,15 @@ export function newerCopyOf({ data, copies }: Row): VolumeCopy | undefined {
  * Returns the only copy on another node that has the data's stamp: the machine has left the swarm and joined it again. An
  * empty one does not count, because a node that was chosen for a new volume and then given up has that stamp, too.
  */
-export function rejoinedCopyOf({ data, copies }: Pick<Row, 'data' | 'copies'>): VolumeCopy | undefined {
+export function rejoinedCopyOf(
+  { data, copies }: Pick<Row, 'data' | 'copies'>,
+  { countsUnmeasured = false } = {},
+): VolumeCopy | undefined {
   const same = copies.filter(
     ({ nodeId, folder }) =>
-      nodeId !== data?.nodeId && isSameStamp(folder?.stamp, data?.stamp) && folder?.sizeBytes,
+      nodeId !== data?.nodeId &&
+      isSameStamp(folder?.stamp, data?.stamp) &&
+      (folder?.sizeBytes ?? countsUnmeasured),
   );
   return data?.state === 'ready' && same.length === 1 ? same[0] : undefined;
 }

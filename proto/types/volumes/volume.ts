@@ -269,7 +269,7 @@ export interface OperationBase {
 
 /** What only the managers know of an operation. */
 export interface OperationControl {
-  /** A user lets the operation stop a task although other replicas of its service are down. */
+  /** A user lets the operation stop a task although other replicas of its service are down, or fail over although newer data exists. */
   readonly isForced?: boolean;
   /** The leader began the operation by itself, and withdraws it when its cause is gone. */
   readonly isAutomatic?: boolean;

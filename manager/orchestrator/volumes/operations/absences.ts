@@ -95,7 +95,7 @@ export function reasonToHandOver(view: StoreView, volume: Placed): string | unde
 /** Returns the remedy if a ready node has the data of one of these volumes under another id; undefined otherwise. */
 export function whyRejoined(view: StoreView, volumes: readonly Volume[]): string | undefined {
   for (const volume of volumes) {
-    const nodeId = rejoinedCopyOf(volume)?.nodeId;
+    const nodeId = rejoinedCopyOf(volume, { countsUnmeasured: true })?.nodeId;
     if (nodeId !== undefined && dataLossOf(view, nodeId) === undefined)
       return `its machine has joined again as ${nodeNameOf(view.nodes, nodeId)}, and has the data: "shoal node rm --force ${volume.data?.nodeId}" continues with that`;
   }

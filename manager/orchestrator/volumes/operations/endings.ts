@@ -133,6 +133,10 @@ function conflictOf(view: StoreView, volume: Operating): string | undefined {
   if (step === 'upload') return undefined;
   if (step === 'replicate') return data?.nodeId && lossOf(view, data.nodeId);
   const replaced = 'its data was removed or replaced in the meantime';
+  // A user may have asked just before the machine reported.
+  const givesUpLost = replacesData(kind) && !operation.isForced && !hasLiveData(view, volume);
+  const rejoined = givesUpLost ? whyRejoined(view, [volume]) : undefined;
+  if (rejoined !== undefined) return rejoined;
   if (replacesData(kind))
     return data?.stamp.uid === stamp.uid && data.stamp.generation >= stamp.generation ? replaced : undefined;
   if (data?.nodeId === undefined) return replaced;

@@ -184,7 +184,7 @@ export function beginFailover(
   check(force ? undefined : whyRejoined(view, group));
   const lost = group.filter(hasData).filter((each) => each.id !== name && isLost(each) && each.standby);
   check(whyNoFailover(view, [volume, ...lost], { ...context, takesAnyAge: force }));
-  return started(startFailover(view, [volume, ...lost], { reason: REQUESTED, nowMs: context.nowMs }));
+  return started(startFailover(view, [volume, ...lost], originOf({ force }, context.nowMs)));
 }
 
 /** Replaces the data of this volume alone by an empty folder. */

@@ -1,6 +1,7 @@
 import test from 'ava';
 import { mayDepart } from '#manager/orchestrator/volumes/operations/departure.ts';
 import { beginBackup, beginFailover } from '#manager/orchestrator/volumes/operations/requests.ts';
+import { beginRestore } from '#manager/orchestrator/volumes/operations/restores.ts';
 import { planReport } from '#manager/volumes/reports.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
@@ -233,4 +234,16 @@ test('replaced data is found on its machine after that has joined again', (t) =>
   };
   cluster.node('d');
   t.deepEqual([formerAfter('a', 1), formerAfter('d', 2), formerAfter('d', 1)], ['a', 'a', 'd']);
+});
+
+test("a user's restore of lost data fails as soon as a rejoined machine reports that, even unmeasured", (t) => {
+  const { cluster } = withCopy(REPOSITORY);
+  cluster.lose('a');
+  cluster.stall('copy');
+  cluster.request((view, context) => beginRestore(view, { items: [{ volume: 'data' }] }, context));
+  cluster.node('d');
+  cluster.folder('data', 'd', { ...cluster.volume('data').copies[0]?.folder });
+  cluster.settle();
+  t.is(cluster.describe('data'), 'a 1 ready');
+  t.regex(cluster.outcomeOf('data', 'restore')?.error ?? '', /has joined again/);
 });
