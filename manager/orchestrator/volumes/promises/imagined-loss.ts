@@ -21,7 +21,6 @@ import { usageWith } from './usage.ts';
 /** A time at which all delays have passed. */
 export const EVENTUALLY_MS = Number.MAX_SAFE_INTEGER;
 
-
 /** A private copy of the cluster in which one node is down, and the leader's decisions succeed at once. */
 export class ImaginedLoss {
   readonly view: TablesDraft;
