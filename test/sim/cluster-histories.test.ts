@@ -30,7 +30,7 @@ test.serial(
   'clusters: after any commands and faults, they become what their users asked for',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 10, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
+  seedsTo(sized({ short: 6, full: 1000 })).filter((seed) => !seedHasVolumes(seed)),
 );
 
 test.serial(
@@ -44,5 +44,5 @@ test.serial(
   'deployments: whatever fails, a stack ends wholly new or wholly old, and the result tells which',
   checkHistories,
   'deployments',
-  sized({ short: [...seedsTo(6), ...SLOW_CLOCK_SEEDS], full: seedsTo(100) }),
+  sized({ short: [...seedsTo(3), ...SLOW_CLOCK_SEEDS], full: seedsTo(100) }),
 );

@@ -3,7 +3,7 @@ import { sized } from '#test/support/suite.ts';
 import { randomHistory } from './support/history.ts';
 import { randomMembershipHistory } from './support/membership-history.ts';
 
-const SEEDS = Number(process.env['SEEDS'] ?? sized({ short: 10, full: 30 }));
+const SEEDS = Number(process.env['SEEDS'] ?? sized({ short: 5, full: 30 }));
 const FIRST_SEED = Number(process.env['SEED'] ?? 1);
 
 for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed += 1) {

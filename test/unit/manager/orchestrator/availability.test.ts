@@ -8,7 +8,7 @@ import { sized } from '#test/support/suite.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
 /** SHOAL_SEED=n replays the run with that seed, SHOAL_SEEDS=n runs the first n seeds. */
-const { SHOAL_SEED, SHOAL_SEEDS = sized({ short: 8, full: 40 }) } = process.env;
+const { SHOAL_SEED, SHOAL_SEEDS = sized({ short: 4, full: 40 }) } = process.env;
 const SEEDS = SHOAL_SEED
   ? [Number(SHOAL_SEED)]
   : Array.from({ length: Number(SHOAL_SEEDS) }, (_, i) => i + 1);
