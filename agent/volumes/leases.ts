@@ -29,6 +29,8 @@ const RENEW_EVERY_MS = 5_000;
 const ASK_MS_MAX = 4_000;
 /** For clocks that run at different rates, and packets that are on their way. */
 const MARGIN_MS = 2_000;
+/** A node that is down has usually missed its renewals for this long. One whose disk has failed has renewed to the last. */
+const MARGIN_IF_UP_MS = 15_000;
 
 /**
  * Keeps the old task of a volume from answering once a failover has started a new one.
@@ -45,6 +47,7 @@ export class Leases implements AsyncDisposable {
   readonly #untilMs = new Map<string, number>();
   readonly #applying = new Set<TaskId>();
   #terms: LeaseTerms;
+  #peers: NodeAssignments['peers'] | undefined;
   #isStored = true;
   /** Why the last renewal has not reached all tasks. */
   #failure: string | undefined;
@@ -58,6 +61,7 @@ export class Leases implements AsyncDisposable {
 
   /** Call this before volumes and tasks get the same assignments. */
   assign(assigned: NodeAssignments): void {
+    this.#peers = assigned.peers;
     const next = { ...this.#terms, ...nextTerms(this.#terms, assigned) };
     if (sameValue(next, this.#terms)) return;
     this.#change({ ...next, version: assigned.version });
@@ -103,10 +107,11 @@ export class Leases implements AsyncDisposable {
   }
 
   /** Performs the step `outlast-lease`. After a restart of the daemon it waits anew. */
-  readonly waitOut: StepRunner = async ({ operation, signal }) => {
+  readonly waitOut: StepRunner = async ({ volume, operation, signal }) => {
     if (!operation.standby?.isFenced) return {};
     this.#requireStored();
-    await this.#modules.clock.sleep(LIMITS.volumeLeaseMs + MARGIN_MS, signal);
+    const isUp = volume.data?.nodeId && this.#peers?.get(volume.data.nodeId)?.up;
+    await this.#modules.clock.sleep(LIMITS.volumeLeaseMs + MARGIN_MS + (isUp ? MARGIN_IF_UP_MS : 0), signal);
     return {};
   };
 

@@ -114,7 +114,8 @@ test("lease: the copy's node refuses it during a failover, which fails unless th
   await lab.assign(volume);
   t.deepEqual(lab.leases.grantedTo(OTHER), ['db']);
   const operation = operationOf('failover', 'outlast-lease', { standby });
-  const waitOut = () => lab.leases.waitOut({ operation, signal: new AbortController().signal } as StepJob);
+  const waitOut = () =>
+    lab.leases.waitOut({ volume, operation, signal: new AbortController().signal } as StepJob);
   lab.isDiskFull = true;
   await lab.assign({ ...volume, operation });
   t.deepEqual(lab.leases.grantedTo(OTHER), []);
