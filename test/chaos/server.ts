@@ -92,6 +92,7 @@ export class Server<D extends Disk | undefined = Disk> {
     await waitFor(`the processes of ${name} have ended`, async () => {
       const pids = await this.#processes();
       signalAll(pids, 'SIGKILL');
+      for (const pid of pids) thaw(pid);
       return pids.length === 0;
     });
     for (const folder of [execRoot, dataRoot]) unmountUnder(folder);
@@ -149,5 +150,15 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
     } catch {
       // The process has ended since it was listed.
     }
+  }
+}
+
+/** With control groups v1, a paused container outlives SIGKILL until it is thawed. */
+function thaw(pid: number): void {
+  try {
+    const group = /:freezer:(\/.+)/.exec(readFileSync(`/proc/${pid}/cgroup`, 'latin1'))?.[1];
+    if (group !== undefined) writeFileSync(`/sys/fs/cgroup/freezer${group}/freezer.state`, 'THAWED');
+  } catch {
+    // The process has ended since it was listed.
   }
 }

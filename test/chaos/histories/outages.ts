@@ -222,7 +222,9 @@ class Absence {
     const { operator, project } = this.#history;
     const reports = (await operator.problems()).filter(({ Kind }) => Kind === 'writes-lost');
     const volumes = project.second === 'unused' ? [await this.#history.volume()] : await operator.volumes();
-    for (const { Name, Losses = [] } of volumes) {
+    // `web` has the image's volume too, and writes nothing to it.
+    const written = volumes.filter(({ Users }) => Users.some(({ Service }) => Service === 'shop_db'));
+    for (const { Name, Losses = [] } of written) {
       const shown = reports.some(({ Summary }) => Summary.includes(Name)) ? Losses : [];
       checkReported(
         lost,
