@@ -12,7 +12,7 @@ import { sshRoot } from './root-folder.ts';
 import { ServerLan } from './server-lan.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
-const RELEASED = { version: '0.4.0', commit: 'fcdbdfda' };
+const RELEASED = { version: '0.5.0', commit: 'f03949a6' };
 
 export interface Fleet {
   readonly lan: ServerLan;
@@ -85,8 +85,6 @@ export function requestThroughBalancer(
     '  bind 127.0.0.1:8443',
     '  retries 0',
     '  option httpchk GET /.shoal/health',
-    // Releases before 0.5.0 have no such address.
-    '  http-check expect ! status 503',
   ];
   const timeouts = ['connect', 'client', 'server'].map((kind) => `  timeout ${kind} 20s`);
   writeFileSync(join(laptop.home, 'balancer.cfg'), `${[...config, ...timeouts, ...targets].join('\n')}\n`);
