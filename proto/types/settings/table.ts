@@ -262,6 +262,12 @@ export const SERVICE_SETTINGS = {
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
+  publicAddress: {
+    label: 'shoal.public-address',
+    type: types.plainText('a DNS name or an IP address'),
+    help: 'Where users reach the node while it is a manager. By default the host of `shoal.ssh`.',
+    since: '0.6.0',
+  },
   sshAddress: {
     label: 'shoal.ssh',
     type: types.plainText('[USER@]HOST[:PORT]'),
@@ -292,6 +298,12 @@ export const SWARM_SETTINGS = {
     type: types.plainText('a host name'),
     help: 'The host on which `shoal cluster create` has founded the cluster. That command changes no other cluster.',
     since: '0.5.0',
+  },
+  delayBeforeUpgrade: {
+    label: 'shoal.upgrade.former-delay',
+    type: types.plainText('a duration, or none'),
+    help: 'Present while `shoal upgrade apply` holds failovers back: the value that `shoal.volume.on-node-loss.after` gets again.',
+    since: '0.6.0',
   },
   workerImages: {
     label: 'shoal.worker-images',
