@@ -4,16 +4,18 @@ import type { Server } from './server.ts';
 /* The scripts that change a server. Each may run again, also while that of a killed client still runs. */
 
 const FOLDER = '/var/cache/shoal/packages';
+const LOCK = '/run/shoal-install.lock';
 /** The installed package, as it was before the last upgrade. */
 export const FORMER_PACKAGE = `${FOLDER}/former.deb`;
 
-const HAS_PACKAGE = '! echo "$2  $1" | sha256sum --check --status 2>/dev/null || echo yes';
+/** Without `--check`, whose output differs between GNU's coreutils and uutils. */
+const CHECKSUM = '[ ! -f "$1" ] || sha256sum <"$1"';
 const RECEIVE = `
   mkdir -p ${FOLDER}
   part=$(mktemp ${FOLDER}/part-XXXXXX)
   trap "rm -f $part" EXIT
   cat >"$part"
-  echo "$2  $part" | sha256sum --check --status || { echo "the upload has another checksum than the package" >&2; exit 1; }
+  sha256sum <"$part" | grep -q "^$2" || { echo "the upload has another checksum than the package" >&2; exit 1; }
   found=$(dpkg-deb --show --showformat "\\\${Package}_\\\${Version}_\\\${Architecture}.deb" "$part")
   [ "${FOLDER}/$found" = "$1" ] || { echo "the package is $found, although its name says otherwise" >&2; exit 1; }
   rm -f ${FOLDER}/shoal_*.deb
@@ -27,19 +29,25 @@ export async function upload(
 ): Promise<string> {
   const target = `${FOLDER}/shoal_${version}_${architecture}.deb`;
   const args = [target, sha256];
-  if ((await server.run(HAS_PACKAGE, { args })) === '') await server.run(RECEIVE, { args, inputFile: path });
+  const isPresent = (await server.run(CHECKSUM, { args })).startsWith(sha256);
+  if (!isPresent) await server.run(RECEIVE, { args, inputFile: path });
   return target;
 }
 
 /** Runs `$1` with the other arguments in a unit of systemd, so that a lost connection does not interrupt dpkg. */
-const DETACHED = `
+export const DETACHED = `
   log=$(mktemp)
   trap "rm -f $log" EXIT
   script=$(mktemp)
   printf "%s\\n" "rm -f $script; $1" >"$script"
   shift
-  systemd-run --quiet --wait --collect -p StandardOutput=file:$log -p RuntimeMaxSec=30min -E DEBIAN_FRONTEND=noninteractive -E NEEDRESTART_SUSPEND=1 flock /run/shoal-install.lock sh "$script" "$@" ||
+  systemd-run --quiet --wait --collect -p StandardOutput=file:$log -p RuntimeMaxSec=30min -E DEBIAN_FRONTEND=noninteractive -E NEEDRESTART_SUSPEND=1 flock ${LOCK} sh "$script" "$@" ||
   { tail -n 12 "$log" >&2; exit 1; }`;
+
+/** Waits for an installation that a killed client has left running. Its unit has a time limit. */
+export async function awaitInstallation(server: Server): Promise<void> {
+  await server.run(`flock ${LOCK} true`);
+}
 
 const SHOW_LOG = 'journalctl -q -t shoald -n 5 -o cat --no-pager';
 const KEEP_SETTINGS = '--force-confold';

@@ -2,8 +2,14 @@ import { spawn } from 'node:child_process';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Cgroup } from './cgroup.ts';
 
-/** `cat` ends with the daemon, which holds the other end of its input. The signals of a service manager must not end the guard. */
-const SCRIPT = `trap '' HUP INT TERM; timeout -s KILL "$1" cat; state=$2; shift 2; for file; do echo "$state" >"$file"; done`;
+/**
+ * `read` ends with the daemon, which holds the other end of its input. The signals of a service manager must not end the guard.
+ * `timeout` is of no use here: that of uutils may miss its deadline.
+ */
+const SCRIPT = `trap '' HUP INT TERM; seconds=$1 state=$2; shift 2
+thaw() { for file; do echo "$state" >"$file"; done; kill -9 -$$; }
+{ sleep "$seconds"; thaw "$@"; } &
+read _; thaw "$@"`;
 
 /** Starts a process that thaws these groups after `msMax`, or as soon as the daemon ends. Disposing of it leaves them as they are. */
 export function guardThaw(groups: readonly Cgroup[], msMax: number): Disposable {
@@ -15,11 +21,12 @@ export function guardThaw(groups: readonly Cgroup[], msMax: number): Disposable 
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   guard.on('error', () => undefined);
-  if (guard.pid === undefined)
+  const { pid } = guard;
+  if (pid === undefined)
     throw new ShoalError('UNAVAILABLE', 'cannot start a process: out of memory or file descriptors');
   return {
     [Symbol.dispose]() {
-      guard.kill('SIGKILL');
+      if (guard.exitCode === null && guard.signalCode === null) process.kill(-pid, 'SIGKILL');
       guard.stdin.destroy();
     },
   };
