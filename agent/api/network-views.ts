@@ -39,7 +39,6 @@ const DEFAULT_BRIDGE = {
   'com.docker.network.bridge.enable_icc': 'true',
   'com.docker.network.bridge.enable_ip_masquerade': 'true',
   'com.docker.network.bridge.host_binding_ipv4': '0.0.0.0',
-  'com.docker.network.driver.mtu': '1500',
 };
 
 /** Returns the API view of a local network. `members` adds its containers, as in GET /networks/{id}. */
@@ -61,7 +60,11 @@ export function localNetworkView(engine: Engine, record: NetworkRecord, members:
     Containers: members ? networkContainersView(engine, record.id) : {},
     Options:
       record.name === 'bridge' && record.driver === 'bridge'
-        ? { ...DEFAULT_BRIDGE, ...record.options }
+        ? {
+            ...DEFAULT_BRIDGE,
+            'com.docker.network.driver.mtu': String(engine.modules.net.mtuOfLocal?.(record.id) ?? 1_500),
+            ...record.options,
+          }
         : record.options,
     Labels: record.labels,
   };

@@ -28,6 +28,7 @@ import type { Resolver } from './dns/resolver.ts';
 import type { FirewallWatch } from './firewall-watch.ts';
 import { FlowRemover } from './flow-remover.ts';
 import { causesNeededBy, concernsCluster } from './kernel/failures.ts';
+import { smallUplinkMtu } from './kernel/uplink.ts';
 import { isUsedByProgram } from './net-machine.ts';
 import { type ChoiceFacts, chooseSandbox, withNetworkChange, withRoutes } from './plan/choose.ts';
 import type { Directory } from './plan/directory.ts';
@@ -107,6 +108,10 @@ export class LinuxNodeNetwork implements NodeNetwork {
     return this.#wanted.locals.has(networkId);
   }
 
+  mtuOfLocal(networkId: string): number | undefined {
+    return this.#wanted.locals.get(networkId)?.mtu;
+  }
+
   problems(): readonly string[] {
     return this.#firewalls?.problems ?? [];
   }
@@ -139,6 +144,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
     if (network.macvlan) await this.#parents.need(network.macvlan.parent);
     if (network.driver !== 'bridge') return this.#wanted.addLocal(network);
     const { missing } = await this.#modules.machine.tableSupport();
+    const mtu = network.mtu ?? (await this.#defaultMtuOf(network.id));
     const { locals } = this.#wanted;
     const isNew = !locals.has(network.id);
     if (isNew) {
@@ -148,7 +154,7 @@ export class LinuxNodeNetwork implements NodeNetwork {
         await this.removeLocal(former.id);
       checkBridge(network, { names: this.#opts.names, others: locals.values(), missing });
     }
-    this.#wanted.addLocal(network);
+    this.#wanted.addLocal(mtu === undefined ? network : { ...network, mtu });
     if (this.#opts.bridgeNetfilter === 'off') this.#disableBridgeFilter();
     try {
       await this.#reconciler.applyUntilDone((failure) => failure.causes.includes(`local:${network.id}`));
@@ -156,6 +162,12 @@ export class LinuxNodeNetwork implements NodeNetwork {
       if (isNew) await this.removeLocal(network.id).catch((err: unknown) => this.#logFailedUndo(err));
       throw error;
     }
+  }
+
+  /** A bridge that has containers keeps its MTU: their open connections would lose packets of the former size. */
+  async #defaultMtuOf(networkId: string): Promise<number | undefined> {
+    if (this.#sandboxesOn(networkId).length > 0) return this.mtuOfLocal(networkId);
+    return await smallUplinkMtu(this.#modules.machine.commands);
   }
 
   async removeLocal(networkId: string): Promise<void> {

@@ -208,6 +208,8 @@ export interface NodeNetwork extends AsyncDisposable {
   readonly espSession?: string;
   /** Whether `createLocal` has made this network since the machine started. */
   hasLocal?(networkId: string): boolean;
+  /** Returns the MTU of a local network; undefined if it has Ethernet's, or no device yet. */
+  mtuOfLocal?(networkId: string): number | undefined;
   /** Follows the state of this node's WireGuard tunnel. */
   readonly wireguard?:
     | {

@@ -265,6 +265,12 @@ ${SETS}  ${timeouts.object}
   }${filterChains(context)}`;
 }
 
+/**
+ * Lowers the segment size of a new TCP connection to what its route carries. A container knows only the MTU of its own link,
+ * and providers drop larger packets without an ICMP error.
+ */
+const FIT_SEGMENTS = 'tcp flags syn tcp option maxseg size set rt mtu';
+
 /** Returns the chains of the node's IPv4 table that decide which packets pass. */
 function filterChains(context: PlanContext): string {
   const { names, mesh, apart, translates } = context;
@@ -275,6 +281,7 @@ function filterChains(context: PlanContext): string {
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     ${resetShut(context, 'ip')}
     iifname . oifname @bridges accept
+    ${FIT_SEGMENTS}
     ${refuseUnassigned(context, `iifgroup ${outer}`)}
     ct state vmap { established : accept, related : accept, invalid : drop }
     iifname @dns_only drop
@@ -377,6 +384,7 @@ function nodeTable6(context: PlanContext): string {
     ${apart.ipv6 ? OTHERS_APART : ''}
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     iifname . oifname @bridges accept
+    ${FIT_SEGMENTS}
     ct state vmap { established : accept, related : accept, invalid : drop }
     ct status dnat accept
     iifname @inside drop
