@@ -145,3 +145,19 @@ function subnetAround(address: number, bits: number): Subnet {
   const first = address - (address % size);
   return { first, last: first + size - 1, bits };
 }
+
+/** RFC 1918, carrier NAT (also Tailscale), loopback, link-local, and the range for benchmarks. */
+const NOT_PUBLIC = parseSubnets([
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '198.18.0.0/15',
+]);
+
+/** Returns the range of an IPv4 address that is not public. */
+export function privateRangeOf(address: number): Subnet | undefined {
+  return NOT_PUBLIC.find((subnet) => containsAddress(subnet, address));
+}

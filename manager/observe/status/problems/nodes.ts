@@ -1,4 +1,4 @@
-import { containsAddress, parseAddress, parseSubnets } from '#proto/base/ip.ts';
+import { parseAddress, privateRangeOf } from '#proto/base/ip.ts';
 import {
   type Absence,
   ANNOUNCEMENTS,
@@ -168,18 +168,7 @@ export function clearTextProblemOf({ cluster, nodes }: StoreView): Problem | und
   };
 }
 
-/** RFC 1918, carrier NAT (also Tailscale), loopback, link-local, and the range for benchmarks. */
-const NOT_PUBLIC = parseSubnets([
-  '10.0.0.0/8',
-  '172.16.0.0/12',
-  '192.168.0.0/16',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '198.18.0.0/15',
-]);
-
 function isPublicAddress(text: string): boolean {
   const address = parseAddress(text);
-  return address !== undefined && !NOT_PUBLIC.some((subnet) => containsAddress(subnet, address));
+  return address !== undefined && privateRangeOf(address) === undefined;
 }
