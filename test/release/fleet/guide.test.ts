@@ -1,140 +1,190 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { loadavg } from 'node:os';
 import test, { type ExecutionContext } from 'ava';
 import type { VolumeView } from '#proto/api/volumes.ts';
-import type { DebianServer } from '#test/support/debian/debian-server.ts';
-import { type Fleet, openFleet, requestThroughBalancer } from '#test/support/debian/fleet.ts';
-import { buildGuestbookBases } from '#test/support/debian/guestbook-images.ts';
-import type { Finished } from '#test/support/debian/laptop.ts';
-import { acmeOptions } from '#test/support/e2e/https/authority.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
+import type { BareLaptop, Tools } from '#test/support/debian/bare-laptop.ts';
+import { type Fleet, requestThroughBalancer } from '#test/support/debian/fleet.ts';
+import {
+  type GuideNetwork,
+  openGuideNetwork,
+  rentServer,
+  type ServerKind,
+  SITE,
+  usePebble,
+} from '#test/support/debian/guide-network.ts';
+import { TerminalSession } from '#test/support/debian/terminal-session.ts';
 import { pageBlocks } from '#test/support/page-steps.ts';
-import { startPebble } from '#test/support/servers/pebble.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/*
- * Runs the commands of docs/start/production.md on servers with systemd. Its addresses are theirs. The laptop has no terminal,
- * so questions are answered by --yes; and no root, so the test's own setup takes the place of deploy/setup.
- */
+/* Types every line of docs/start/production.md into one terminal of a bare laptop. The log has the seconds of each. */
 
-const REPO = join(import.meta.dirname, '../../..');
-const SITE = 'guestbook.example.com';
 const BLOCKS = pageBlocks('start/production.md');
-const STANDBY_MS_MAX = 180_000;
+/** Bytes of several packets. The guestbook takes no more. */
+const LONG_ENTRY = 'x'.repeat(1_990);
 
 class Reader {
   /** The server that the page calls server2. */
   lost = 'server2';
   readonly unread = new Set([...BLOCKS.values()].flat());
+  readonly #times: { readonly line: string; readonly seconds: number; readonly load: number }[] = [];
   readonly #t: ExecutionContext;
-  readonly #fleet: Fleet;
+  readonly #terminal: TerminalSession;
 
-  constructor(t: ExecutionContext, fleet: Fleet) {
+  constructor(t: ExecutionContext, terminal: TerminalSession) {
     this.#t = t;
-    this.#fleet = fleet;
+    this.#terminal = terminal;
   }
 
-  /** Runs the next block of a section, and expects this exit status. Returns all output. */
-  async follow(title: string, code = 0, folder = '~/guestbook'): Promise<string> {
+  /** Types the next block of a section, whose last line must end with `lastCode`. Returns all output. */
+  async follow(title: string, lastCode = 0): Promise<string> {
     const block = BLOCKS.get(title)?.find((one) => this.unread.delete(one));
     if (block === undefined) throw new Error(`the page has no further commands below ${title}`);
-    const commands = block
-      .replace('deploy/setup\n', '')
-      .replaceAll(/shoal (cluster create|node add)/g, '$& --yes')
-      .replaceAll('server2', this.lost);
-    const script = `export PATH=${REPO}/deploy/bin:$PATH; cd ${folder}\n${commands}`;
-    const { out, err, code: found }: Finished = await this.#fleet.laptop.run('bash', '-ec', script);
-    this.#t.log(commands, out, err);
-    if (found !== code) throw new Error(`${title}: expected exit status ${code}, found ${found}`);
-    return out + err;
+    const lines = block.replaceAll('server2', this.lost).trim().split('\n');
+    let output = '';
+    for (const [at, line] of lines.entries())
+      output += await this.#type(line, at === lines.length - 1 ? lastCode : 0);
+    return output;
+  }
+
+  /** Logs the lines since the last call. */
+  logTimes(title: string): void {
+    const times = this.#times.splice(0);
+    const sum = times.reduce((all, { seconds }) => all + seconds, 0);
+    const rows = times.map(
+      ({ line, seconds, load }) => `${seconds.toFixed(1).padStart(6)} s, load ${load.toFixed(1)}: ${line}`,
+    );
+    this.#t.log([`${title}: ${times.length} lines, ${sum.toFixed(0)} s`, ...rows].join('\n'));
+  }
+
+  async #type(line: string, expected: number): Promise<string> {
+    const { code, seconds, screen } = await this.#terminal.type(line);
+    this.#t.log(screen);
+    this.#times.push({ line, seconds, load: loadavg()[0] ?? 0 });
+    if (code !== expected) throw new Error(`${line}: expected exit status ${expected}, found ${code}`);
+    return screen;
   }
 }
 
-/** Lets pebble stand in for Let's Encrypt, and the laptop's curl find and trust the site. */
-async function replaceInternet(t: ExecutionContext, { lan, laptop, servers }: Fleet): Promise<void> {
-  const pebble = await startPebble({
-    netns: lan.netns,
-    address: lan.address,
-    hostAddress: servers[0].address,
-    httpPort: 80,
-  });
-  t.teardown(() => pebble[Symbol.asyncDispose]());
-  const addresses = servers.slice(0, 3).map(({ address }) => address);
-  const curlrc = `cacert ${laptop.home}/root.pem\nresolve ${SITE}:443:${addresses.join()}\nconnect-timeout 8\n`;
-  for (const [name, text] of Object.entries({
-    'pebble.pem': pebble.directoryRoot,
-    'root.pem': pebble.root,
-    '.curlrc': curlrc,
-  }))
-    writeFileSync(join(laptop.home, name), text);
-  await laptop.output('shoal', 'config', 'create', 'pebble', 'pebble.pem');
-  await laptop.output(
-    'shoal',
-    'swarm',
-    'update',
-    '--label-rm=shoal.acme.accept-terms',
-    ...acmeOptions(pebble, 'pebble'),
-  );
-  await laptop.output('shoal', 'swarm', 'update', '--label-add=shoal.acme.accept-terms=true');
-  await buildGuestbookBases(laptop);
+interface Scene extends GuideNetwork, Pick<Fleet, 'servers'> {
+  readonly reader: Reader;
 }
 
-async function openStorage({ laptop }: Fleet, server: DebianServer): Promise<void> {
-  await server.run(
-    'useradd -m storage; install -D -o storage key.pub ~storage/.ssh/authorized_keys; chown storage ~storage/.ssh',
-  );
-  await laptop.output('mkdir', '.ssh');
+function sql(laptop: BareLaptop, query: string): Promise<string> {
+  return laptop.output(`shoal service exec guestbook_db -- psql -U postgres -Atc '${query}'`);
 }
 
-async function databaseVolume({ laptop }: Fleet): Promise<VolumeView> {
-  const volumes: VolumeView[] = JSON.parse(await laptop.output('shoal', 'volume', 'ls', '--json'));
+async function databaseVolume(laptop: BareLaptop): Promise<VolumeView> {
+  const volumes: VolumeView[] = JSON.parse(await laptop.output('shoal volume ls --json'));
   return volumes.find(({ Name }) => Name === 'guestbook_data') as VolumeView;
 }
 
-test('the guide leads to production, and its site survives a change, a failed change and a lost server', async (t) => {
-  const fleet = await openFleet(t, 5);
-  const { laptop, servers } = fleet;
-  const reader = new Reader(t, fleet);
-  const sql = (query: string): Promise<string> =>
-    laptop.output('shoal', 'service', 'exec', 'guestbook_db', '--', 'psql', '-U', 'postgres', '-Atc', query);
-  await reader.follow('From a laptop to production', 0, REPO);
+async function checkMachines(t: ExecutionContext, { laptop, servers }: Scene, tools: Tools): Promise<void> {
+  const absent = `shoal sudo git strip ar make cc zstd ${tools === 'BusyBox' ? 'dpkg dpkg-deb apt-get bash perl' : ''}`;
+  t.is(await laptop.output(`for name in ${absent}; do [ ! -e /usr/bin/$name ] || echo $name; done`), '');
+  t.regex(await laptop.output('test ! -e shoal/node_modules; id -un; node --version'), /^user\nv20\./);
+  for (const name of ['sed', 'tar', 'cp'])
+    t.regex(await laptop.output(`${name} --help 2>&1`), new RegExp(tools));
+  const facts = await Promise.all(
+    servers.map((server) => server.run('realpath /usr/bin/sha256sum; cat /sys/class/net/eth0/mtu')),
+  );
+  t.deepEqual(facts.sort(), [
+    '/usr/bin/coreutils\n1500',
+    '/usr/bin/sha256sum\n1450',
+    '/usr/bin/sha256sum\n1500',
+  ]);
+}
+
+async function reachFirstPage(t: ExecutionContext, scene: Scene): Promise<void> {
+  const { reader, laptop, servers } = scene;
+  await reader.follow('From a laptop to production');
   await reader.follow('The cluster');
-  await replaceInternet(t, fleet);
+  await usePebble(scene);
   await reader.follow('The application');
   t.regex(await reader.follow('The application'), /<p>Hello<\/p>/);
-  const signedAtMs = Date.now();
+  reader.logTimes('To the first HTTPS page');
+  for (const [at, { address }] of servers.entries()) {
+    const page = await laptop.output(
+      `curl -fsSL -m 60 --resolve ${SITE}:443:${address} --data text=${LONG_ENTRY} https://${SITE}`,
+    );
+    t.is(page.split(LONG_ENTRY).length - 1, at + 1);
+  }
+  await sql(laptop, 'delete from entries where length(text) > 100');
+}
 
-  await openStorage(fleet, servers[3] as DebianServer);
-  await reader.follow('Backups');
-  t.not(await servers[3]?.run('ls ~storage/guestbook/snapshots'), '');
-
-  const requests = requestThroughBalancer(
-    t,
-    { ...fleet, servers: [servers[0], ...servers.slice(1, 3)] },
-    SITE,
-  );
+async function change(t: ExecutionContext, scene: Scene): Promise<void> {
+  const { reader, laptop } = scene;
+  const requests = requestThroughBalancer(t, scene, SITE);
   t.regex(await reader.follow('A change'), /<h1>Our guestbook<\/h1>.*<p>Hello/s);
-  t.is(await sql('select count(written) from entries'), '1');
+  t.is(await sql(laptop, 'select count(written) from entries'), '1');
   t.regex(await reader.follow('A failed change', 1), /No module named 'no_such_module'/);
   t.regex(await reader.follow('A failed change'), /rolled-back.*<h1>Our guestbook/s);
   const { answered, failures } = await requests.stop();
   t.true(answered > 0);
   t.deepEqual(failures, []);
+}
 
-  const hasEntry = async (): Promise<boolean> =>
-    Date.parse((await databaseVolume(fleet)).Standby?.At ?? '') > signedAtMs;
-  await waitFor('the standby copy has the entry', hasEntry, STANDBY_MS_MAX);
+async function loseServer(
+  t: ExecutionContext,
+  { reader, laptop, servers }: Scene,
+  signedAtMs: number,
+): Promise<void> {
+  reader.lost = await waitFor('the standby copy has the entry', async () => {
+    const { Node, Standby } = await databaseVolume(laptop);
+    return Date.parse(Standby?.At ?? '') > signedAtMs && Node;
+  });
   await reader.follow('A lost server');
-  reader.lost = (await databaseVolume(fleet)).Node as string;
-  await servers[Number(reader.lost.at(-1)) - 1]?.[Symbol.asyncDispose]();
-  const lostAtMs = Date.now();
+  await servers[Number(reader.lost.at(-1)) - 1]?.switchOff('power cut');
   const afterLoss = await reader.follow('A lost server', 1);
   t.regex(afterLoss, new RegExp(`<p>Hello</p>.*manager ${reader.lost} is down`, 's'));
+  t.regex(afterLoss, /shoal volume acknowledge guestbook_data/);
   t.notRegex(afterLoss, /is split/);
-  t.log(`the site was back after ${Date.now() - lostAtMs} ms`);
+}
+
+async function replaceServer(t: ExecutionContext, { reader, laptop }: Scene): Promise<void> {
   await reader.follow('A lost server');
-  await waitFor('the cluster has three nodes again', async () =>
-    /^Nodes: +3 ready; managers/m.test((await laptop.run('shoal', 'status')).out),
+  const status = await waitFor('the cluster has three nodes again', async () => {
+    const text = await laptop.output('shoal status || true');
+    return /^Nodes: +3 ready; managers/m.test(text) && text;
+  });
+  t.log(status);
+  t.notRegex(status, /acknowledge/);
+  t.is(await sql(laptop, 'select text from entries'), 'Hello');
+}
+
+/** The three first servers, and the replacement. */
+const RUNS: readonly [Tools, ServerKind, ServerKind, ServerKind, ServerKind][] = [
+  ['GNU', 'plain', 'uutils', 'nat', 'uutils'],
+  ['BusyBox', 'nat', 'plain', 'uutils', 'nat'],
+];
+
+for (const [tools, first, second, third, replacement] of RUNS)
+  test.serial(
+    `${tools}: the guide leads to production, and its site survives a change, a failed change and a lost server`,
+    async (t) => {
+      t.timeout(25 * MINUTE_MS);
+      const closing = new AsyncDisposableStack();
+      t.teardown(() => closing.disposeAsync());
+      const network = await openGuideNetwork(closing, tools);
+      const servers = [
+        await rentServer(network, 1, first),
+        await rentServer(network, 2, second),
+        await rentServer(network, 3, third),
+      ] as const;
+      await rentServer(network, 5, replacement);
+      const terminal = closing.use(new TerminalSession(network.laptop));
+      const reader = new Reader(t, terminal);
+      const scene = { ...network, servers, reader };
+      await checkMachines(t, scene, tools);
+      await terminal.type('cd shoal');
+
+      await reachFirstPage(t, scene);
+      const signedAtMs = Date.now();
+      await reader.follow('Backups');
+      t.not(await network.storage.run('ls ~storage/guestbook/snapshots'), '');
+      await change(t, scene);
+      await loseServer(t, scene, signedAtMs);
+      await replaceServer(t, scene);
+      reader.logTimes('The rest');
+      t.deepEqual([...reader.unread], []);
+    },
   );
-  t.is(await sql('select text from entries'), 'Hello');
-  t.deepEqual([...reader.unread], []);
-});

@@ -114,9 +114,14 @@ export class DebianServer {
     return join('/proc', String(this.#init), 'root', 'run/shoal/docker.sock');
   }
 
+  /** The beginning of a command that runs in this server. More options of nsenter may follow. */
+  get enter(): readonly ['nsenter', ...string[]] {
+    return ['nsenter', '--all', '--target', String(this.#init)];
+  }
+
   /** Runs a script as root, as from a login, and returns its output. Ends at the first command that fails. */
   async run(script: string): Promise<string> {
-    const enter = ['nsenter', '--all', '--target', String(this.#init), 'env', '-i', ...ENVIRONMENT] as const;
+    const enter = [...this.enter, 'env', '-i', ...ENVIRONMENT] as const;
     return (await runCommand([...enter, 'sh', '-euc', `cd\n${script}`])).trim();
   }
 
@@ -129,7 +134,7 @@ export class DebianServer {
 
   /** Copies a file of this machine to the server; `path` begins at the home folder of root. */
   async copy(file: string, path: string): Promise<void> {
-    const enter = `nsenter --all --target ${this.#init}`;
+    const enter = this.enter.join(' ');
     await runCommand([
       'sh',
       '-euc',

@@ -74,7 +74,7 @@ export interface Requests {
 /** Sends requests for a route through a HAProxy that knows the servers only by their health address, and repeats nothing. */
 export function requestThroughBalancer(
   t: ExecutionContext,
-  { laptop, servers }: Fleet,
+  { lan, servers }: Pick<Fleet, 'lan' | 'servers'>,
   host: string,
 ): Requests {
   const targets = servers.map(
@@ -87,9 +87,9 @@ export function requestThroughBalancer(
     '  option httpchk GET /.shoal/health',
   ];
   const timeouts = ['connect', 'client', 'server'].map((kind) => `  timeout ${kind} 20s`);
-  writeFileSync(join(laptop.home, 'balancer.cfg'), `${[...config, ...timeouts, ...targets].join('\n')}\n`);
-  const balancer = laptop.start('/usr/sbin/haproxy', '-q', '-f', 'balancer.cfg');
-  const client = laptop.start('node', join(import.meta.dirname, 'https-requests.ts'), '8443', host);
+  writeFileSync(join(lan.folder, 'balancer.cfg'), `${[...config, ...timeouts, ...targets].join('\n')}\n`);
+  const balancer = lan.start('/usr/sbin/haproxy', '-q', '-f', 'balancer.cfg');
+  const client = lan.start(process.execPath, join(import.meta.dirname, 'https-requests.ts'), '8443', host);
   t.teardown(() => void [balancer, client].map((child) => child.kill('SIGKILL')));
   return {
     async stop() {

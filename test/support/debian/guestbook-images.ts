@@ -1,8 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
+import { RECIPES } from '../gallery/recipes.ts';
+import type { LanRegistry } from './lan-registry.ts';
 import type { Laptop } from './laptop.ts';
-import { debianArchive } from './root-folder.ts';
+import { debianArchive, leanArchive } from './root-folder.ts';
 
 /* Stand-ins for the published images of deploy/examples/guestbook, with Debian's PostgreSQL, Python and psycopg2. */
 
@@ -28,6 +30,23 @@ ENTRYPOINT ["/entrypoint"]
 FROM packages AS python
 RUN ln -s /usr/bin/python3 /usr/local/bin/python && ln -s /bin/true /usr/local/bin/pip
 `;
+
+const PYTHON = {
+  packages: ['python3-psycopg2'],
+  steps: ['ln -s python3 "$1/usr/bin/python"', 'ln -s true "$1/usr/bin/pip"'],
+};
+
+/** Stores them in a registry. */
+export async function publishGuestbookBases(registry: LanRegistry): Promise<void> {
+  await registry.addArchive('python:3.13-slim', await leanArchive('python', PYTHON), ['env=PATH=/usr/bin']);
+  await registry.addArchive('postgres:17', await leanArchive('postgres', RECIPES.postgres), [
+    'env=PATH=/usr/lib/postgresql/15/bin:/usr/bin',
+    `env=PGDATA=${DATA}`,
+    `volume=${DATA}`,
+    'stopsignal=SIGINT',
+    ...['sh', '-c', ENTRYPOINT].map((word) => `entrypoint=${word}`),
+  ]);
+}
 
 /** Builds them on the manager at which the laptop is logged in. */
 export async function buildGuestbookBases(laptop: Laptop): Promise<void> {

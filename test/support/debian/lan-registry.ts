@@ -50,19 +50,38 @@ export class LanRegistry {
 
   /** Makes an image of busybox and a script, and stores it here. */
   async add({ name, script, port, files = {} }: LanImage): Promise<void> {
-    const folder = join(this.#lan.folder, 'images');
-    mkdirSync(folder, { recursive: true });
-    const layout = join(folder, name.replace(/\W/g, '-'));
-    const image = `${layout}:made`;
-    await runCommand(['umoci', 'init', '--layout', layout]);
-    await runCommand(['umoci', 'new', '--image', image]);
+    const image = await this.#emptyImage(name);
     for (const [path, file] of Object.entries({ '/bin/busybox': '/bin/busybox', ...files }))
       await runCommand(['umoci', 'insert', '--image', image, file, path]);
     const entrypoint = ['/bin/busybox', 'sh', '-c', script, 'sh'].map(
       (word) => `--config.entrypoint=${word}`,
     );
     const exposed = port === undefined ? [] : [`--config.exposedports=${port}/tcp`];
-    const settings = ['--config.stopsignal=SIGKILL', ...exposed, ...entrypoint];
+    await this.#store(name, image, ['--config.stopsignal=SIGKILL', ...exposed, ...entrypoint]);
+  }
+
+  /** Makes an image of a tar archive, and stores it here. `config` has settings such as `env=A=1`. */
+  async addArchive(name: string, archive: string, config: readonly string[]): Promise<void> {
+    const image = await this.#emptyImage(name);
+    await runCommand(['umoci', 'raw', 'add-layer', '--image', image, archive]);
+    await this.#store(
+      name,
+      image,
+      config.map((setting) => `--config.${setting}`),
+    );
+  }
+
+  async #emptyImage(name: string): Promise<string> {
+    const folder = join(this.#lan.folder, 'images');
+    mkdirSync(folder, { recursive: true });
+    const layout = join(folder, name.replace(/\W/g, '-'));
+    const image = `${layout}:made`;
+    await runCommand(['umoci', 'init', '--layout', layout]);
+    await runCommand(['umoci', 'new', '--image', image]);
+    return image;
+  }
+
+  async #store(name: string, image: string, settings: readonly string[]): Promise<void> {
     await runCommand(['umoci', 'config', '--image', image, ...settings]);
     const target = `docker://${this.#lan.address}:${PORT}/library/${name}`;
     await runCommand([

@@ -57,13 +57,8 @@ export class Laptop {
     writeFileSync(join(this.home, 'ssh_config'), `${first}\nHost *\n${defaults.join('\n')}\n`);
   }
 
-  /** Lets this laptop log in at a server, as root and as `dev`, who may use sudo. */
   async authorize(server: DebianServer): Promise<void> {
-    await server.write('key.pub', readFileSync(join(this.home, 'key.pub')));
-    await server.run(`useradd -m -s /bin/bash dev
-      echo 'dev ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/dev
-      for home in ~root ~dev; do install -D -m 644 key.pub $home/.ssh/authorized_keys; done
-      echo "127.0.1.1 $(uname -n)" >>/etc/hosts`);
+    await authorize(server, readFileSync(join(this.home, 'key.pub'), 'utf8'));
   }
 
   start(...command: readonly string[]): ChildProcess {
@@ -91,4 +86,13 @@ export class Laptop {
     if (code !== 0) throw new Error(`${command.join(' ')}: exit ${code}: ${out}\n${err}`);
     return out.trim();
   }
+}
+
+/** Lets a key log in at a server, as root and as `dev`, who may use sudo. */
+export async function authorize(server: DebianServer, publicKey: string): Promise<void> {
+  await server.write('key.pub', publicKey);
+  await server.run(`useradd -m -s /bin/bash dev
+    echo 'dev ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/dev
+    for home in ~root ~dev; do install -D -m 644 key.pub $home/.ssh/authorized_keys; done
+    echo "127.0.1.1 $(uname -n)" >>/etc/hosts`);
 }

@@ -34,6 +34,21 @@ export function guestRoot(): Promise<string> {
   );
 }
 
+/** Returns a folder with the smallest Debian 13 that has what docs/start/production.md asks of a laptop. */
+export function laptopRoot(): Promise<string> {
+  return serverRoot(
+    'trixie',
+    ',nodejs,npm,openssh-client,docker-cli,docker-compose,docker-buildx,curl',
+    'busybox git',
+  );
+}
+
+/** Returns the path of Debian 13's uutils, the coreutils of Ubuntu since 25.10: one program for all commands. */
+export async function uutilsProgram(): Promise<string> {
+  const root = await bootstrap('uutils', 'trixie', ['--variant=extract', '--include=rust-coreutils']);
+  return join(root, 'usr/bin/coreutils');
+}
+
 function serverRoot(release: DebianRelease, installed: string, fetched: string): Promise<string> {
   return bootstrap(`${release}-${hash('sha256', fetched + installed).slice(0, 8)}`, release, [
     '--variant=minbase',
