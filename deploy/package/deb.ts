@@ -1,80 +1,67 @@
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join, relative } from 'node:path';
-import { type Architecture, architectureOf, run } from './architecture.ts';
-import { writeDebianDocs } from './debian-docs.ts';
-import { writeSharedFiles } from './manual/shared-files.ts';
-import { writeProgram } from './program.ts';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Architecture, architectureOf } from './architecture.ts';
+import { compileProgram } from './compile.ts';
+import { type Compression, encodeDeb } from './deb-format.ts';
+import { debianDocs, PROGRAM, template, versionOf } from './debian-docs.ts';
+import { sharedFiles } from './manual/shared-files.ts';
+import { readModules } from './program.ts';
+import { below, type Content, type Files, type Tree } from './tree.ts';
 
-const PROGRAM = 'usr/lib/shoal';
-const TEMPLATES = join(import.meta.dirname, 'debian');
+const UNITS = ['shoal.service', 'shoal-shutdown.service', 'shoal.socket'];
 
 export interface DebOpts {
+  /** By default that of this machine. */
   readonly architecture?: Architecture;
-  /** `none` is much faster: compression takes most of the build time. */
-  readonly compression?: 'xz' | 'zstd' | 'none';
+  readonly compression?: Compression;
 }
 
-/**
- * Makes `shoal_VERSION_ARCH.deb` in `folder`, by default for the processor of this machine, from the repository's program
- * and its installed packages. Returns its path.
- */
+/** Makes `shoal_VERSION_ARCH.deb` in `folder`, and returns its path. */
 export function buildDeb(repo: string, folder: string, opts: DebOpts = {}): string {
-  const { architecture = architectureOf(), compression = 'xz' } = opts;
-  const root = mkdtempSync(join(tmpdir(), 'shoal-deb-'));
-  try {
-    writeProgram(repo, join(root, PROGRAM), architecture);
-    writeSharedFiles(join(root, 'usr/share'));
-    for (const name of ['shoal', 'shoald']) link(root, `usr/bin/${name}`, `${PROGRAM}/deploy/bin/${name}`);
-    for (const unit of ['shoal.service', 'shoal-shutdown.service', 'shoal.socket'])
-      copy(root, unit, 'usr/lib/systemd/system');
-    copy(root, '90-shoal.conf', 'usr/lib/sysctl.d');
-    copy(root, 'daemon.json', 'etc/shoal');
-    const { version } = JSON.parse(readFileSync(join(repo, 'package.json'), 'utf8')) as { version: string };
-    writeDebianDocs(repo, root, version);
-    writeControl(root, { version, architecture: architecture.debian });
-    mkdirSync(folder, { recursive: true });
-    const deb = join(folder, `shoal_${version}_${architecture.debian}.deb`);
-    run('dpkg-deb', '--root-owner-group', `-Z${compression}`, '-z3', '--build', root, deb);
-    return deb;
-  } finally {
-    rmSync(root, { recursive: true, force: true });
-  }
+  const { architecture = architectureOf(), compression = 'zstd-small' } = opts;
+  const program = compileProgram(repo);
+  const path = join(folder, `shoal_${versionOf(program)}_${architecture.debian}.deb`);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(path, debOf(repo, program, { architecture, compression }));
+  return path;
 }
 
-function link(root: string, path: string, target: string): void {
-  mkdirSync(dirname(join(root, path)), { recursive: true });
-  symlinkSync(relative(dirname(path), target), join(root, path));
+/** Returns the Debian package of a compiled program. Runs nothing but npm, and that only for modules that `repo` lacks. */
+export function debOf(
+  repo: string,
+  program: Files,
+  { architecture, compression }: Required<DebOpts>,
+): Buffer {
+  const modules = readModules(repo, architecture);
+  const data = new Map<string, Content>([
+    ...below(PROGRAM, [...program, ...modules]),
+    ...below('usr/share', [...sharedFiles(program), ...debianDocs(program, modules)]),
+    ...below('usr/lib/systemd/system', templates(program, UNITS)),
+    ...below('usr/lib/sysctl.d', templates(program, ['90-shoal.conf'])),
+    ...below('etc/shoal', templates(program, ['daemon.json'])),
+  ]);
+  for (const name of ['shoal', 'shoald'])
+    data.set(`usr/bin/${name}`, { linkTo: `../lib/shoal/deploy/bin/${name}` });
+  return encodeDeb(controlFiles(program, data, architecture), data, compression);
 }
 
-function copy(root: string, name: string, folder: string): void {
-  mkdirSync(join(root, folder), { recursive: true });
-  cpSync(join(TEMPLATES, name), join(root, folder, name));
+function templates(program: Files, names: readonly string[]): [string, Buffer][] {
+  return names.map((name) => [name, template(program, name)]);
 }
 
-/** Writes the control file and the scripts that dpkg runs. */
-function writeControl(
-  root: string,
-  values: { readonly version: string; readonly architecture: string },
-): void {
-  const size = Number(run('du', '-sk', '--apparent-size', root).split('\t')[0]);
-  const folder = join(root, 'DEBIAN');
-  mkdirSync(folder);
-  const control = readFileSync(join(TEMPLATES, 'control'), 'utf8')
-    .replace('VERSION', values.version)
-    .replace('ARCHITECTURE', values.architecture)
-    .replace('SIZE', String(size));
-  writeFileSync(join(folder, 'control'), control);
-  writeFileSync(join(folder, 'conffiles'), '/etc/shoal/daemon.json\n');
-  for (const name of readdirSync(TEMPLATES).filter((each) => /^(pre|post)(inst|rm)$/.test(each)))
-    writeFileSync(join(folder, name), readFileSync(join(TEMPLATES, name)), { mode: 0o755 });
+/** Returns the control file and the scripts that dpkg runs. */
+function controlFiles(program: Files, data: Tree, architecture: Architecture): Tree {
+  const kibibytes = data
+    .values()
+    .reduce((sum, each) => sum + ('linkTo' in each ? 1 : Math.ceil(each.length / 1_024)), 0);
+  const control = template(program, 'control')
+    .toString()
+    .replace('VERSION', versionOf(program))
+    .replace('ARCHITECTURE', architecture.debian)
+    .replace('SIZE', String(kibibytes));
+  return new Map([
+    ['control', Buffer.from(control)],
+    ['conffiles', Buffer.from('/etc/shoal/daemon.json\n')],
+    ...templates(program, ['postinst', 'prerm', 'postrm']),
+  ]);
 }

@@ -1,64 +1,66 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
+import { PACKAGE_DATE } from './deb-format.ts';
+import { type Files, fileIn, gzipped } from './tree.ts';
 
-const TEMPLATES = join(import.meta.dirname, 'debian');
-const MODULES = 'usr/lib/shoal/node_modules';
-const LICENSE_FILE = /^(licen[sc]e|copying)/i;
+export const PROGRAM = 'usr/lib/shoal';
+const MANIFEST = /^(node_modules\/(?:@[^/]+\/)?[^/]+)\/package\.json$/;
+const LICENSE_FILE = /^(licen[sc]e|copying)[^/]*$/i;
 /** Lines such as `Copyright (c) 2014 Jane Doe`; license texts also have other lines that begin with this word. */
 const COPYRIGHT_LINE = /^\W*copyright\b.*(\d{4}|\(c\)).*$/gim;
 
-/** Writes what Debian expects in /usr/share/doc and /usr/share/lintian. The program is in `root` already. */
-export function writeDebianDocs(repo: string, root: string, version: string): void {
-  const folder = join(root, 'usr/share/doc/shoal');
-  mkdirSync(folder, { recursive: true });
-  const changes = join(repo, 'CHANGELOG.md');
-  writeFileSync(join(folder, 'CHANGELOG.md.gz'), compressed(readFileSync(changes, 'utf8')));
-  writeFileSync(join(folder, 'changelog.gz'), compressed(changelog(version, statSync(changes).mtime)));
-  const own = readFileSync(join(TEMPLATES, 'copyright'), 'utf8');
-  writeFileSync(join(folder, 'copyright'), [own, ...copyrightsOfModules(root)].join('\n'));
-  mkdirSync(join(root, 'usr/share/lintian/overrides'), { recursive: true });
-  cpSync(join(TEMPLATES, 'lintian-overrides'), join(root, 'usr/share/lintian/overrides/shoal'));
+export function template(program: Files, name: string): Buffer {
+  return fileIn(program, `deploy/package/debian/${name}`);
 }
 
-function compressed(text: string): Uint8Array {
-  return gzipSync(text, { level: 9 });
+export function versionOf(program: Files): string {
+  return (JSON.parse(fileIn(program, 'package.json').toString()) as Manifest).version;
 }
 
-function changelog(version: string, date: Date): string {
-  const maintainer = /^Maintainer: (.*)$/m.exec(readFileSync(join(TEMPLATES, 'control'), 'utf8'))?.[1];
+/** Returns what Debian expects in /usr/share/doc and /usr/share/lintian, by paths below /usr/share. */
+export function debianDocs(program: Files, modules: Files): Files {
+  const packages = [...modules.keys()].flatMap((path) => MANIFEST.exec(path)?.[1] ?? []);
+  const copyrights = [
+    template(program, 'copyright').toString(),
+    ...packages.map((path) => copyrightOf(modules, path)),
+  ];
+  return new Map([
+    ['doc/shoal/CHANGELOG.md.gz', gzipped(fileIn(program, 'CHANGELOG.md'))],
+    ['doc/shoal/changelog.gz', gzipped(changelog(program))],
+    ['doc/shoal/copyright', Buffer.from(copyrights.join('\n'))],
+    ['lintian/overrides/shoal', template(program, 'lintian-overrides')],
+  ]);
+}
+
+function changelog(program: Files): string {
+  const version = versionOf(program);
+  const maintainer = /^Maintainer: (.*)$/m.exec(template(program, 'control').toString())?.[1];
   return `shoal (${version}) unstable; urgency=medium
 
   * Release ${version}: see /usr/share/doc/shoal/CHANGELOG.md.gz
 
- -- ${maintainer}  ${date.toUTCString().replace('GMT', '+0000')}
+ -- ${maintainer}  ${PACKAGE_DATE.toUTCString().replace('GMT', '+0000')}
 `;
 }
 
-/** Returns a paragraph of the copyright file for each npm package, Node among them. */
-function copyrightsOfModules(root: string): string[] {
-  const names = readdirSync(join(root, MODULES)).flatMap((name) =>
-    name.startsWith('@') ? readdirSync(join(root, MODULES, name)).map((inner) => join(name, inner)) : name,
-  );
-  return names.map((name) => copyrightOf(root, join(MODULES, name)));
-}
-
-function copyrightOf(root: string, path: string): string {
-  const { license, author } = JSON.parse(readFileSync(join(root, path, 'package.json'), 'utf8')) as Manifest;
-  const file = readdirSync(join(root, path)).find((name) => LICENSE_FILE.test(name));
-  const text = file === undefined ? '' : readFileSync(join(root, path, file), 'utf8');
+/** Returns the paragraph of the copyright file for an npm package. */
+function copyrightOf(modules: Files, path: string): string {
+  const { license, author } = JSON.parse(fileIn(modules, `${path}/package.json`).toString()) as Manifest;
+  const file = modules
+    .keys()
+    .find((each) => each.startsWith(`${path}/`) && LICENSE_FILE.test(each.slice(path.length + 1)));
+  const text = file === undefined ? '' : fileIn(modules, file).toString();
   const owners = text
     .match(COPYRIGHT_LINE)
     ?.map((line) => line.replace(/^\W*copyright[\s:]*(\(c\))?/i, '').trim());
   const fallback = typeof author === 'string' ? author : (author?.name ?? 'its authors');
-  return `Files: ${path}/*
+  return `Files: ${PROGRAM}/${path}/*
 Copyright: ${[...new Set(owners ?? [fallback])].join('\n ')}
 License: ${license}
- The text is in ${file === undefined ? 'the package to which this one belongs' : `/${path}/${file}`}.
+ The text is in ${file === undefined ? 'the package to which this one belongs' : `/${PROGRAM}/${file}`}.
 `;
 }
 
 interface Manifest {
+  readonly version: string;
   readonly license: string;
   readonly author?: string | { readonly name: string };
 }

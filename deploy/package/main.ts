@@ -1,5 +1,6 @@
 /** `npm run package -- [KIND] [--arch amd64|arm64]`: makes a package in `dist/`. */
 
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -9,6 +10,9 @@ import { architectureOf } from './architecture.ts';
 
 const REPO = join(import.meta.dirname, '..', '..');
 const DIST = join(REPO, 'dist');
+
+// Archives and images take the modes of files from the disk.
+process.umask(0o022);
 
 try {
   const { positionals, values } = parseArgs({
@@ -30,10 +34,18 @@ async function make(kind: string, arch: string | undefined, fastIn: string | und
       ...opts,
       ...(fastIn && { compression: 'zstd' }),
     });
+  if (kind === 'archive' || kind === 'images') installDebianPrograms(kind);
   if (kind === 'archive') return (await import('./archive/archive.ts')).buildArchive(REPO, DIST, opts);
   if (kind === 'images') return (await import('./image/image.ts')).packImages(REPO, DIST, opts.architecture);
   if (kind === 'client') return await writeClient();
   throw new Error(`unknown kind ${kind}: expected deb, archive, images or client`);
+}
+
+function installDebianPrograms(kind: string): void {
+  if (spawnSync(join(REPO, 'deploy/setup'), ['--package'], { stdio: 'inherit' }).status !== 0)
+    throw new Error(
+      `"${kind}" needs Debian's programs on this machine; "deb" and "client" can be made on any system`,
+    );
 }
 
 async function writeClient(): Promise<string> {

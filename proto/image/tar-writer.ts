@@ -37,6 +37,16 @@ export function headerOf(entry: TarEntry): Buffer {
   return Buffer.concat([lead, body, paddingOf(body.length), header]);
 }
 
+/** Like `headerOf`, for dpkg, which refuses pax headers: a long name gets GNU's own entry. All other values must fit ustar. */
+export function gnuHeaderOf(entry: TarEntry): Buffer {
+  const name = entry.type === 'directory' ? `${entry.name}/` : entry.name;
+  const header = ustar({ ...entry, name });
+  if (name.length <= 100) return header;
+  const body = Buffer.from(`${name}\0`, 'latin1');
+  const lead = ustar({ ...EMPTY_FILE_ENTRY, name: '././@LongLink', size: body.length }, 'L');
+  return Buffer.concat([lead, body, paddingOf(body.length), header]);
+}
+
 /** Default values for generated entries: an empty regular file that belongs to root. */
 export const EMPTY_FILE_ENTRY: TarEntry = {
   name: '',

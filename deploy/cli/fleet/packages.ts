@@ -1,7 +1,16 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { createReadStream, createWriteStream, existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import {
+  accessSync,
+  constants,
+  createReadStream,
+  createWriteStream,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
@@ -15,12 +24,12 @@ export interface DebFile {
   readonly architecture: string;
 }
 
-/** Only a checkout has it. */
-const MAKER = join(import.meta.dirname, '../../package/main.ts');
+const MAKER = join(import.meta.dirname, '../../package/cached/main.ts');
+const LOADER = new URL('../../bin/plain-modules.mjs', import.meta.url).href;
 const NAME = /^shoal_(\d+\.\d+\.\d+)_(amd64|arm64)\.deb$/;
 const DOWNLOAD_MS_MAX = 15 * 60_000;
 
-/** The Debian packages of one release: those of `--package`, or else made from this checkout. Each is fetched or made once. */
+/** The Debian packages of one release: those of `--package`, or else made from this program. Each is fetched or made once. */
 export class Packages implements Disposable {
   readonly version: string;
   readonly #sources: ReadonlyMap<string, string | undefined>;
@@ -33,11 +42,10 @@ export class Packages implements Disposable {
     this.version = named[0]?.version ?? SHOAL_VERSION;
     if (named.some(({ version }) => version !== this.version))
       throw invalid('--package: all packages must be of one version');
-    const made = process.platform === 'linux' && existsSync(MAKER) ? ['amd64', 'arm64'] : [];
     this.#sources = new Map<string, string | undefined>(
       named.length > 0
         ? named.map(({ architecture, source }) => [architecture, source])
-        : made.map((each) => [each, undefined]),
+        : ['amd64', 'arm64'].map((each) => [each, undefined]),
     );
   }
 
@@ -57,17 +65,26 @@ export class Packages implements Disposable {
 
   async #provide(architecture: string): Promise<DebFile> {
     const source = this.#sources.get(architecture);
-    this.#folder ??= mkdtempSync(join(tmpdir(), 'shoal-package-'));
-    const own = join(this.#folder, `shoal_${this.version}_${architecture}.deb`);
-    if (source === undefined) await make(architecture, this.#folder);
-    else if (isAddress(source)) await download(source, own);
-    const path = source === undefined || isAddress(source) ? own : source;
+    const path = await this.#pathOf(source, architecture);
     const hash = createHash('sha256');
     await pipeline(createReadStream(path), hash);
     const sha256 = hash.digest('hex');
     const expected = checksumIn(source ?? '') ?? sha256;
     if (sha256 !== expected) throw refused(`the package has the checksum ${sha256}: expected ${expected}`);
     return { path, sha256, version: this.version, architecture };
+  }
+
+  async #pathOf(source: string | undefined, architecture: string): Promise<string> {
+    if (source === undefined) return await make(architecture, cacheFolder() ?? this.#ownFolder());
+    if (!isAddress(source)) return source;
+    const path = join(this.#ownFolder(), `shoal_${this.version}_${architecture}.deb`);
+    await download(source, path);
+    return path;
+  }
+
+  #ownFolder(): string {
+    this.#folder ??= mkdtempSync(join(tmpdir(), 'shoal-package-'));
+    return this.#folder;
   }
 }
 
@@ -114,17 +131,26 @@ async function download(url: string, path: string): Promise<void> {
   }
 }
 
-async function make(architecture: string, folder: string): Promise<void> {
-  await promisify(execFile)(process.execPath, [
-    MAKER,
-    'deb',
-    '--arch',
-    architecture,
-    '--fast-in',
-    folder,
-  ]).catch((error: { stderr?: string }) => {
+/** Returns undefined if the user cannot write there, as in some CI jobs. */
+function cacheFolder(): string | undefined {
+  try {
+    const folder = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'shoal/packages');
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    accessSync(folder, constants.W_OK);
+    return folder;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the path. Another process does the work, which would block this one for seconds. */
+async function make(architecture: string, folder: string): Promise<string> {
+  const args = ['--no-warnings', '--import', LOADER, MAKER, architecture, folder];
+  const { stdout } = await promisify(execFile)(process.execPath, args).catch((error: { stderr?: string }) => {
+    const why = error.stderr?.trim() || messageOf(error);
     throw refused(
-      `cannot make the package (${error.stderr?.trim()}): run "deploy/setup --package", or give one with --package`,
+      `cannot make the package for ${architecture}: ${why}\nA package that was made elsewhere can be given with --package.`,
     );
   });
+  return stdout.trim();
 }

@@ -1,20 +1,29 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
+import { LOCK_COPY } from '../../bin/locked.mjs';
+import { programTexts, SERVER_FILES } from '../../package/compile.ts';
 import { IMPORT } from '../console/modules.ts';
-import { compiled, compiledManifest, RAFT } from './compiled.ts';
+import { compiledManifest, RAFT } from './compiled.ts';
 
 /* Makes the npm package of the client from the files of this program, in a checkout or on a server. */
 
 const ROOT = join(import.meta.dirname, '../../..');
 const LAUNCHER = 'deploy/bin/shoal.mjs';
-const ENTRIES = [LAUNCHER, 'deploy/cli/help/examples.txt'];
-/** Modules of the commands that call `requireServer`, and of making packages. */
+const ENTRIES = [
+  LAUNCHER,
+  'deploy/cli/help/examples.txt',
+  'deploy/package/cached/main.js',
+  LOCK_COPY,
+  'CHANGELOG.md',
+];
+/** Modules of the commands that call `requireServer`. */
 const LEFT_OUT =
-  /^(agent|deploy\/(local|package))\/|\/(doctor\/(facts|checks|ingress|protection|volumes)|raft-dump|import-docker\/(plan|carry-out))\.js$/;
+  /^(agent|deploy\/local)\/|\/(doctor\/(facts|checks|ingress|protection|volumes)|raft-dump|import-docker\/(plan|carry-out))\.js$/;
 const REQUIRE = /createRequire\(import\.meta\.url\)\('([^']+)'\)/g;
 const OF_PACKAGE = /(\.([cm]?js|json)|\/licen[cs]e[^/]*)$/i;
 
@@ -24,7 +33,10 @@ type Files = Map<string, Uint8Array>;
 export async function clientArchive(): Promise<Buffer> {
   const files: Files = new Map();
   const dependencies: Record<string, string> = {};
-  for (const name of await addModules(files)) dependencies[name] = await addPackage(files, name, ROOT, '');
+  const program = await readProgram();
+  for (const name of addModules(files, program)) dependencies[name] = await addPackage(files, name, ROOT, '');
+  const others = [...program].filter(([path]) => !files.has(path));
+  files.set(SERVER_FILES, await promisify(gzip)(JSON.stringify(others)));
   const manifest = {
     ...compiledManifest(ROOT),
     bin: { shoal: LAUNCHER },
@@ -41,13 +53,23 @@ export async function clientArchive(): Promise<Buffer> {
   return await promisify(gzip)(Buffer.concat([...blocks, TAR_END]));
 }
 
+async function readProgram(): Promise<ReadonlyMap<string, string>> {
+  const program = new Map<string, string>();
+  for (const [path, text] of programTexts(ROOT)) {
+    program.set(path, text);
+    // A manager goes on with its other work.
+    await setImmediate();
+  }
+  return program;
+}
+
 /** Adds the modules that the client can load, and returns the names of the packages that they import. */
-async function addModules(files: Files): Promise<Set<string>> {
+function addModules(files: Files, program: ReadonlyMap<string, string>): Set<string> {
   const paths = new Set(ENTRIES);
   const packages = new Set<string>();
   for (const path of paths) {
-    const source = existsSync(join(ROOT, path)) ? path : path.replace(/js$/, 'ts');
-    const text = compiled(source, await readFile(join(ROOT, source), 'utf8'));
+    const text = program.get(path);
+    if (text === undefined) throw new Error(`the client imports ${path}, which is no file of the program`);
     files.set(path, Buffer.from(text));
     for (const specifier of importsOf(text)) {
       const target = ownPath(specifier, path);

@@ -2,10 +2,13 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { INSTALLED } from '../../bin/locked.mjs';
 import { type Architecture, architectureOf, run } from '../architecture.ts';
+import { compileProgram } from '../compile.ts';
 import { writeLinuxPrograms } from '../linux-programs.ts';
-import { writeSharedFiles } from '../manual/shared-files.ts';
-import { writeProgram } from '../program.ts';
+import { sharedFiles } from '../manual/shared-files.ts';
+import { readModules } from '../program.ts';
+import { below, writeTree } from '../tree.ts';
 
 /** Where install.sh puts the program. Its binaries find their libraries only there. */
 const PLACE = '/opt/shoal';
@@ -40,8 +43,15 @@ export function buildArchive(repo: string, folder: string, opts: ArchiveOpts = {
 /** Writes the content of the archive to `folder`. */
 export function writeArchive(repo: string, folder: string, architecture: Architecture): void {
   const program = join(folder, 'program');
-  writeProgram(repo, program, architecture);
-  writeSharedFiles(join(program, 'share'), 'site-functions');
+  const own = compileProgram(repo);
+  const tree = new Map([
+    ...own,
+    ...readModules(repo, architecture),
+    ...below('share', sharedFiles(own, 'site-functions')),
+  ]);
+  // This Node gets patched for PLACE, so it must not pass for the lock file's.
+  tree.delete(INSTALLED);
+  writeTree(program, tree);
   const node = join(program, 'node_modules', `node-linux-${architecture.npm}`, 'bin/node');
   writeLinuxPrograms(join(program, 'linux'), join(PLACE, 'linux'), node, architecture);
   copyFileSync(join(import.meta.dirname, 'install.sh'), join(folder, 'install.sh'));

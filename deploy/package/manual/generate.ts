@@ -1,6 +1,7 @@
-/** Writes the generated pages of docs/, and the OpenAPI document. With `--check`, only reports whether they are current. */
+/** Writes the generated pages of docs/, the OpenAPI document and the copy of the lock file. With `--check`, only reports whether they are current. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { LOCK_COPY, lockText, readLock } from '../../bin/locked.mjs';
 import { apiPage } from './api-page.ts';
 import { cliPage } from './cli-page.ts';
 import { composePage } from './compose-page.ts';
@@ -19,6 +20,7 @@ for (const [name, text] of Object.entries({
   'api.md': apiPage(),
   'shoal-api.md': ownApiPage(api),
   '../../proto/gen/openapi.json': `${JSON.stringify(api, undefined, 1).replaceAll(/\n {4,}|\n {3}(?=})/g, '')}\n`,
+  [`../../${LOCK_COPY}`]: lockText(readLock(join(DOCS, '../..'))),
   'labels.md': labelsPage(),
   'cli.md': cliPage(),
   'compose.md': composePage(),

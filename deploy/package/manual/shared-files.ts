@@ -1,7 +1,6 @@
-import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { gzipSync } from 'node:zlib';
+import { basename, dirname } from 'node:path';
 import { completionScript } from '../../machine/completion/completion.ts';
+import { type Content, type Files, gzipped, type Tree } from '../tree.ts';
 import { clientCommand } from './client-command.ts';
 import { manPages } from './man-pages.ts';
 
@@ -12,24 +11,21 @@ const COMPLETIONS = {
 } as const;
 
 /**
- * Writes the manual pages, the completion scripts and the files for Prometheus and Grafana to a `share` folder, where Debian's
+ * Returns the manual pages, the completion scripts and the files for Prometheus and Grafana in a `share` folder, where Debian's
  * programs look for them. zsh has other folders in /usr/local/share than in /usr/share.
  */
-export function writeSharedFiles(share: string, zshFolder = 'vendor-completions'): void {
-  cpSync(join(import.meta.dirname, '../monitoring'), join(share, 'shoal'), { recursive: true });
+export function sharedFiles(program: Files, zshFolder = 'vendor-completions'): Tree {
+  const share = new Map<string, Content>();
+  for (const [path, content] of program)
+    if (path.startsWith('deploy/package/monitoring/')) share.set(`shoal/${basename(path)}`, content);
   for (const [name, text] of Object.entries(manPages()))
-    write(join(share, 'man', `man${name.slice(-1)}`, `${name}.gz`), gzipSync(text, { level: 9 }));
+    share.set(`man/man${name.slice(-1)}/${name}.gz`, gzipped(text));
   for (const shell of ['bash', 'zsh', 'fish'] as const) {
     const place: { readonly file: string; readonly link?: string } = COMPLETIONS[shell];
-    const path = join(share, place.file.replace('FOLDER', zshFolder));
-    write(path, completionScript(shell, clientCommand()));
+    const path = place.file.replace('FOLDER', zshFolder);
+    share.set(path, Buffer.from(completionScript(shell, clientCommand())));
     // bash and fish look for a file with the name of the command.
-    if (place.link !== undefined)
-      symlinkSync(place.file.replace(/^.*\//, ''), join(dirname(path), place.link));
+    if (place.link !== undefined) share.set(`${dirname(path)}/${place.link}`, { linkTo: basename(path) });
   }
-}
-
-function write(path: string, content: string | Uint8Array): void {
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, content);
+  return share;
 }

@@ -51,16 +51,15 @@ test('Debian package: its client and daemon work without the checkout', async (t
 });
 
 test('compiled program: contains JavaScript with raft-ts, and no tests', (t) => {
-  const folder = join(folderFor(t), 'program');
-  compileProgram(REPO, folder);
-  const files = run('find', folder, '-type', 'f').split('\n');
-  t.true(files.some((path) => path.endsWith('/manager/raft/src/index.js')));
+  const program = compileProgram(REPO);
+  const files = [...program.keys()];
+  t.true(program.has('manager/raft/src/index.js'));
   t.deepEqual(
     files.filter((path) => /\.ts$|\.test\./.test(path)),
     [],
   );
   // Otherwise the daemon would remove types from JavaScript at its first start.
-  t.regex(readFileSync(join(folder, 'deploy/bin/plain-modules.mjs'), 'utf8'), /endsWith\('\.ts'\)/);
+  t.regex(String(program.get('deploy/bin/plain-modules.mjs')), /endsWith\('\.ts'\)/);
 });
 
 releaseTest(
