@@ -39,7 +39,7 @@ const WITHOUT_PLUGINS = /^(VERSION_CODENAME="?(bullseye|bookworm)|ID(_LIKE)?=.*\
 /** Returns a sentence without its full stop. */
 export function howToInstall(part: DockerPart, system = thisSystem()): string {
   if (system.platform === 'win32') return 'Install Docker Desktop';
-  if (system.platform === 'darwin') return `Install Docker Desktop, or run: ${withHomebrew(part)}`;
+  if (system.platform === 'darwin') return `Install Docker Desktop, or run \`${withHomebrew(part)}\``;
   const desktop = system.isWsl ? ", or turn on Docker Desktop's WSL integration for this distribution" : '';
   return `${onLinux(part, system)}${desktop}`;
 }

@@ -196,6 +196,10 @@ export const COMMANDS: Readonly<Record<string, Readonly<Record<string, CommandEn
     },
   },
   'Getting started': {
+    install: {
+      about: 'Install this copy of shoal for the current user, without root',
+      load: async () => (await import('./install.ts')).installCommand,
+    },
     'import-swarm': {
       about: 'Write the services of a Docker Swarm to stack files',
       load: async () => (await import('./import-swarm/import-swarm.ts')).importSwarmCommand,

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { refused } from '#proto/base/errors.ts';
+import { howToInstall } from '../docker-advice.ts';
 
 export interface RunOpts {
   readonly cwd: string;
@@ -39,7 +40,7 @@ export async function findCompose(opts: RunOpts, fetched?: string): Promise<Comp
     if (succeeded) found = `this machine has version ${version}`;
   }
   throw refused(
-    `Docker Compose 2 or later reads the Compose files, but ${found}. Install the package docker-compose (Debian 13), docker-compose-v2 (Ubuntu) or docker-compose-plugin (Docker's repository), or see https://docs.docker.com/compose/install/`,
+    `Docker Compose 2 or later reads the Compose files, but ${found}. ${howToInstall('compose')}`,
   );
 }
 

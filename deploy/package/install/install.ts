@@ -12,10 +12,10 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { refused } from '#proto/base/errors.ts';
 import { isExecutable } from '#proto/base/find-program.ts';
 import { REPO } from '../../bin/module-cache.mjs';
-import { warnOfMissingPlugins } from '../../cli/docker-advice.ts';
 import { architectureOf, run } from '../architecture.ts';
 import { writeProgram } from '../program.ts';
 
@@ -37,7 +37,11 @@ export async function install(prefix = join(homedir(), '.local')): Promise<void>
   console.log(`Installed shoal ${version} as ${command}.`);
   const advice = pathAdvice(command, process.env);
   if (advice !== undefined) console.log(advice);
-  await warnOfMissingPlugins();
+  // The installed copy is asked: it lacks the plugins that `deploy/setup` may have fetched for a checkout.
+  const installed: typeof import('../../cli/docker-advice.ts') = await import(
+    pathToFileURL(join(target, 'deploy/cli/docker-advice.js')).href
+  );
+  await installed.warnOfMissingPlugins();
 }
 
 /** Returns the version that the new program prints. */

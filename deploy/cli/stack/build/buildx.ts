@@ -1,10 +1,10 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fetchedPlugin } from '../../docker-programs.ts';
+import { findPlugin, howToInstall } from '../../docker-advice.ts';
 import type { BuildxCall } from './buildx-arguments.ts';
 
 export interface BuildxOpts {
@@ -29,7 +29,6 @@ export class BuildError extends Error {
 
 const OUTPUT_LINES_MAX = 200;
 const LINE_CHARS_MAX = 2_000;
-const NO_BUILDX = /unknown command: docker buildx|'buildx' is not a docker command|unknown flag: --builder/;
 
 /** Builds an image on the daemon and returns the digest of its manifest or index. Throws BuildError. */
 export async function runBuildx(call: BuildxCall, { address, signal, onStep }: BuildxOpts): Promise<string> {
@@ -38,7 +37,7 @@ export async function runBuildx(call: BuildxCall, { address, signal, onStep }: B
   const metadata = join(folder.path, 'metadata.json');
   const { builder, env } = builderAt(address, process.env);
   const args = [`--builder=${builder}`, '--progress=plain', `--metadata-file=${metadata}`, ...call.args];
-  const [program, ...first] = buildxCommand();
+  const [program, ...first] = await buildxCommand();
   const child = spawn(program, [...first, 'build', ...args], {
     env: { ...env, ...call.env },
     signal,
@@ -53,18 +52,13 @@ export async function runBuildx(call: BuildxCall, { address, signal, onStep }: B
   });
   const [code] = (await once(child, 'close')) as [number | null];
   if (code === 0) return digestIn(readFileSync(metadata, 'utf8'));
-  if (output.some((line) => NO_BUILDX.test(line)))
-    throw new BuildError(
-      'buildx is missing: install the package docker-buildx-plugin (Debian: docker-buildx)',
-      [],
-    );
   throw new BuildError('see the output above', output);
 }
 
-function buildxCommand(): readonly [string, ...string[]] {
-  const fetched = fetchedPlugin('buildx');
-  const isInstalled = (): boolean => spawnSync('docker', ['buildx', 'version']).status === 0;
-  return fetched === undefined || isInstalled() ? ['docker', 'buildx'] : [fetched];
+async function buildxCommand(): Promise<readonly [string, ...string[]]> {
+  const command = await findPlugin('buildx');
+  if (command === undefined) throw new BuildError(`buildx is missing. ${howToInstall('buildx')}`, []);
+  return command;
 }
 
 /** Selects the daemon's own builder, whichever one `docker buildx use` or a Docker context has chosen. */
