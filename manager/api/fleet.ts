@@ -29,6 +29,10 @@ const wireguardBody = objectField<{ port?: number }, { Port?: number }>({
   port: ['Port', givenIntegerField],
 });
 
+const nodesBody = objectField<{ nodes?: readonly string[] }, { Nodes?: readonly string[] }>({
+  nodes: ['Nodes', listField(textField)],
+});
+
 interface RebootRequest {
   readonly nodes?: readonly string[];
   readonly needed?: boolean;
@@ -43,7 +47,7 @@ const rebootBody = objectField<RebootRequest, RebootJson>({
   dryRun: ['DryRun', booleanField],
 });
 
-/** Returns the routes for WireGuard and for reboots. */
+/** Returns the routes for WireGuard, and for reboots and the activation of nodes. */
 export function fleetRoutes({ reads, writes }: Handlers, clock: Pick<Clock, 'wallMs'>): Route[] {
   const enable = writes(async ({ control }, request) => {
     await control.cluster.enableWireguard(decodeBody(wireguardBody, await request.json<unknown>()).port);
@@ -61,7 +65,12 @@ export function fleetRoutes({ reads, writes }: Handlers, clock: Pick<Clock, 'wal
       );
     return json(plan);
   });
+  const activate = writes(async ({ control }, request) => {
+    await control.nodes.activate(decodeBody(nodesBody, await request.json<unknown>()).nodes ?? []);
+    return emptyReply();
+  });
   return [
+    implement('POST /shoal/nodes/activate', activate),
     implement(
       'GET /shoal/wireguard',
       reads((view) => json(wireguardView(view))),

@@ -37,6 +37,23 @@ export class Nodes {
     return this.#modules.mutex.run(() => retryOutOfSequence(() => this.#setSpec(ref, version, spec)));
   }
 
+  /** Makes nodes active in one transaction. One after the other, the first would get all waiting tasks. */
+  activate(refs: readonly string[]): Promise<void> {
+    const { store } = this.#modules;
+    return retryOutOfSequence(async () => {
+      const nodes = refs.map((ref) => findNode(store.view(), ref));
+      if (nodes.length === 0) return;
+      await store.update({
+        expects: nodes.map(({ id, version }) => ({ table: 'node', id, version })),
+        changes: nodes.map(({ id, spec }) => ({
+          kind: 'setNodeSpec',
+          nodeId: id,
+          spec: { ...spec, availability: 'active' },
+        })),
+      });
+    });
+  }
+
   /** Queues the reboots of nodes; manager/leader/node-keeper.ts carries them out. Forgets earlier failures. */
   reboot(ids: readonly NodeId[], isForced: boolean, nowMs: number): Promise<void> {
     return this.#changeReboots((node) => {

@@ -19,6 +19,7 @@ import { taskRoutes } from '../api/tasks.ts';
 import { deploymentRoutes } from '../deployments/api/routes.ts';
 import { planRoutes } from '../deployments/forecast/routes.ts';
 import { stackHistoryRoutes } from '../deployments/history/routes.ts';
+import { nodeImagesRoute } from '../deployments/images/kept.ts';
 import { certificateRoutes } from '../ingress/certificates/routes.ts';
 import { httpRouteListRoutes } from '../ingress/list.ts';
 import type { AlertManager } from '../observe/alerts/routes.ts';
@@ -104,6 +105,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...restoreTestRoutes(handlers),
     ...managersBackupRoutes(handlers),
     ...fleetRoutes(handlers, modules.clock),
+    nodeImagesRoute(handlers),
     ...certificateRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
     ...sessionRoutes(handlers, modules),

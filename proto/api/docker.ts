@@ -180,6 +180,7 @@ export interface VolumeJson {
   readonly Name: string;
   readonly Driver: string;
   readonly Mountpoint: string;
+  readonly Scope?: string;
   readonly Labels?: LabelMap | null;
   readonly Options?: LabelMap | null;
 }
@@ -187,24 +188,33 @@ export interface VolumeJson {
 export interface ImageJson {
   readonly Id: string;
   readonly RepoTags?: List<string>;
+  readonly RepoDigests?: List<string>;
   readonly Created: number;
   readonly Size: number;
 }
 
-interface ListedContainerJson {
+export interface ListedContainerJson {
   readonly Id: string;
   readonly Names: readonly string[];
   readonly Image: string;
   readonly Command: string;
   readonly Created: number;
   readonly Status: string;
-  readonly Mounts: readonly { readonly Name?: string; readonly Destination: string }[];
+  readonly Labels?: LabelMap | null;
+  readonly Mounts: readonly {
+    readonly Type?: string;
+    readonly Name?: string;
+    readonly Source?: string;
+    readonly Destination: string;
+    readonly RW?: boolean;
+  }[];
 }
 
 interface InfoJson {
   readonly ID: string;
   readonly Name: string;
   readonly ServerVersion: string;
+  readonly DockerRootDir?: string;
   readonly SecurityOptions?: List<string>;
   readonly Conditions?: readonly { readonly Kind: string; readonly Message: string }[];
   readonly Swarm: {
@@ -220,6 +230,7 @@ interface SwarmJson extends Meta {
   readonly Spec: { readonly Labels?: LabelMap };
   readonly JoinTokens: { readonly Worker: string; readonly Manager: string };
   readonly DefaultAddrPool?: List<string>;
+  readonly SubnetSize?: number;
 }
 
 export interface EventJson {

@@ -58,7 +58,19 @@ export interface RebootPlanView {
   readonly Interrupted: readonly string[];
 }
 
+/** Images are given as `NAME[:TAG]@DIGEST`. */
+export interface NodeImagesView {
+  /** The images that services or their rollbacks use. */
+  readonly Used: readonly string[];
+  /** Those that this node keeps for want of a registry, and no other node that responds. */
+  readonly OnlyHere: readonly string[];
+}
+
 export const FLEET_ROUTES = {
+  /** Makes nodes active in one transaction, so that waiting tasks spread over all of them. */
+  'POST /shoal/nodes/activate': operation<{ body: { Nodes?: readonly string[] } }>('administer'),
+  /** Returns the images that the cluster would lose with a node. */
+  'GET /shoal/nodes/{id}/images': operation<{ reply: NodeImagesView }>('administer'),
   /** Returns the state of WireGuard between the nodes. */
   'GET /shoal/wireguard': operation<{ reply: WireguardView }>('view'),
   /** Begins the switch to WireGuard. */

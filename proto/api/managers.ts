@@ -1,4 +1,5 @@
 import type { ClusterId, NodeId } from '../types/ids.ts';
+import type { LabelMap } from '../types/specs.ts';
 import { operation } from './operation.ts';
 
 /** The response of GET /shoal/raft. Durations are in milliseconds, sizes in bytes. */
@@ -122,6 +123,8 @@ export interface RepositoryJson {
   readonly Keys?: string;
   readonly BackupID?: string;
   readonly DryRun?: boolean;
+  /** Adds `Survey` to the reply. */
+  readonly Survey?: boolean;
 }
 
 /** `NodeID` is absent after a dry run. */
@@ -200,10 +203,33 @@ export interface ManagersBackupView {
 export interface RestoredManagersView {
   readonly BackupID: string;
   readonly Header: BackupHeader;
+  readonly Survey?: BackupSurveyView;
   /** The images from the backup; absent in a dry run. */
   readonly Images?: readonly string[];
   /** The new manager; absent in a dry run. */
   readonly NodeID?: string;
+}
+
+/** The cluster in a backup of the managers, and what is left of it. */
+export interface BackupSurveyView {
+  readonly Epoch: number;
+  /** Absent without WireGuard. */
+  readonly TunnelPort?: number;
+  /** Absent if the port for users was never on. */
+  readonly AccessPort?: number;
+  /** Managers first. */
+  readonly Nodes: readonly FormerNodeView[];
+  /** The volumes with data. `BackupAt` is the time of the newest known backup. */
+  readonly Volumes: readonly { readonly Name: string; readonly BackupAt?: string }[];
+}
+
+export interface FormerNodeView {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Addr: string;
+  readonly Labels: LabelMap;
+  /** A server at its address shows a certificate of this cluster now. */
+  readonly Responds: boolean;
 }
 
 export interface CheckedRepositoryView {

@@ -228,6 +228,8 @@ administrator:
   - POST /shoal/export
   - POST /shoal/wireguard
   - DELETE /shoal/wireguard
+  - POST /shoal/nodes/activate
+  - GET /shoal/nodes/{id}/images
   - GET /shoal/reboots
   - POST /shoal/reboots
   - DELETE /shoal/reboots

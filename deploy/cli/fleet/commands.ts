@@ -1,10 +1,12 @@
 import { Command, Option } from 'commander';
+import { invalid } from '#proto/base/errors.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
-import { clientFor, collectValues } from '../context.ts';
+import { addressFor, clientFor, collectValues } from '../context.ts';
 import { parseWhole } from '../option-values.ts';
 import type { AddOpts } from './add.ts';
-import type { CreateOpts } from './create.ts';
 import type { RebootOpts } from './reboot.ts';
+import type { RestoreOpts } from './restore/restore.ts';
+import type { RetireOpts } from './retire/retire.ts';
 
 /* The commands that work on whole servers. Their modules are loaded on demand. */
 
@@ -13,7 +15,7 @@ const HOSTS = '[USER@]HOST[:PORT] for ssh; the user is root or may use sudo';
 /** `shoal cluster …`. */
 export function clusterCommand(): Command {
   const cluster = new Command('cluster');
-  withSetupOptions(cluster.command('create'))
+  withRestoreOptions(withSetupOptions(cluster.command('create')))
     .description('Install Shoal on servers, make them an encrypted cluster, and log in')
     .option('--user <name>', 'the administrator as whom you log in', 'admin')
     .option(
@@ -23,9 +25,17 @@ export function clusterCommand(): Command {
     )
     .option('--tunnel-port <port>', `UDP port of WireGuard (default: ${WIREGUARD_PORT})`, parseWhole)
     .option('--no-encrypt', 'leave the traffic between nodes unencrypted, as on a network that encrypts it')
-    .action(async (hosts: string[], opts: CreateOpts) =>
-      (await import('./create.ts')).createCluster(hosts, opts),
-    );
+    .option(
+      '--default-addr-pool <subnet>',
+      'range for overlay networks (default: 10.0.0.0/8; repeatable)',
+      (list: string, before: string[] = []) => [...before, ...list.split(',')],
+    )
+    .option(
+      '--default-addr-pool-mask-length <bits>',
+      'size of each overlay network (default: 24)',
+      parseWhole,
+    )
+    .action(create);
   cluster
     .command('encrypt')
     .description('Switch the traffic between the nodes of a running cluster to WireGuard')
@@ -44,13 +54,49 @@ export function clusterCommand(): Command {
   return cluster;
 }
 
-/** `shoal node add` and `shoal node reboot`. */
+async function create(
+  hosts: string[],
+  { restore, ...opts }: RestoreOpts & { restore?: string },
+): Promise<void> {
+  if (restore !== undefined)
+    return await (await import('./restore/restore.ts')).restoreCluster(restore, hosts, opts);
+  if (opts.trial || (opts.passwordFile ?? opts.keysFile ?? opts.backup) !== undefined)
+    throw invalid('--password-file, --keys-file, --backup and --trial need --restore REPOSITORY');
+  await (await import('./create.ts')).createCluster(hosts, opts);
+}
+
+function withRestoreOptions(command: Command): Command {
+  const ofBackup = ['tunnelPort', 'encrypt', 'defaultAddrPool', 'defaultAddrPoolMaskLength'];
+  return command
+    .addOption(
+      new Option(
+        '--restore <repository>',
+        'bring a lost cluster back from its backups, with its data',
+      ).conflicts(ofBackup),
+    )
+    .option(
+      '--password-file <file>',
+      'file with the password of the repository (default: ~/shoal-backup-password)',
+    )
+    .option('--keys-file <file>', 'file with the keys of its storage, as for "shoal backup enable"')
+    .option('--backup <id>', 'backup of the managers (default: the newest; at a fork, the command asks)')
+    .option('--trial', 'restore for a drill: write no backups, and run no schedules or alerts', false);
+}
+
+/** `shoal node add`, `retire` and `reboot`. */
 export function addServerCommands(node: Command): void {
   withSetupOptions(node.command('add'))
     .description('Install Shoal on servers by SSH, and let them join the cluster')
     .option('--manager', 'as managers', false)
     .action(async (hosts: string[], opts: AddOpts, command: Command) =>
       (await import('./add.ts')).addNodes(clientFor(command), hosts, opts),
+    );
+  withConfirmation(node.command('retire <node>'))
+    .description('Drain, demote and remove a node, and uninstall Shoal from its server')
+    .option('--ssh <host>', `${HOSTS} (default: the node's label shoal.ssh)`)
+    .option('--discard <name>', 'give up this data, which only the node has (repeatable)', collectValues, [])
+    .action(async (name: string, opts: RetireOpts, command: Command) =>
+      (await import('./retire/retire.ts')).retireNode(addressFor(command).address, name, opts),
     );
   withConfirmation(node.command('reboot [node...]'))
     .description('Reboot the machines of nodes, one at a time; their tasks without data move first')

@@ -1,5 +1,6 @@
 import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
+import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
@@ -16,9 +17,11 @@ import {
   joinHosts,
   LISTEN_ADDR,
   readHosts,
+  refuseFor,
   resumable,
   type SetupOpts,
 } from './setup.ts';
+import { type AddressPool, loginCommand, managersAmong, poolFault } from './setup-plan.ts';
 import { awaitTunnels } from './tunnels.ts';
 
 export interface CreateOpts extends SetupOpts {
@@ -26,27 +29,34 @@ export interface CreateOpts extends SetupOpts {
   readonly encrypt: boolean;
   readonly tunnelPort?: number;
   readonly acceptAcmeTerms: boolean;
+  readonly defaultAddrPool?: readonly string[];
+  readonly defaultAddrPoolMaskLength?: number;
 }
 
-const MANAGERS = 3;
+interface Existing {
+  readonly client: EngineClient;
+  readonly nodes: readonly NodeJson[];
+  readonly pool: AddressPool;
+}
 
 /** `shoal cluster create`. */
 export async function createCluster(names: readonly string[], opts: CreateOpts): Promise<void> {
+  const pool = { DefaultAddrPool: opts.defaultAddrPool, SubnetSize: opts.defaultAddrPoolMaskLength };
+  checkPool(pool);
   using stack = new DisposableStack();
   const packages = stack.use(new Packages(opts.package));
-  const servers = await openServers(names, stack);
-  const { client } = servers[0] as Server;
+  const servers = await openServers(names, stack).catch(withLoginAdvice);
   const facts = await readHosts(servers, opts);
-  const nodes = await nodesOfEarlierRun(client, facts[0] as HostFacts);
+  const existing = await findCluster(servers, facts);
+  checkPool(pool, existing?.pool);
+  const { client, nodes } = existing ?? { client: (servers[0] as Server).client, nodes: [] };
   const earlier = nodes.length > 0 ? await callApi(client, 'GET /shoal/wireguard') : undefined;
   const tunnelPort = opts.encrypt ? (opts.tunnelPort ?? earlier?.Port ?? WIREGUARD_PORT) : earlier?.Port;
   const { version, architectures } = packages;
-  // Two managers would fail twice as often as one.
-  const managers = servers.length < MANAGERS ? 1 : MANAGERS;
   const setup = {
     hosts: facts,
     nodes,
-    managers,
+    managers: managersAmong(servers.length),
     version,
     architectures,
     tunnelPort,
@@ -56,17 +66,22 @@ export async function createCluster(names: readonly string[], opts: CreateOpts):
   if (hosts === undefined) return;
   await resumable(async () => {
     await installHosts(hosts, packages);
-    await withProgress('founding the cluster', found(hosts[0] as Host, opts));
+    if (existing === undefined) await withProgress('founding the cluster', found(hosts[0] as Host, pool));
+    await maybeAcceptTerms(client, opts);
     const isOn = earlier?.State === 'on' && earlier.Port === tunnelPort;
     if (opts.encrypt && !isOn) await callApi(client, 'POST /shoal/wireguard', { body: { Port: tunnelPort } });
     if (opts.encrypt && nodes.length === 0) await awaitTunnels(client);
-    await joinHosts(hosts, client);
-    if (opts.encrypt) await awaitTunnels(client);
+    const ids = await joinHosts(hosts, client);
+    if (opts.encrypt) await awaitTunnels(client, isOn ? ids : undefined);
     const proof = opts.encrypt
       ? ' A packet of full size has passed between all of them, encrypted by WireGuard.'
       : '';
     console.log(
-      hosts.length === 1 ? 'The cluster has one node.' : `The ${hosts.length} nodes are ready.${proof}`,
+      hosts.length > 1
+        ? `The ${hosts.length} nodes are ready.${proof}`
+        : nodes.length > 1
+          ? 'The node is ready.'
+          : 'The cluster has one node.',
     );
     await openAccess(
       client,
@@ -76,29 +91,55 @@ export async function createCluster(names: readonly string[], opts: CreateOpts):
   });
 }
 
-/** Returns none unless this command has founded the cluster of the first host. */
-async function nodesOfEarlierRun(client: EngineClient, { member }: HostFacts): Promise<readonly NodeJson[]> {
-  if (!member?.isManager) return [];
-  const { Spec } = await callApi(client, 'GET /swarm');
-  return Spec.Labels?.[SWARM_SETTINGS.founder.label] === undefined ? [] : await callApi(client, 'GET /nodes');
+/** Users also repeat the command for a login, which needs only one manager. */
+function withLoginAdvice(error: unknown): never {
+  throw refused(
+    `${messageOf(error)}\nIf the cluster exists, and you only need a login: ${loginCommand('MANAGER')}`,
+    { cause: error },
+  );
 }
 
-async function found(
-  { server: { client }, facts, action }: Host,
-  { acceptAcmeTerms }: CreateOpts,
-): Promise<void> {
-  const terms = acceptAcmeTerms && { [SWARM_SETTINGS.acmeAcceptsTerms.label]: 'true' };
-  if (action === 'found') {
-    const Spec = { Labels: { [SWARM_SETTINGS.founder.label]: facts.hostname } };
-    await callApi(client, 'POST /swarm/init', {
-      body: { AdvertiseAddr: facts.address, ListenAddr: LISTEN_ADDR, Spec },
-    });
+/** Returns the cluster that this command has founded, from the first host that is one of its managers and has a leader. */
+async function findCluster(
+  servers: readonly Server[],
+  facts: readonly HostFacts[],
+): Promise<Existing | undefined> {
+  const failures: string[] = [];
+  for (const { client, name } of servers.filter((_, at) => facts[at]?.member?.isManager)) {
+    try {
+      const [swarm, nodes] = await Promise.all([
+        callApi(client, 'GET /swarm'),
+        callApi(client, 'GET /nodes'),
+      ]);
+      if (swarm.Spec.Labels?.[SWARM_SETTINGS.founder.label] !== undefined)
+        return { client, nodes, pool: swarm };
+    } catch (error) {
+      failures.push(`${name}: it is a manager, but cannot read its cluster: ${messageOf(error)}`);
+    }
   }
-  if (!terms) return;
+  refuseFor(failures);
+  return undefined;
+}
+
+function checkPool(wanted: AddressPool, existing?: AddressPool): void {
+  const fault = poolFault(wanted, existing);
+  if (fault !== undefined) throw invalid(fault);
+}
+
+async function found({ server: { client }, facts }: Host, pool: AddressPool): Promise<void> {
+  const Spec = { Labels: { [SWARM_SETTINGS.founder.label]: facts.hostname } };
+  await callApi(client, 'POST /swarm/init', {
+    body: { AdvertiseAddr: facts.address, ListenAddr: LISTEN_ADDR, Spec, ...pool },
+  });
+}
+
+export async function maybeAcceptTerms(client: EngineClient, { acceptAcmeTerms }: CreateOpts): Promise<void> {
+  if (!acceptAcmeTerms) return;
+  const { label } = SWARM_SETTINGS.acmeAcceptsTerms;
   const { Spec, Version } = await callApi(client, 'GET /swarm');
-  if (Spec.Labels?.[SWARM_SETTINGS.acmeAcceptsTerms.label] === 'true') return;
+  if (Spec.Labels?.[label] === 'true') return;
   await callApi(client, 'POST /swarm/update', {
     query: { version: Version.Index },
-    body: { ...Spec, Labels: { ...Spec.Labels, ...terms } },
+    body: { ...Spec, Labels: { ...Spec.Labels, [label]: 'true' } },
   });
 }

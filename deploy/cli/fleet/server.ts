@@ -26,6 +26,8 @@ export interface ScriptOpts {
   readonly args?: readonly string[];
   /** A file of this machine, as the script's input. */
   readonly inputFile?: string;
+  /** The script's input, unless it is a file. */
+  readonly input?: string;
 }
 
 const SSH_FAILED = 255;
@@ -65,9 +67,9 @@ export class Server implements Disposable {
   }
 
   /** Returns the script's output. Throws with its error output if it fails. */
-  async run(script: string, { args = [], inputFile }: ScriptOpts = {}): Promise<string> {
+  async run(script: string, { args = [], inputFile, input }: ScriptOpts = {}): Promise<string> {
     const { child, ended } = this.#start(['sh', '-c', `${PROLOGUE}; ${asOneLine(script)}`, 'shoal', ...args]);
-    if (inputFile === undefined) child.stdin.end();
+    if (inputFile === undefined) child.stdin.end(input);
     else
       createReadStream(inputFile)
         .on('error', () => child.kill())

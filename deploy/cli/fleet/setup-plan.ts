@@ -1,4 +1,5 @@
 import type { NodeJson } from '#proto/api/docker.ts';
+import { parseSubnet } from '#proto/base/ip.ts';
 import { isOlder } from '#proto/types/version.ts';
 import type { HostFacts } from './host-facts.ts';
 
@@ -17,12 +18,14 @@ export interface SetupFacts {
   /** Undefined in a cluster without WireGuard. */
   readonly tunnelPort: number | undefined;
   readonly accessPort: number;
+  /** The first host restores the cluster instead of founding it. */
+  readonly restores?: boolean;
 }
 
 export interface HostPlan {
   readonly facts: HostFacts;
   readonly role: 'manager' | 'worker';
-  readonly action: 'found' | 'join' | 'stay';
+  readonly action: 'found' | 'restore' | 'join' | 'stay';
   /** Debian's packages beside Shoal's. */
   readonly packages: readonly string[];
   /** The new text of daemon.json; absent if it stays. */
@@ -31,6 +34,8 @@ export interface HostPlan {
   readonly ports: readonly string[];
 }
 
+const MANAGERS = 3;
+const SUBNET_BITS = { min: 8, usual: 24, max: 29 };
 const CLOCK_OFF_S_MAX = 60;
 const FREE_BYTES_MIN = 1e9;
 /** Older releases have no crun that is new enough. */
@@ -49,10 +54,52 @@ export function findObstacles(setup: SetupFacts): string[] {
   });
 }
 
-function membershipFault({ member }: HostFacts): string | undefined {
+/** A node that is not active may be a manager, whose cluster needs it. */
+function membershipFault({ member, name }: HostFacts): string | undefined {
   if (member === undefined) return undefined;
-  const state = member.state === 'active' ? '' : ` (${member.state})`;
-  return `it is a member of another cluster${state}: to give that up, run "shoal swarm leave" there`;
+  if (member.state !== 'active')
+    return `it is a member of a cluster (${member.state}): omit it, or repair it; "shoal doctor" there tells how`;
+  return member.isManager
+    ? `it is a manager of another cluster: omit it, or use that cluster with "${loginCommand(name)}" and "shoal node add"`
+    : 'it is a worker of another cluster: omit it, name a manager of that cluster too, or run "shoal node retire" in that cluster. If that is gone for good, run "shoal swarm leave" there';
+}
+
+export function loginCommand(host: string): string {
+  return `shoal login ssh://${host.replace(/^ssh:\/\//, '')}`;
+}
+
+/** Returns the commands that remove a node whose machine is gone. */
+export function removalCommands({ ID, Spec }: NodeJson): string {
+  return `${Spec.Role === 'manager' ? `"shoal node demote ${ID}" and ` : ''}"shoal node rm ${ID}"`;
+}
+
+/** As in the body of `POST /swarm/init`. */
+export interface AddressPool {
+  readonly DefaultAddrPool?: readonly string[] | null | undefined;
+  readonly SubnetSize?: number | undefined;
+}
+
+/** Returns why a cluster cannot have the wanted pool. `existing` is absent before it is founded. */
+export function poolFault(
+  { DefaultAddrPool: pools, SubnetSize: size }: AddressPool,
+  existing?: AddressPool,
+): string | undefined {
+  const bits = size ?? existing?.SubnetSize ?? SUBNET_BITS.usual;
+  if (bits > SUBNET_BITS.max || bits < SUBNET_BITS.min)
+    return `invalid --default-addr-pool-mask-length ${bits}: expected ${SUBNET_BITS.min} to ${SUBNET_BITS.max}`;
+  const wrong = pools?.find((pool) => (parseSubnet(pool)?.bits ?? Number.POSITIVE_INFINITY) > bits);
+  if (wrong !== undefined)
+    return `invalid --default-addr-pool ${wrong}: expected an IPv4 subnet with room for networks of /${bits}, such as 172.24.0.0/14`;
+  if (existing === undefined) return undefined;
+  const { DefaultAddrPool: had, SubnetSize } = existing;
+  return String(pools ?? had) === String(had) && bits === SubnetSize
+    ? undefined
+    : `the cluster exists with the address pool ${had} in networks of /${SubnetSize}, which cannot change: omit the pool's options`;
+}
+
+/** Returns how many hosts of a new cluster become managers. Two would fail twice as often as one. */
+export function managersAmong(hosts: number): number {
+  return hosts < MANAGERS ? 1 : MANAGERS;
 }
 
 function machineFaults(
@@ -97,7 +144,7 @@ function rivalries(host: HostFacts, setup: SetupFacts): string[] {
   if (namesake === undefined && node === undefined) return [];
   const remedy =
     node?.Status.State === 'down'
-      ? `remove that with "shoal node rm ${node.ID}"`
+      ? `remove that with ${removalCommands(node)}`
       : 'change it with "hostnamectl hostname NAME"';
   return [`it has the host name ${host.hostname}, as ${namesake ?? `the node ${node?.ID}`} has: ${remedy}`];
 }
@@ -119,7 +166,15 @@ function settingsOf({ settings }: HostFacts): object | undefined {
   }
 }
 
-export function planHosts({ hosts, nodes, managers, tunnelPort, accessPort }: SetupFacts): HostPlan[] {
+export function planHosts({
+  hosts,
+  nodes,
+  managers,
+  tunnelPort,
+  accessPort,
+  restores,
+}: SetupFacts): HostPlan[] {
+  const beginning = restores ? 'restore' : 'found';
   return hosts.map((facts, at) => {
     const node = nodes.find(({ ID }) => ID === facts.member?.nodeId);
     const settings = settingsOf(facts) ?? {};
@@ -127,7 +182,7 @@ export function planHosts({ hosts, nodes, managers, tunnelPort, accessPort }: Se
     return {
       facts,
       role: node?.Spec.Role ?? (at < managers ? 'manager' : 'worker'),
-      action: node ? 'stay' : at === 0 && nodes.length === 0 ? 'found' : 'join',
+      action: node ? 'stay' : at === 0 && nodes.length === 0 ? beginning : 'join',
       packages: ['haproxy', 'rsync', 'restic', ...tunnel, ...(facts.hasAppArmor ? ['apparmor'] : [])],
       ...(!('default-apparmor' in settings) && {
         settings: JSON.stringify({ ...settings, 'default-apparmor': true }),
@@ -150,7 +205,7 @@ export function stepsText({ facts, role, action, settings, ports }: HostPlan, ve
     ...(settings !== undefined && facts.hasAppArmor ? ['turn AppArmor on for containers'] : []),
     ...(facts.firewall ? [`allow ${ports.join(' ')} in ${facts.firewall}`] : []),
     ...(facts.user === 'root' ? [] : [`add ${facts.user} to the group shoal`]),
-    action === 'found' ? 'found the cluster' : `join as a ${role}`,
+    action === 'join' ? `join as a ${role}` : `${action} the cluster`,
   ].join(', ');
 }
 

@@ -8,6 +8,7 @@ import { askToConfirm } from '../confirm.ts';
 import { errorText, parseKeyValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printTable } from '../output.ts';
+import { changeNode } from './change-node.ts';
 import { type HostFacts, readHostFacts } from './host-facts.ts';
 import { allowPorts, aptInstall, restartDaemon, upload, writeSettings } from './install.ts';
 import type { Packages } from './packages.ts';
@@ -40,6 +41,10 @@ export const LISTEN_ADDR = '0.0.0.0:2377';
 const JOIN_MS_MAX = 120_000;
 const LATE_JOIN_MS_MAX = 60_000;
 const POLL_MS = 500;
+const MANAGER_FILES = 'ls /var/lib/shoal/swarm/raft/log 2>/dev/null || true';
+const STILL_JOINING =
+  'it is still trying to join a cluster: to give that up, run "shoal swarm leave --force" there';
+const STILL_STARTING = 'it is a manager that waits for its cluster: see "shoal swarm status" there';
 
 export function readHosts(servers: readonly Server[], opts: SetupOpts): Promise<HostFacts[]> {
   const addresses = parseKeyValues(opts.address);
@@ -57,11 +62,15 @@ export function readHosts(servers: readonly Server[], opts: SetupOpts): Promise<
       await awaitNothingMissing('waiting for an earlier join', JOIN_MS_MAX, async () => {
         facts = await read();
         return facts.member?.state === 'pending'
-          ? ['it is still trying to join a cluster: run "shoal swarm leave --force" there']
+          ? [(await server.run(MANAGER_FILES)) === '' ? STILL_JOINING : STILL_STARTING]
           : [];
       });
     return facts;
   });
+}
+
+export function refuseFor(obstacles: readonly string[]): void {
+  if (obstacles.length > 0) throw refused(`${obstacles.join('\n')}\nNothing was changed.`);
 }
 
 /** Shows the plan and asks. Returns undefined after a dry run. Throws if a host cannot become a node. */
@@ -70,8 +79,7 @@ export async function agreeOnPlan(
   facts: SetupFacts,
   opts: SetupOpts,
 ): Promise<Host[] | undefined> {
-  const obstacles = findObstacles(facts);
-  if (obstacles.length > 0) throw refused(`${obstacles.join('\n')}\nNothing was changed.`);
+  refuseFor(findObstacles(facts));
   const hosts = planHosts(facts).map((plan, at) => ({ ...plan, server: servers[at] as Server }));
   printTable(
     ['HOST', 'NAME', 'ADDRESS', 'SYSTEM', 'PLAN'],
@@ -130,7 +138,11 @@ export async function installHosts(hosts: readonly Host[], packages: Packages): 
 }
 
 /** Lets the hosts join, and returns the ids of all. Managers join one at a time. */
-export async function joinHosts(hosts: readonly Host[], manager: EngineClient): Promise<string[]> {
+export async function joinHosts(
+  hosts: readonly Host[],
+  manager: EngineClient,
+  Availability: 'active' | 'pause' = 'active',
+): Promise<string[]> {
   const [{ JoinTokens }, { Swarm }] = await Promise.all([
     callApi(manager, 'GET /swarm'),
     callApi(manager, 'GET /info'),
@@ -144,6 +156,7 @@ export async function joinHosts(hosts: readonly Host[], manager: EngineClient): 
     return join(server.client, {
       RemoteAddrs,
       JoinToken,
+      Availability,
       AdvertiseAddr: facts.address,
       ListenAddr: LISTEN_ADDR,
     });
@@ -207,10 +220,7 @@ function whyNotJoined(
 /** Stores how a node is reached, for later upgrades. */
 export async function rememberSsh(manager: EngineClient, id: string, address: string): Promise<void> {
   const { label } = NODE_SETTINGS.sshAddress;
-  const { Spec, Version } = await callApi(manager, 'GET /nodes/{id}', { id });
-  if (Spec.Labels?.[label] === address) return;
-  const body = { ...Spec, Labels: { ...Spec.Labels, [label]: address } };
-  await callApi(manager, 'POST /nodes/{id}/update', { id, query: { version: Version.Index }, body });
+  await changeNode(manager, id, ({ Labels }) => ({ Labels: { ...Labels, [label]: address } }));
 }
 
 /** Adds to the error of a step that the command can be repeated. */

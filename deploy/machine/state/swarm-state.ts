@@ -11,13 +11,13 @@ import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
 import { RESTORES } from '#proto/types/volumes/rules.ts';
 import { backupToRepository } from '../../cli/backup/managers.ts';
+import { type RepositoryOpts, restoreFromRepository } from '../../cli/backup/repository.ts';
 import { printSuspended } from '../../cli/backup/restored.ts';
 import { clientFor } from '../../cli/context.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import { humanSize } from '../../cli/output.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
 import { checkNewFile, readBackupFile, writeBackupFile } from './backup-file.ts';
-import { type RepositoryOpts, restoreFromRepository } from './repository.ts';
 
 export interface BackupOpts {
   readonly passphraseFile?: string;

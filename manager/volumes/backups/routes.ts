@@ -5,6 +5,7 @@ import { type Answer, implement } from '#proto/api/routes.ts';
 import { booleanField, decodeBody, objectField, textField } from '#proto/api/specs/fields.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
+import { nodeIdAt } from '#proto/rpc/node-at.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { chooseManagersBackup } from '#proto/types/volumes/backups.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
@@ -15,9 +16,11 @@ import { type Handlers, handlersOf } from '../../api/handlers.ts';
 import type { OperatorLifecycle } from '../../api/lifecycle.ts';
 import type { ClusterApiModules } from '../../api/manager.ts';
 import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
-import { wholeOf } from '../../store/view.ts';
+import { StoreMachine } from '../../store/machine.ts';
+import { type StoreView, wholeOf } from '../../store/view.ts';
 import { lineViews, restoredClusterRoutes, sourceOf } from './lines.ts';
 import type { Repositories } from './repositories.ts';
+import { surveyBackup } from './survey.ts';
 import { type GivenRepository, givenAccess, tryRepository } from './trial.ts';
 
 export interface RepositoryApiModules extends Pick<ClusterApiModules, 'manager' | 'clock'> {
@@ -88,6 +91,7 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
 interface RestoreBody extends GivenRepository {
   readonly backupId?: string;
   readonly dryRun?: boolean;
+  readonly survey?: boolean;
 }
 
 const restoreBody = objectField<RestoreBody, BodyOf<'POST /shoal/managers-backup/restore'>>({
@@ -96,6 +100,7 @@ const restoreBody = objectField<RestoreBody, BodyOf<'POST /shoal/managers-backup
   keys: ['Keys', textField],
   backupId: ['BackupID', textField],
   dryRun: ['DryRun', booleanField],
+  survey: ['Survey', booleanField],
 });
 
 /** Reads the whole backup first, so that a failure of the repository leaves the node unchanged. */
@@ -111,8 +116,9 @@ async function restore(
   const { id, imagesId } = chosen;
   const source = { ...addresses.source, ...sourceOf(chosen, backups, body.backupId !== undefined) };
   const chunks = await repositories.readFile(access, id, request.signal);
-  const { header } = await readBackup(Readable.from(chunks));
-  const found: RestoredManagersView = { BackupID: id, Header: header };
+  const { header, chunks: state } = await readBackup(Readable.from(chunks));
+  const Survey = body.survey && (await surveyBackup(await viewOf(state, header.Index), backups, nodeIdAt));
+  const found: RestoredManagersView = { BackupID: id, Header: header, ...(Survey && { Survey }) };
   if (body.dryRun) return json(found);
   const Images = imagesId === undefined ? [] : await restoreImages(access, imagesId, request.signal);
   return json({
@@ -120,4 +126,10 @@ async function restore(
     Images,
     NodeID: await lifecycle.restore({ ...addresses, source }, Readable.from(chunks)),
   });
+}
+
+async function viewOf(snapshot: AsyncIterable<Uint8Array>, index: number): Promise<StoreView> {
+  const machine = new StoreMachine();
+  await machine.restore(snapshot, index);
+  return machine.view();
 }

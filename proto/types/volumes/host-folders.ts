@@ -28,7 +28,11 @@ export function isWithin(path: string, folder: string): boolean {
 
 /** Returns the paths of the host that may hold data. One with a template differs by task, and is left out. */
 export function hostFoldersOf({ task }: Pick<ServiceSpec, 'task'>): HostFolder[] {
-  return (task.container.mounts ?? []).flatMap((mount) => {
+  return hostFoldersIn(task.container.mounts ?? []);
+}
+
+export function hostFoldersIn(mounts: readonly Mount[]): HostFolder[] {
+  return mounts.flatMap((mount) => {
     const given = hostPathOf(mount);
     if (!given?.startsWith('/') || given.includes('{{')) return [];
     const path = normalPath(given);

@@ -163,7 +163,12 @@ test.serial(
     for (const server of servers) await server.run('! ls /var/cache/shoal /etc/shoal 2>/dev/null');
 
     t.regex(await laptop.output(...creating(hosts.slice(2))), /The cluster has one node/);
-    t.regex(await refusal(), /^root@10\.0\.0\.3: it is a member of another cluster: /m);
+    t.regex(
+      await laptop.output(...creating(hosts), '--dry-run'),
+      /server1 .*join as a manager\n.*\n.*is a manager already/,
+    );
+    await third.run('shoal swarm update --label-rm shoal.founder');
+    t.regex(await refusal(), /^root@10\.0\.0\.3: it is a manager of another cluster: /m);
     await third.run('shoal swarm leave --force');
 
     const provider = `table bridge provider { chain forward { type filter hook forward priority 0; ip daddr ${third.address} udp dport 51820 drop; }; }`;

@@ -1,7 +1,13 @@
 import test from 'ava';
 import type { HostFacts } from '#deploy/cli/fleet/host-facts.ts';
 import { Packages } from '#deploy/cli/fleet/packages.ts';
-import { findObstacles, planHosts, type SetupFacts, stepsText } from '#deploy/cli/fleet/setup-plan.ts';
+import {
+  findObstacles,
+  planHosts,
+  poolFault,
+  type SetupFacts,
+  stepsText,
+} from '#deploy/cli/fleet/setup-plan.ts';
 import { mayReturn, type UpgradeNode, whyNoUpgrade } from '#deploy/cli/upgrade/plan.ts';
 import { checkBridgeSubnet } from '#deploy/machine/doctor/overlaps.ts';
 import { checkFirewall } from '#deploy/machine/doctor/protection.ts';
@@ -52,7 +58,7 @@ const OBSTACLES: [Partial<HostFacts>, RegExp][] = [
   [{ hostname: 's1' }, /host name s1, as root@s1 has/],
   [{ address: '10.0.0.1' }, /address 10.0.0.1, as root@s1 has/],
   [{ openPorts: ['2377/tcp', '4789/udp'] }, /has the port 2377\/tcp, 4789\/udp/],
-  [{ member: { nodeId: 'x', state: 'locked', isManager: false } }, /member of another cluster \(locked\)/],
+  [{ member: { nodeId: 'x', state: 'locked', isManager: false } }, /member of a cluster \(locked\)/],
   [{ installed: '0.6.0' }, /newer than the package/],
   [{ settings: '{"debug": true,}' }, /daemon.json is no JSON object/],
 ];
@@ -86,6 +92,42 @@ test('setup: three hosts become managers, a member stays, and the settings of a 
     ],
   );
   t.deepEqual(JSON.parse(plans[3]?.settings ?? ''), { mtu: 1400, 'default-apparmor': true });
+});
+
+test('setup: no host that may be a manager is told to leave its cluster', (t) => {
+  const advice = (state: string, isManager: boolean): string =>
+    findObstacles(setup([host(1, { member: { nodeId: 'x', state, isManager } })])).join();
+  t.regex(advice('active', true), /"shoal login ssh:\/\/root@s1"/);
+  t.notRegex(advice('active', true), /leave/);
+  for (const state of ['locked', 'error', 'without a running daemon'])
+    t.notRegex(advice(state, false), /leave/);
+});
+
+test('setup: a reinstalled first host joins the cluster of the others, once its former node is removed', (t) => {
+  const node = (ID: string, State: string) => ({
+    ID,
+    Spec: { Role: 'manager' },
+    Description: { Hostname: ID },
+    Status: { State },
+  });
+  const hosts = [host(1), host(2, { member: { nodeId: 's2', state: 'active', isManager: true } })];
+  t.deepEqual(findObstacles(setup(hosts, [node('s1', 'down'), node('s2', 'ready')])), [
+    'root@s1: it has the host name s1, as the node s1 has: remove that with "shoal node demote s1" and "shoal node rm s1"',
+  ]);
+  t.deepEqual(
+    planHosts(setup(hosts, [node('s2', 'ready')])).map(({ action }) => action),
+    ['join', 'stay'],
+  );
+});
+
+test('setup: an address pool must be valid, and that of an existing cluster cannot change', (t) => {
+  const existing = { DefaultAddrPool: ['172.24.0.0/14'], SubnetSize: 25 };
+  for (const wanted of [{}, existing, { SubnetSize: 25 }]) t.is(poolFault(wanted, existing), undefined);
+  for (const wanted of [{ DefaultAddrPool: ['10.0.0.0/8'] }, { SubnetSize: 24 }])
+    t.regex(poolFault(wanted, existing) ?? '', /cannot change/);
+  for (const pool of ['', '10.0.0.0', 'fd00::/48', '10.0.0.0/25'])
+    t.regex(poolFault({ DefaultAddrPool: [pool] }) ?? '', /^invalid --default-addr-pool /);
+  t.regex(poolFault({ SubnetSize: 30 }) ?? '', /expected 8 to 29/);
 });
 
 test('packages: a name without a version, a missing file and an address without protection are refused', (t) => {

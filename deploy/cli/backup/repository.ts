@@ -3,9 +3,9 @@ import { callApi } from '#proto/api/client.ts';
 import type { RepositoryJson, RestoredManagersView } from '#proto/api/managers.ts';
 import { decodeText } from '#proto/base/env-file.ts';
 import { invalid } from '#proto/base/errors.ts';
-import { askLine } from '../../cli/confirm.ts';
-import { type EngineClient, isUnknownRoute } from '../../cli/engine-client.ts';
-import { withProgress } from '../../cli/progress/waiting.ts';
+import { askLine } from '../confirm.ts';
+import { type EngineClient, isUnknownRoute } from '../engine-client.ts';
+import { withProgress } from '../progress/waiting.ts';
 
 /* The managers' backups in a repository. */
 
@@ -25,11 +25,7 @@ export async function restoreFromRepository(
 ): Promise<RestoredManagersView> {
   if (passwordFile === undefined)
     throw invalid("--repository needs --password-file, a file with the repository's password");
-  const given = {
-    Repository: repository,
-    Password: decodeText(readFileSync(passwordFile)),
-    ...(keysFile && { Keys: decodeText(readFileSync(keysFile)) }),
-  };
+  const given = readAccess(repository, passwordFile, keysFile);
   const body = { ...given, BackupID: backup ?? (await chooseLine(client, given)), DryRun: dryRun };
   return await withProgress(
     dryRun ? 'reading the backup' : 'restoring the cluster',
@@ -37,8 +33,16 @@ export async function restoreFromRepository(
   );
 }
 
+export function readAccess(repository: string, passwordFile: string, keysFile?: string): RepositoryJson {
+  return {
+    Repository: repository,
+    Password: decodeText(readFileSync(passwordFile)),
+    ...(keysFile && { Keys: decodeText(readFileSync(keysFile)) }),
+  };
+}
+
 /** Returns the backup that the user chooses at a terminal. Without one the daemon decides, and refuses at a fork. */
-async function chooseLine(client: EngineClient, body: RepositoryJson): Promise<string | undefined> {
+export async function chooseLine(client: EngineClient, body: RepositoryJson): Promise<string | undefined> {
   const lines = await withProgress(
     'reading the repository',
     callApi(client, 'POST /shoal/managers-backup/lines', { body }),

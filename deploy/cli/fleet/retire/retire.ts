@@ -1,0 +1,221 @@
+import { callApi } from '#proto/api/client.ts';
+import type { NodeJson } from '#proto/api/docker.ts';
+import type { PlanView } from '#proto/api/plans.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
+import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { planLines } from '#proto/text/plans/plan-lines.ts';
+import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
+import { askToConfirm } from '../../confirm.ts';
+import { clientAt, errorText } from '../../context.ts';
+import type { EngineClient } from '../../engine-client.ts';
+import { followSteps } from '../../progress/steps.ts';
+import { withProgress } from '../../progress/waiting.ts';
+import { patient } from '../../stack/retry.ts';
+import { followDrain, volumesOn } from '../../volume/drain.ts';
+import { readVolumes } from '../../volume/requests.ts';
+import { changeNode, removeNode } from '../change-node.ts';
+import { readHostFacts } from '../host-facts.ts';
+import { awaitNothingMissing } from '../polling.ts';
+import { awaitRunning, hasAllTasks, lastingServices } from '../running.ts';
+import { Server } from '../server.ts';
+import { refuseFor, resumable } from '../setup.ts';
+import { dataFaults, deadNodeText, nameOf, placementFaults, quorumFaults, warningsOf } from './decisions.ts';
+import { isBeingUninstalled, readOnlyCopies, uninstall } from './host.ts';
+import { stayingManager } from './other-manager.ts';
+
+export interface RetireOpts {
+  readonly ssh?: string;
+  readonly discard: readonly string[];
+  readonly dryRun: boolean;
+  readonly yes: boolean;
+}
+
+interface Retiring {
+  /** A manager that stays. */
+  readonly client: EngineClient;
+  readonly node: NodeJson;
+  readonly server: Server;
+  readonly opts: RetireOpts;
+}
+
+const MOVE_MS_MAX = 20 * MINUTE_MS;
+const DEMOTION_MS_MAX = 2 * MINUTE_MS;
+/** After a move or an election, nodes need a moment to report their folders. */
+const REPORT_MS_MAX = 20_000;
+const ENDED = ['complete', 'shutdown', 'failed', 'rejected', 'remove', 'orphaned'];
+
+/** `shoal node retire`. The node is removed last, because it tells a second run how to reach its server. */
+export async function retireNode(address: string, name: string, opts: RetireOpts): Promise<void> {
+  using stack = new DisposableStack();
+  const given = patient(clientAt(address), REPORT_MS_MAX);
+  const node = await callApi(given, 'GET /nodes/{id}', { id: name });
+  const nodes = await callApi(given, 'GET /nodes');
+  refuseFor(quorumFaults(node, nodes));
+  const server = stack.use(await reach(node, opts));
+  const { client, handOver } = await stayingManager(address, node, nodes, stack);
+  const retiring = { client, node, server, opts };
+  const isEmpty = await withProgress(`checking ${server.name}`, isBeingUninstalled(server, node.ID));
+  if (isEmpty)
+    console.log(
+      `An earlier run has emptied ${nameOf(node)}. It remains to uninstall Shoal and remove the node.`,
+    );
+  else await checkAndShowPlan(retiring, nodes);
+  if (opts.dryRun) return;
+  if (!(await askToConfirm(`Retire ${nameOf(node)}?`, opts.yes)))
+    throw new ShoalError('CANCELLED', 'nothing was changed');
+  handOver?.();
+  await resumable(async () => {
+    if (!isEmpty) await empty(retiring);
+    await withProgress(`uninstalling Shoal on ${server.name}`, uninstall(server, node.ID));
+    await removeNode(client, node.ID);
+  });
+  console.log(
+    `${nameOf(node)} is retired: it is no node any more, and ${server.name} has neither Shoal nor its data.`,
+  );
+  await warnOfStandbys(retiring);
+}
+
+async function reach(
+  node: NodeJson,
+  { ssh = node.Spec.Labels?.[NODE_SETTINGS.sshAddress.label] }: RetireOpts,
+): Promise<Server> {
+  const failure = (text: string): ShoalError =>
+    refused(
+      node.Status.State === 'down' ? deadNodeText(node) : `${text}\nName its server with --ssh USER@HOST.`,
+    );
+  if (ssh === undefined) throw failure(`it is not known how to reach ${nameOf(node)} by SSH.`);
+  return await Server.open(ssh).catch((error: unknown) => {
+    throw failure(`${ssh}: ${messageOf(error)}`);
+  });
+}
+
+async function checkServer({ client, node, server }: Retiring): Promise<void> {
+  if (node.Status.State === 'down') throw refused(deadNodeText(node));
+  await awaitNothingMissing(`checking ${nameOf(node)}`, MINUTE_MS, async (signal) => {
+    const now = await callApi(client, 'GET /nodes/{id}', { id: node.ID, signal });
+    return now.Status.State === 'ready' ? [] : [deadNodeText(now)];
+  });
+  const { member, installed } = await readHostFacts(server);
+  if (member?.nodeId !== node.ID)
+    refuseFor([`${server.name} is not the server of node ${nameOf(node)}: name that with --ssh USER@HOST`]);
+  if (installed === '')
+    refuseFor([
+      `${server.name} has Shoal without the Debian package: drain, demote and remove the node, and uninstall it by hand`,
+    ]);
+}
+
+async function checkAndShowPlan(retiring: Retiring, nodes: readonly NodeJson[]): Promise<void> {
+  const { client, node, server, opts } = retiring;
+  await checkServer(retiring);
+  const copies = await withProgress('looking for data', readOnlyCopies(client, server, node));
+  const drain = await forecastDrain(retiring);
+  // Moves may be in progress on a drained node. Its volumes are judged when they have ended.
+  const isDrained = node.Spec.Availability === 'drain' && !opts.dryRun;
+  const followed = (await readVolumes(client)).filter(
+    ({ Followed, CannotMove }) => isDrained && Followed && !CannotMove,
+  );
+  const judged = copies.filter(
+    ({ volume, key }) => !followed.some(({ Name }) => Name === (volume ?? key?.replace(/\.aside-\d+$/, ''))),
+  );
+  const faults = [...dataFaults(judged, opts.discard, drain), ...placementFaults(node, drain)];
+  refuseFor(faults.map((fault) => `${nameOf(node)}: ${fault}`));
+  const steps = [
+    ['drain it', ...planLines(drain)].join('\n    '),
+    ...(node.Spec.Role === 'manager' ? ['demote it'] : []),
+    ...copies.filter(({ key }) => key && opts.discard.includes(key)).map(({ text }) => `GIVE UP: ${text}`),
+    `uninstall Shoal on ${server.name}, and delete its containers, volumes, images, logs and keys there`,
+    'remove the node',
+  ];
+  console.log(`To retire ${nameOf(node)}:\n${steps.map((step) => `- ${step}`).join('\n')}`);
+  console.log(
+    '\nIf DNS names its address, remove that first. A load balancer notices by its health check.\n',
+  );
+  for (const line of warningsOf(node, nodes, drain)) console.error(`Warning: ${line}`);
+}
+
+async function forecastDrain({ client, node: { ID, Spec, Version } }: Retiring): Promise<PlanView> {
+  const Body = JSON.stringify({ ...Spec, Availability: 'drain' });
+  const Requests = [{ Method: 'POST', Path: `/nodes/${ID}/update?version=${Version.Index}`, Body }];
+  return (await callApi(client, 'POST /shoal/plan', { body: { Requests } })) as PlanView;
+}
+
+/** Returns when the cluster needs nothing of the node any more. */
+async function empty(retiring: Retiring): Promise<void> {
+  try {
+    await drain(retiring);
+    await demote(retiring);
+    await checkNothingIsLeft(retiring);
+  } catch (error) {
+    const { Spec, ID } = retiring.node;
+    const undo = `shoal node update --availability active --role ${Spec.Role} ${ID}`;
+    throw refused(`${errorText(error)}\nThe server still has Shoal and its data. To keep the node: ${undo}`, {
+      cause: error,
+    });
+  }
+}
+
+async function drain({ client, node }: Retiring): Promise<void> {
+  const listTasks = () => callApi(patient(client), 'GET /tasks', { query: { filters: { node: [node.ID] } } });
+  const [volumes, tasks, services] = await Promise.all([
+    volumesOn(client, node.ID),
+    listTasks(),
+    lastingServices(client),
+  ]);
+  // A service that failed before the drain is no reason to keep the node.
+  const moving = services.filter(
+    (service) =>
+      tasks.some(({ ServiceID }) => ServiceID === service.ID) &&
+      (hasAllTasks(service) || node.Spec.Availability === 'drain'),
+  );
+  await changeNode(client, node.ID, () => ({ Availability: 'drain' }));
+  await followSteps(client, node.ID);
+  if (volumes.length > 0) await followDrain(client, volumes);
+  await awaitNothingMissing('waiting until its tasks have moved', MOVE_MS_MAX, async () => {
+    const left = (await listTasks()).filter(({ Status }) => !ENDED.includes(Status.State));
+    return left.map(
+      ({ ID, ServiceID }) => `task ${ID} is still there: see "shoal service explain ${ServiceID}"`,
+    );
+  });
+  await awaitRunning(client, moving);
+  await awaitNothingMissing('waiting until other nodes have its images', MOVE_MS_MAX, () =>
+    imageFaults(client, node),
+  );
+}
+
+async function imageFaults(client: EngineClient, { ID: id }: NodeJson): Promise<string[]> {
+  const { OnlyHere } = await callApi(client, 'GET /shoal/nodes/{id}/images', { id });
+  return OnlyHere.map(
+    (image) => `no other node keeps the image ${image}: see "shoal status" and the leader's log`,
+  );
+}
+
+/** The leader checks the quorum once more, and hands its leadership over if it is the one to go. */
+async function demote({ client, node }: Retiring): Promise<void> {
+  await changeNode(client, node.ID, () => ({ Role: 'worker' }));
+  await awaitNothingMissing('waiting until the managers do without it', DEMOTION_MS_MAX, async (signal) => {
+    const { Members, Stale } = await callApi(client, 'GET /shoal/raft', { signal });
+    const isMember = Stale || Members.some(({ NodeID }) => NodeID === node.ID);
+    return isMember ? [`${nameOf(node)} is still a manager: see "shoal swarm status"`] : [];
+  });
+}
+
+async function checkNothingIsLeft({ client, node, server, opts }: Retiring): Promise<void> {
+  await awaitNothingMissing('looking for data once more', REPORT_MS_MAX, async () => {
+    const faults = [
+      ...(await imageFaults(client, node)),
+      ...dataFaults(await readOnlyCopies(client, server, node), opts.discard),
+    ];
+    const { Spec } = await callApi(client, 'GET /nodes/{id}', { id: node.ID });
+    if (Spec.Availability !== 'drain' || Spec.Role !== 'worker')
+      faults.push('it was activated or promoted meanwhile');
+    return faults.map((fault) => `${nameOf(node)}: ${fault}`);
+  });
+}
+
+async function warnOfStandbys({ client, node }: Retiring): Promise<void> {
+  for (const { Name, Standby } of await readVolumes(patient(client)))
+    if (Standby && (Standby.Node ?? node.ID) === node.ID)
+      console.error(
+        `Warning: volume ${Name} has no standby copy now: ${Standby.Error ?? '"shoal volume ls" shows when the next one is complete'}`,
+      );
+}
