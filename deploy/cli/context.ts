@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
 import { ApiError } from '#proto/api/client.ts';
 import { invalid, messageOf } from '#proto/base/errors.ts';
-import { currentLogin, endpointOf, readContext } from './endpoint.ts';
-import { EngineClient } from './engine-client.ts';
+import { USUAL_SOCKET } from '#proto/http/hosts.ts';
+import { currentLogin, storedLogins } from './access/current-login.ts';
+import { endpointOf, readLogin } from './endpoint.ts';
+import { EngineClient, type KeptLogin } from './engine-client.ts';
 
 export const DEFAULT_HOST = 'unix:///run/shoal/docker.sock';
 
@@ -30,13 +32,11 @@ export function clientFor(command: Command): EngineClient {
   }
 }
 
-/** Creates a client for an address or a Docker context. That of a login goes on with another manager if one is down. */
+/** Creates a client for an address or a Docker context. That of a login renews it, and goes on with another manager if one is down. */
 export function clientAt(address: string): EngineClient {
   const { host, tls } = endpointOf(address);
-  const managers = tls && readContext(address, process.env)?.Metadata?.ShoalManagers;
-  const find = async (): Promise<string | undefined> =>
-    await (await import('./access/other-managers.ts')).findManager(address);
-  return new EngineClient(host, undefined, tls, (managers?.length ?? 0) > 1 ? { find } : undefined);
+  const load = async (): Promise<KeptLogin> => (await import('./access/kept-login.ts')).keptLogin(address);
+  return new EngineClient(host, undefined, tls, tls && readLogin(address) && load);
 }
 
 /** Runs a command for each name and reports errors one by one, as Docker does. The exit code is 1 if any failed. */
@@ -58,11 +58,19 @@ export async function runForEachName(
 /** Returns the error message for the user. */
 export function errorText(error: unknown): string {
   if (error instanceof ApiError) return `Error response from daemon: ${error.message}`;
-  const { code, syscall, message, port } = error as NodeJS.ErrnoException & { port?: number };
+  const { code, syscall, message, port, address } = error as NodeJS.ErrnoException & {
+    port?: number;
+    address?: string;
+  };
   if (code === 'ECONNRESET') return 'The Shoal daemon ended the connection before it answered: see its log.';
   // Test the system call, not the code: ENOENT can mean a missing socket, but also any other missing file.
   if (syscall === 'connect') {
-    const login = port === undefined ? '' : ', or log in to another manager with "shoal login HOST"';
+    const logins = address === USUAL_SOCKET ? storedLogins() : [];
+    const stored = logins.length > 0 ? ` or SHOAL_HOST, such as your login ${logins.join(' or ')}` : '';
+    const login =
+      port === undefined
+        ? stored
+        : ', or log in to another manager with "shoal login HOST" or "shoal login ssh://USER@HOST"';
     return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host${login}.`;
   }
   return message;

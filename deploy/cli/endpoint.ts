@@ -94,33 +94,34 @@ export function contextFolders(name: string, environment: Environment): Record<'
   return { meta: join(folder, 'meta', id), tls: join(folder, 'tls', id) };
 }
 
+/** Returns undefined unless `shoal login` has written the context. Others may be of any engine. */
+export function readLogin(name: string, environment: Environment = process.env): LoginMetadata | undefined {
+  const metadata = readContext(name, environment)?.Metadata;
+  return metadata?.ShoalCredential ? metadata : undefined;
+}
+
 export function readContext(name: string, environment: Environment): ContextFile | undefined {
   const text = readIfPresent(join(contextFolders(name, environment).meta, 'meta.json'));
   return text === undefined ? undefined : (JSON.parse(text) as ContextFile);
 }
 
-/** Returns the name of docker's current context, if `shoal login` has written it. Others may be of any engine. */
-export function currentLogin(environment: Environment = process.env): string | undefined {
-  try {
-    const config = readIfPresent(join(configFolder(environment), 'config.json')) ?? '{}';
-    const name =
-      environment['DOCKER_CONTEXT'] || (JSON.parse(config) as { currentContext?: string }).currentContext;
-    return name && readContext(name, environment)?.Metadata?.ShoalCredential ? name : undefined;
-  } catch {
-    // The Unix socket must work whatever docker's configuration is.
-    return undefined;
-  }
+/** What `shoal login` keeps in a context. */
+export interface LoginMetadata {
+  readonly Description?: string;
+  /** The id of the credential. */
+  readonly ShoalCredential?: string;
+  /** HOST:PORT of the login, and then of all managers that the cluster has last named. */
+  readonly ShoalManagers?: readonly string[];
+  /** For a login by SSH: the address by which it was made, and then those of the managers. */
+  readonly ShoalSsh?: readonly string[];
+  readonly ShoalUser?: string;
+  /** When a renewal before the login's end was last tried. */
+  readonly ShoalRenewalMs?: number;
 }
 
 export interface ContextFile {
   readonly Name?: string;
-  readonly Metadata?: {
-    readonly Description?: string;
-    /** The id of the credential that `shoal login` has stored. */
-    readonly ShoalCredential?: string;
-    /** HOST:PORT of all managers at the time of the login. */
-    readonly ShoalManagers?: readonly string[];
-  };
+  readonly Metadata?: LoginMetadata;
   readonly Endpoints?: {
     readonly docker?: { readonly Host?: string; readonly SkipTLSVerify?: boolean };
   };

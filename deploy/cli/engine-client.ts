@@ -13,7 +13,7 @@ import { systemClock } from '#proto/base/clock.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { addressOf, hostAndPort } from '#proto/http/hosts.ts';
 import { API_MINOR_OF_ALL_RELEASES } from '#proto/types/version.ts';
-import type { TlsSettings } from './endpoint.ts';
+import type { Endpoint, TlsSettings } from './endpoint.ts';
 import { connectBySsh } from './ssh/daemon-line.ts';
 import { parseSshTarget } from './ssh/ssh.ts';
 
@@ -38,12 +38,19 @@ export function apiLines<Of extends Line>(
 /** Opens a connection to a daemon. */
 export type Dial = () => Promise<Duplex>;
 
-export interface OtherManagers {
-  /** Returns HOST:PORT of a manager that answers; undefined if none does. */
-  find(): Promise<string | undefined>;
+/** A stored login, whose address and certificate may change while a command runs. */
+export interface KeptLogin {
+  readonly hasOtherManagers: boolean;
+  /** Returns where the next request goes. */
+  endpoint(signal: AbortSignal | undefined): Promise<Endpoint>;
+  /** Goes on with a manager that answers. Returns false if none does. */
+  findManager(): Promise<boolean>;
+  /** Called after a request that may have changed the managers. Never rejects. */
+  learnManagers?(): Promise<void>;
 }
 
 const CONNECT_MS_MAX = 5_000;
+const NOTABLE_WAIT_MS = 500;
 const SWITCHING_PROTOCOLS = 101;
 const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 
@@ -51,16 +58,21 @@ const API_VERSION = `1.${API_MINOR_OF_ALL_RELEASES}`;
 export class EngineClient {
   #target: Target;
   readonly #version: string;
-  readonly #others: OtherManagers | undefined;
+  readonly #login: (() => Promise<KeptLogin>) | undefined;
 
   /**
    * `host` has the format of DOCKER_HOST: unix:///path, tcp://address:port or ssh://user@host. Throws for any other value.
    * It may also be a function that opens a connection. Pass `version` for engines with an older API.
    */
-  constructor(host: string | Dial, version: string = API_VERSION, tls?: TlsSettings, others?: OtherManagers) {
+  constructor(
+    host: string | Dial,
+    version: string = API_VERSION,
+    tls?: TlsSettings,
+    login?: () => Promise<KeptLogin>,
+  ) {
     this.#version = version;
     this.#target = typeof host === 'string' ? targetOf(host, tls) : dialTarget(host);
-    this.#others = others;
+    this.#login = login;
   }
 
   /** Whether the daemon is certainly on this machine, so that its files can be read here. */
@@ -113,18 +125,29 @@ export class EngineClient {
 
   /** Goes on with another manager only if no connection was made, so that no request runs twice. */
   async #send(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
-    try {
-      return await this.#sendOnce(method, path, opts);
-    } catch (error) {
-      if (this.#others === undefined || !isConnectFailure(error)) throw error;
-      const address = await this.#others.find();
-      if (address === undefined) throw error;
-      this.#target = { ...this.#target, ...hostAndPort(address) };
-      return await this.#sendOnce(method, path, opts);
-    }
+    if (this.#login === undefined) return await this.#sendOnce(method, path, opts, false);
+    const login = await this.#login();
+    const send = async (): Promise<IncomingMessage> => {
+      const beganMs = systemClock.monotonicMs();
+      const { host, tls } = await login.endpoint(opts.signal);
+      this.#target = targetOf(host, tls);
+      const signal = opts.signal && postponed(opts.signal, systemClock.monotonicMs() - beganMs);
+      return await this.#sendOnce(
+        method,
+        path,
+        { ...opts, ...(signal && { signal }) },
+        login.hasOtherManagers,
+      );
+    };
+    const response = await send().catch(async (error: unknown) => {
+      if (!isConnectFailure(error) || !(await login.findManager())) throw error;
+      return await send();
+    });
+    if (method !== 'GET' && path.startsWith('/nodes/')) await login.learnManagers?.();
+    return response;
   }
 
-  #sendOnce(method: string, path: string, opts: CallOpts): Promise<IncomingMessage> {
+  #sendOnce(method: string, path: string, opts: CallOpts, limitsWait: boolean): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const query = opts.query === undefined ? '' : `?${new URLSearchParams(opts.query)}`;
       // An import of node:http would also load Node's fetch, which takes longer than the rest of the client.
@@ -145,8 +168,8 @@ export class EngineClient {
         resolve(response);
       });
       const send = (): void => void sendBody(call, opts).catch(reject);
-      if (this.#others === undefined) send();
-      else whenConnected(call, send);
+      if (limitsWait) whenConnected(call, send);
+      else send();
     });
   }
 }
@@ -182,7 +205,19 @@ function dialTarget(dial: Dial): Target {
   };
 }
 
-function isConnectFailure(error: unknown): boolean {
+/** The time that a renewal has taken does not count against the limit of a request. */
+function postponed(signal: AbortSignal, waitedMs: number): AbortSignal {
+  if (waitedMs < NOTABLE_WAIT_MS) return signal;
+  const later = new AbortController();
+  const abort = (): void => later.abort(signal.reason);
+  const pass = (): unknown =>
+    signal.reason?.name === 'TimeoutError' ? systemClock.timer(waitedMs, abort) : abort();
+  if (signal.aborted) pass();
+  else signal.addEventListener('abort', pass, { once: true });
+  return later.signal;
+}
+
+export function isConnectFailure(error: unknown): boolean {
   const first = error instanceof AggregateError ? error.errors[0] : error;
   return ['connect', 'getaddrinfo'].includes((first as NodeJS.ErrnoException).syscall ?? '');
 }

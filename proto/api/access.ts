@@ -27,6 +27,13 @@ export interface LoginView extends IdentityView {
   readonly Managers?: readonly string[];
 }
 
+export interface WhoamiView extends IdentityView {
+  /** HOST:PORT of the port's hosts and of all managers. Absent before 0.6.0. */
+  readonly Managers?: readonly string[];
+  /** For an administrator: the managers' labels `shoal.ssh`. */
+  readonly SshAddresses?: readonly string[];
+}
+
 /** What the login page may know. */
 export interface SessionView {
   readonly SingleSignOn: boolean;
@@ -135,8 +142,8 @@ export const ACCESS_ROUTES = {
   'POST /shoal/access/port/disable': operation('administer'),
   /** Certifies a key in exchange for a proof. */
   'POST /shoal/access/login': operation<{ body: KeyJson & ProofJson; reply: LoginView }>('login'),
-  /** Returns the name and the roles of the caller. */
-  'GET /shoal/access/whoami': operation<{ reply: IdentityView }>('account'),
+  /** Returns the name and the roles of the caller; with `managers`, also where the managers are. */
+  'GET /shoal/access/whoami': operation<{ query: { managers?: boolean }; reply: WhoamiView }>('account'),
   /** Replaces the caller’s password, and ends the user’s other logins. */
   'POST /shoal/access/password': operation<{ body: { Password: string; NewPassword: string } }>('account'),
   /** Lists the users with their roles. */
@@ -162,6 +169,10 @@ export const ACCESS_ROUTES = {
   'GET /shoal/access/credentials': operation<{ reply: readonly CredentialView[] }>('account'),
   /** Revokes a credential by its id, or a token by its name. */
   'DELETE /shoal/access/credentials/{id}': operation('account'),
+  /** Certifies the key of a user’s login for 30 more days, also after its end. Not on the HTTPS port. */
+  'POST /shoal/access/credentials/{id}/renew': operation<{ body: { PublicKey: string }; reply: LoginView }>(
+    'administer',
+  ),
   /** Returns whether the cluster has single sign-on, and the caller’s `Identity` if it is logged in. */
   'GET /shoal/access/session': operation<{ reply: SessionView }>('login'),
   /** Sets a session’s cookie and returns its key, in exchange for a proof or the code of a link. */

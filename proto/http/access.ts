@@ -23,7 +23,7 @@ export function isAnonymous({ name, credential }: Caller): boolean {
 export function unauthenticated(): ShoalError {
   return new ShoalError(
     'UNAUTHENTICATED',
-    'the credential is missing, wrong, expired or revoked: log in with "shoal login HOST", or ask an administrator for a new one',
+    'the credential is missing, wrong, expired or revoked: log in with "shoal login HOST", or with "shoal login ssh://USER@HOST" if you have SSH to a server, or ask an administrator for a new one',
   );
 }
 

@@ -191,6 +191,7 @@ administrator:
   - POST /plugins/pull
   - DELETE /plugins/{name*}
   - POST /plugins/{name*}
+  - POST /shoal/access/credentials/{id}/renew
   - GET /shoal/access/port
   - POST /shoal/access/port/disable
   - POST /shoal/access/port/enable

@@ -7,9 +7,11 @@ import {
   configFolder,
   contextFolders,
   type Environment,
+  type LoginMetadata,
   readContext,
   readIfPresent,
 } from '../endpoint.ts';
+import { dockerContext, type Remembered, rememberedFile, rememberedLogin } from './current-login.ts';
 import { publicRoots } from './first-contact.ts';
 
 /* Writes the files of `docker context create` and `docker context use`, so that a login needs no docker client. */
@@ -23,6 +25,8 @@ export interface StoredLogin {
   readonly login: LoginView;
   /** The private key of the login's certificate, in PEM. */
   readonly key: string;
+  /** The addresses by which SSH renews the login. */
+  readonly ssh?: readonly string[];
 }
 
 /** Throws unless a context of this name can be written. Called before an invitation is used up. */
@@ -43,7 +47,7 @@ export function checkContext(name: string, environment: Environment): void {
 
 export function writeContext(
   name: string,
-  { address, login, key }: StoredLogin,
+  { address, login, key, ssh }: StoredLogin,
   environment: Environment,
 ): void {
   const { meta, tls } = contextFolders(name, environment);
@@ -56,6 +60,7 @@ export function writeContext(
       Description: `Shoal, as ${login.Name}`,
       ShoalCredential: login.Credential,
       ShoalManagers: [...new Set([address, ...(login.Managers ?? [])])],
+      ...(ssh && { ShoalSsh: ssh, ShoalUser: login.Name }),
     },
     Endpoints: { docker: { Host: `tcp://${address}`, SkipTLSVerify: false } },
   };
@@ -69,13 +74,41 @@ export function moveContext(name: string, address: string, environment: Environm
   writePrivate(join(contextFolders(name, environment).meta, 'meta.json'), JSON.stringify(context));
 }
 
+/** Does nothing if another command has logged out meanwhile. */
+export function updateLogin(name: string, change: LoginMetadata, environment: Environment): void {
+  const stored = readContext(name, environment);
+  const text = JSON.stringify({ ...stored, Metadata: { ...stored?.Metadata, ...change } });
+  if (stored !== undefined && text !== JSON.stringify(stored))
+    writePrivate(join(contextFolders(name, environment).meta, 'meta.json'), text);
+}
+
+/** Stores a renewed certificate, unless another command has replaced its key meanwhile. */
+export function writeCertificate(
+  name: string,
+  { login, key }: Pick<StoredLogin, 'login' | 'key'>,
+  environment: Environment,
+): void {
+  const folder = join(contextFolders(name, environment).tls, 'docker');
+  if (readIfPresent(join(folder, 'key.pem')) !== key) return;
+  writePrivate(join(folder, 'cert.pem'), login.Certificate);
+  updateLogin(name, { ShoalCredential: login.Credential }, environment);
+}
+
+/** Makes a login that of `shoal`, and leaves docker's current context as it is. */
+export function rememberLogin(login: string, environment: Environment): void {
+  const remembered: Remembered = { login, beside: dockerContext(environment) };
+  writePrivate(rememberedFile(environment), JSON.stringify(remembered));
+}
+
 export function useContext(name: string, environment: Environment): void {
   writeConfig({ ...readConfig(environment), currentContext: name }, environment);
+  rememberLogin(name, environment);
 }
 
 export function removeContext(name: string, environment: Environment): void {
   const { currentContext, ...rest } = readConfig(environment);
   if (currentContext === name) writeConfig(rest, environment);
+  if (rememberedLogin(environment)?.login === name) rmSync(rememberedFile(environment), { force: true });
   for (const folder of Object.values(contextFolders(name, environment)))
     rmSync(folder, { recursive: true, force: true });
 }

@@ -16,7 +16,7 @@ export function parseLoginAddress(text: string): string {
   const [, host, port = DEFAULT_ACCESS_PORT] = ADDRESS.exec(text.toLowerCase()) ?? [];
   if (host === undefined || Number(port) < 1 || Number(port) > 65_535)
     throw invalid(
-      'invalid address of the cluster: expected HOST or HOST:PORT, with an IPv6 address in brackets',
+      'invalid address of the cluster: expected HOST, HOST:PORT or ssh://USER@HOST, with an IPv6 address in brackets',
     );
   return `${host}:${Number(port)}`;
 }

@@ -2,21 +2,13 @@ import { Command } from 'commander';
 import type { CodeKind } from '#proto/api/access.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { hostAndPort } from '#proto/http/hosts.ts';
-import { rolesText } from '#proto/text/access.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { BY_JOB, BY_SSO } from '../oidc/methods.ts';
-import { minuteOf } from '../output.ts';
-import {
-  checkContext,
-  knownFingerprint,
-  rememberFingerprint,
-  useContext,
-  writeContext,
-} from './docker-context.ts';
+import { checkContext, knownFingerprint, useContext } from './docker-context.ts';
 import { parseFingerprint, parseLoginAddress, verifiedClient } from './first-contact.ts';
 import { BY_INVITATION, BY_PASSWORD, BY_TOKEN, type LoginMethod, type LoginOpts } from './methods.ts';
+import { contextNameOf, newKeys, storeLogin, usageText } from './new-login.ts';
 import { inputLines } from './secret-input.ts';
-import { storedLogin } from './session.ts';
 
 const METHODS: readonly LoginMethod[] = [BY_INVITATION, BY_PASSWORD, BY_TOKEN, BY_SSO, BY_JOB];
 
@@ -24,7 +16,7 @@ const METHODS: readonly LoginMethod[] = [BY_INVITATION, BY_PASSWORD, BY_TOKEN, B
 export function loginCommand(): Command {
   const command = new Command('login').argument(
     '<host>',
-    `HOST or HOST:PORT of a manager (default port: ${DEFAULT_ACCESS_PORT})`,
+    `HOST or HOST:PORT of a manager (default port: ${DEFAULT_ACCESS_PORT}), or ssh://[USER@]HOST[:PORT] of a node`,
   );
   for (const option of METHODS.flatMap((method) => method.options())) command.addOption(option);
   return command
@@ -32,10 +24,19 @@ export function loginCommand(): Command {
     .option('--project <name>', 'the project of the objects that this login creates')
     .option('--context <name>', 'the name of the Docker context (default: shoal-HOST)')
     .option('--no-use', 'do not make the context the current one')
-    .action(logIn);
+    .action((host: string, opts: LoginOpts) => (host.startsWith('ssh://') ? bySsh : logIn)(host, opts));
 }
 
-export async function logIn(host: string, given: LoginOpts): Promise<void> {
+async function bySsh(address: string, opts: LoginOpts): Promise<void> {
+  const isOther = METHODS.some((method) => method !== BY_PASSWORD && method.isChosen(opts));
+  if (isOther || opts.passwordStdin || opts.device || opts.audience || opts.rule)
+    throw invalid(
+      'with ssh://, SSH is the proof: expected only --user, --project, --context, --fingerprint and --no-use',
+    );
+  await (await import('./ssh/login.ts')).logInAt(address, opts, givenFingerprint(opts));
+}
+
+async function logIn(host: string, given: LoginOpts): Promise<void> {
   const { env } = process;
   const address = parseLoginAddress(host);
   const context = given.context ?? contextNameOf(address);
@@ -45,20 +46,9 @@ export async function logIn(host: string, given: LoginOpts): Promise<void> {
   const client = await verifiedClient(address, await expectedFingerprint(address, opts));
   const { publicKey, privateKey } = newKeys();
   const login = await method.exchange({ client, host: hostAndPort(address).host, publicKey, opts });
-  const earlier = storedLogin(context);
-  writeContext(context, { address, login, key: privateKey }, env);
-  const { fingerprintOf } = await import('#proto/api/login-codes.ts');
-  rememberFingerprint(address, fingerprintOf(login.Authority), env);
+  await storeLogin(context, { address, login, key: privateKey });
   if (opts.use) useContext(context, env);
-  // Its key is gone, so a failure leaves only a row that expires.
-  await earlier?.revoke().catch(() => undefined);
-  console.log(`Logged in as ${login.Name} until ${minuteOf(login.ExpiresAt)}. Roles: ${rolesText(login)}.`);
   console.log(usageText(context, opts.use));
-}
-
-export function contextNameOf(address: string): string {
-  const short = address.replace(new RegExp(`:${DEFAULT_ACCESS_PORT}$`), '');
-  return `shoal-${short.replaceAll(/[[\]]/g, '').replaceAll(':', '-')}`;
 }
 
 /** SHOAL_TOKEN applies only if no option chooses a method. */
@@ -73,7 +63,7 @@ function methodOf(opts: LoginOpts): LoginMethod {
   const [method, ...others] = METHODS.filter((each) => each.isChosen(opts));
   if (method === undefined || others.length > 0)
     throw invalid(
-      'expected one way to log in, such as --invitation CODE, --user NAME, --sso, --ci or a token in SHOAL_TOKEN: see "shoal login --help"',
+      'expected one way to log in, such as ssh://USER@HOST, --invitation CODE, --user NAME, --sso, --ci or a token in SHOAL_TOKEN: see "shoal login --help"',
     );
   if (opts.passwordStdin && method !== BY_PASSWORD && method !== BY_INVITATION)
     throw invalid('--password-stdin needs --user or --invitation');
@@ -84,8 +74,7 @@ function methodOf(opts: LoginOpts): LoginMethod {
 async function expectedFingerprint(address: string, opts: LoginOpts): Promise<string | undefined> {
   const ofCode =
     (await fingerprintIn('invitation', opts.invitation)) ?? (await fingerprintIn('token', opts.token));
-  const text = opts.fingerprint ?? (process.env['SHOAL_FINGERPRINT'] || undefined);
-  const given = text === undefined ? undefined : parseFingerprint(text);
+  const given = givenFingerprint(opts);
   if (given !== undefined && ofCode !== undefined && given !== ofCode)
     throw new ShoalError(
       'UNAUTHENTICATED',
@@ -103,21 +92,7 @@ async function fingerprintIn(kind: CodeKind, text: string | undefined): Promise<
   throw invalid(`invalid ${kind}: expected the whole text, which begins with shoal_${kind}_`);
 }
 
-function newKeys(): { readonly publicKey: string; readonly privateKey: string } {
-  return process.getBuiltinModule('node:crypto').generateKeyPairSync('ec', {
-    namedCurve: 'P-256',
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-  });
-}
-
-function usageText(context: string, isCurrent: boolean): string {
-  const options = `"docker --context ${context}" and "shoal --host ${context}"`;
-  if (!isCurrent) return `Use ${options}.`;
-  const overriding = ['SHOAL_HOST', 'DOCKER_HOST', 'DOCKER_CONTEXT'].find(
-    (name) => process.env[name] && process.env[name] !== context,
-  );
-  return overriding === undefined
-    ? `docker and shoal now use the context ${context}.`
-    : `${overriding} overrides the new context: unset it, or use ${options}.`;
+function givenFingerprint({ fingerprint }: LoginOpts): string | undefined {
+  const text = fingerprint ?? (process.env['SHOAL_FINGERPRINT'] || undefined);
+  return text === undefined ? undefined : parseFingerprint(text);
 }

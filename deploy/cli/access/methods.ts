@@ -43,7 +43,7 @@ export interface LoginMethod {
 
 export const BY_PASSWORD: LoginMethod = {
   options: () => [
-    new Option('-u, --user <name>', 'log in as this user, with a password'),
+    new Option('-u, --user <name>', 'log in as this user, with a password or by SSH'),
     new Option(
       '--password-stdin',
       'read the password from the standard input; with --invitation, the new one',
@@ -62,11 +62,7 @@ export const BY_INVITATION: LoginMethod = {
   isChosen: ({ invitation }) => invitation !== undefined,
   async exchange(exchange) {
     const { invitation, passwordStdin } = exchange.opts;
-    const ask = (): Promise<string> | string =>
-      process.stdin.isTTY
-        ? askNewPassword('New password for later logins (12 or more characters; empty for none)')
-        : '';
-    const password = passwordStdin ? await inputPassword() : await ask();
+    const password = passwordStdin ? await inputPassword() : await maybeAskNewPassword();
     return await send(exchange, { Invitation: invitation, Password: password });
   },
 };
@@ -78,6 +74,12 @@ export const BY_TOKEN: LoginMethod = {
   isChosen: ({ tokenStdin, token }) => tokenStdin === true || token !== undefined,
   exchange: (exchange) => send(exchange, { Token: exchange.opts.token }),
 };
+
+/** Returns no password without a terminal. */
+export async function maybeAskNewPassword(): Promise<string> {
+  if (!process.stdin.isTTY) return '';
+  return await askNewPassword('New password for later logins (12 or more characters; empty for none)');
+}
 
 async function inputPassword(): Promise<string> {
   const [password] = await inputLines();

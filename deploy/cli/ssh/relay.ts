@@ -1,6 +1,7 @@
 import type { ClientHttp2Session } from 'node:http2';
 import type { Duplex } from 'node:stream';
 import { ShoalError } from '#proto/base/errors.ts';
+import { USUAL_SOCKET } from '#proto/http/hosts.ts';
 import { type SshEnd, type SshProcess, START_MARK, skipGreeting } from './ssh.ts';
 
 /*
@@ -8,7 +9,6 @@ import { type SshEnd, type SshProcess, START_MARK, skipGreeting } from './ssh.ts
  * end is sent with the command and runs on the Node of Shoal's package, so the server may have any release.
  */
 
-const DAEMON_SOCKET = '/run/shoal/docker.sock';
 /** With the default of 64 KiB, a build context would need a round trip for each 64 KiB. */
 const WINDOW_BYTES = 4 << 20;
 const SESSION_BYTES = 256 << 20;
@@ -52,7 +52,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 };
 
 /** Returns the words of the command that runs the other end. */
-export function relayCommand(socket: string = DAEMON_SOCKET): string[] {
+export function relayCommand(socket: string = USUAL_SOCKET): string[] {
   return ['sh', '-c', SCRIPT, 'shoal', PROGRAM, socket];
 }
 

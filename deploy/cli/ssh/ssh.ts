@@ -1,7 +1,9 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { isIpv6 } from '#proto/base/ip.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
+import { printable } from '../printable.ts';
 
 /* Runs the system's `ssh`, so that ssh_config, agents, jump hosts and the user's known hosts apply. */
 
@@ -22,7 +24,7 @@ export interface SshProcess {
 export interface SshEnd {
   /** 255 if ssh itself has failed; null after a signal. */
   readonly code: number | null;
-  /** The end of the error output. */
+  /** The end of the error output, and what the server has printed instead of running the command. */
   readonly message: string;
 }
 
@@ -38,7 +40,9 @@ export const START_MARK = 'shoal-output-begins';
 export function parseSshTarget(address: string): SshTarget {
   const url = URL.parse(address.startsWith('ssh://') ? address : `ssh://${address}`);
   if (url === null || !/^[\w[]/.test(url.hostname) || url.password !== '')
-    throw invalid(`invalid host ${address}: expected [USER@]HOST[:PORT], without a password`);
+    throw invalid(
+      `invalid host ${address}: expected [USER@]HOST[:PORT], without a password${bracketHint(address)}`,
+    );
   const { username, hostname, port, pathname } = url;
   return {
     host: hostname.replace(/^\[|\]$/g, ''),
@@ -46,6 +50,30 @@ export function parseSshTarget(address: string): SshTarget {
     ...(port !== '' && { port }),
     ...(pathname.length > 1 && { socket: decodeURIComponent(pathname) }),
   };
+}
+
+function bracketHint(address: string): string {
+  const [, before = '', host = ''] = /^((?:ssh:\/\/)?(?:.*@)?)(.*)$/.exec(address) ?? [];
+  return isIpv6(host) ? `. An IPv6 address needs brackets: '${before}[${host}]'` : '';
+}
+
+/** The reverse of `parseSshTarget`. */
+export function sshAddressOf({ user, host, port, socket = '' }: SshTarget): string {
+  const login = user === undefined ? '' : `${encodeURIComponent(user)}@`;
+  return `ssh://${login}${bracketed(host)}${port === undefined ? '' : `:${port}`}${encodeURI(socket)}`;
+}
+
+export function bracketed(host: string): string {
+  return host.includes(':') ? `[${host}]` : host;
+}
+
+/** Returns the host and the user with which `ssh` connects, which ssh_config may have under another name. */
+export function configuredTarget(target: SshTarget): SshTarget {
+  const { spawnSync } = process.getBuiltinModule('node:child_process');
+  const { stdout } = spawnSync('ssh', sshArguments(target, [], ['-G']), { encoding: 'utf8' });
+  const host = /^hostname (\S+)$/m.exec(stdout ?? '')?.[1] ?? target.host;
+  const user = /^user (\S+)$/m.exec(stdout ?? '')?.[1];
+  return { ...target, host: host.toLowerCase(), ...(user !== undefined && { user }) };
 }
 
 /** Returns the arguments of `ssh` that run a program with these words. */
@@ -64,8 +92,10 @@ export function sshArguments(
   ];
 }
 
-export function startSsh(args: readonly string[]): SshProcess {
-  const child = process.getBuiltinModule('node:child_process').spawn('ssh', args);
+/** With `detached`, neither ssh nor the program of a jump host can ask at the terminal. */
+export function startSsh(args: readonly string[], { detached = false } = {}): SshProcess {
+  const child = process.getBuiltinModule('node:child_process').spawn('ssh', args, { detached });
+  const refusal = args.some((word) => word.includes(START_MARK)) ? keepGreeting(child.stdout) : () => '';
   let message = '';
   // If a write fails, ssh has ended, and its message has the cause.
   child.stdin.on('error', () => undefined);
@@ -76,9 +106,26 @@ export function startSsh(args: readonly string[]): SshProcess {
     child.on('error', (error) =>
       resolve({ code: 255, message: `cannot run ssh (${error.message}): install an OpenSSH client` }),
     );
-    child.on('close', (code) => resolve({ code, message: message.trim() }));
+    child.on('close', (code) => resolve({ code, message: `${message.trim()}\n${refusal()}`.trim() }));
   });
   return { child, ended };
+}
+
+/** Returns a function that gives the output, unless the command has begun. Images that forbid root name the right user there. */
+function keepGreeting(output: Readable): () => string {
+  let text = '';
+  const read = (data: Uint8Array): void => {
+    const seen = text + data;
+    const hasBegun = seen.includes(START_MARK);
+    text = hasBegun ? '' : seen.slice(-MESSAGE_CHARS_MAX);
+    if (hasBegun) output.off('data', read);
+  };
+  output.on('data', read);
+  return () =>
+    text
+      .split(/\r?\n/)
+      .map((line) => printable(line, process.stderr))
+      .join('\n');
 }
 
 /** Reads `output` up to and including START_MARK, and leaves it paused. Returns false if it ends before. */

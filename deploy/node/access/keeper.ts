@@ -44,7 +44,7 @@ export class AccessPortKeeper implements AsyncDisposable {
   async #run(signal: AbortSignal): Promise<void> {
     const { manager, clock } = this.#modules;
     const unsubscribe = manager.store.subscribe(({ events }) => {
-      if (events.some(({ table }) => table === 'accessPort')) this.#wake.up();
+      if (events.some(({ table }) => table === 'accessPort' || table === 'node')) this.#wake.up();
     });
     while (!signal.aborted) {
       const waitMs = await this.#reconcile();

@@ -7,6 +7,7 @@ import { createSecureContext } from 'node:tls';
 import { issueServerCertificate, SERVER_LIFETIME_MS } from '#manager/access/login/authority.ts';
 import { networkOf } from '#manager/access/login/failed-logins.ts';
 import { isHostName } from '#manager/access/login/port-settings.ts';
+import { publicHostsOf } from '#manager/access/login/port-status.ts';
 import type { IssuerModules } from '#manager/ca/root.ts';
 import type { Store } from '#manager/store/view.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -192,29 +193,41 @@ const minVersion = 'TLSv1.2';
 class PortCertificates {
   readonly #modules: CertificateModules;
   readonly #contexts = new WeakMap<Issued, SecureContext>();
-  #issued: { readonly version: number; readonly atMs: number } | undefined;
+  #issued: { readonly version: number; readonly hosts: string; readonly atMs: number } | undefined;
 
   constructor(modules: CertificateModules) {
     this.#modules = modules;
   }
 
-  isDue({ version }: AccessPort): boolean {
+  isDue(row: AccessPort): boolean {
     const issued = this.#issued;
-    return (
-      issued?.version !== version || Math.abs(this.#modules.clock.wallMs() - issued.atMs) > RENEW_AFTER_MS
-    );
+    if (issued?.version !== row.version || issued.hosts !== this.#hostsOf(row).join()) return true;
+    return Math.abs(this.#modules.clock.wallMs() - issued.atMs) > RENEW_AFTER_MS;
   }
 
   async issue(row: AccessPort): Promise<SecureContextOptions> {
-    const { ownHosts, clock } = this.#modules;
+    const hosts = this.#hostsOf(row);
+    const certificate = await issueServerCertificate(row, hosts, this.#modules);
+    this.#issued = { version: row.version, hosts: hosts.join(), atMs: this.#modules.clock.wallMs() };
+    return { ...certificate, ca: row.root, minVersion };
+  }
+
+  #hostsOf(row: AccessPort): string[] {
+    const { ownHosts, manager } = this.#modules;
     const own = ownHosts
       .map((host) => host.toLowerCase())
       .filter((host) => isHostName(host) || isIP(host) !== 0);
     // The loopback names are for tunnels, such as `ssh -L`.
-    const hosts = new Set([...row.hosts, ...own, 'localhost', '127.0.0.1', '::1']);
-    const certificate = await issueServerCertificate(row, [...hosts], this.#modules);
-    this.#issued = { version: row.version, atMs: clock.wallMs() };
-    return { ...certificate, ca: row.root, minVersion };
+    return [
+      ...new Set([
+        ...row.hosts,
+        ...publicHostsOf(manager.store.view()),
+        ...own,
+        'localhost',
+        '127.0.0.1',
+        '::1',
+      ]),
+    ];
   }
 
   /** Returns the public certificate for the name that a client asks for; undefined if it gets that of the authority. */

@@ -22,7 +22,7 @@ export function cliPage(): string {
     '<!-- Generated from deploy/cli by `npm run gen`. Do not edit. -->',
     '# The `shoal` command\n',
     `${client.description()}\n`,
-    `Without \`--host\`, the daemon is at \`SHOAL_HOST\`, else at \`DOCKER_HOST\`, else that of the current Docker context if \`shoal login\` wrote it, else at \`${DEFAULT_HOST}\`.`,
+    `Without \`--host\`, the daemon is at \`SHOAL_HOST\`, else at \`DOCKER_HOST\`, else that of the current Docker context if \`shoal login\` wrote it, else that of [the remembered login](../guides/access.md#which-cluster-a-command-uses), else at \`${DEFAULT_HOST}\`.`,
     'The flags of the daemon `shoald` are in [configuration.md](configuration.md).\n',
     ...optionTable(client),
     CONVENTIONS,

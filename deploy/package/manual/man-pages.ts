@@ -21,7 +21,7 @@ function clientPage(): string {
       heading('ENVIRONMENT'),
       item(
         'SHOAL_HOST, DOCKER_HOST',
-        `Address of the daemon, in this order, without --host. Else that of the current Docker context if shoal login wrote it, else ${DEFAULT_HOST}.`,
+        `Address of the daemon, in this order, without --host. Else that of the current Docker context if shoal login wrote it, else that of the remembered login, else ${DEFAULT_HOST}.`,
       ),
     ],
     ...[heading('SEE ALSO'), seeAlso('shoald(8)', 'shoal-daemon.json(5)')],

@@ -108,6 +108,13 @@ export const loginBody = objectField<LoginRequest, BodyOf<'POST /shoal/access/lo
   ...proofFields,
 });
 
+export const renewalBody = objectField<
+  { readonly publicKey: string },
+  BodyOf<'POST /shoal/access/credentials/{id}/renew'>
+>({
+  publicKey: ['PublicKey', required(textField)],
+});
+
 export const sessionBody = objectField<
   LoginProof & { readonly link?: string },
   BodyOf<'POST /shoal/access/session'>

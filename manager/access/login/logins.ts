@@ -1,4 +1,4 @@
-import type { CodeKind, IdentityView } from '#proto/api/access.ts';
+import type { CodeKind, IdentityView, LoginView } from '#proto/api/access.ts';
 import { assert } from '#proto/base/assert.ts';
 import { DAY_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
@@ -18,13 +18,14 @@ import {
   userOf,
 } from './callers.ts';
 import { checkProject } from './checks.ts';
-import type { LoginClient } from './clients.ts';
+import { keyHolder, type LoginClient } from './clients.ts';
 import { FailedLogins } from './failed-logins.ts';
 import { createLink, loginOfLink } from './links.ts';
 import { Passwords } from './passwords.ts';
 import { disablePort, type EnableRequest, enablePort } from './port-settings.ts';
 import {
   additionOf,
+  isKept,
   isLogin,
   type LoginModules,
   type Minted,
@@ -32,6 +33,7 @@ import {
   removalOf,
   requirePort,
   revocationsOf,
+  SSH_ORIGIN,
 } from './rows.ts';
 import { createToken, revoke, type TokenRequest } from './tokens.ts';
 import { requireUser, Users } from './users.ts';
@@ -137,6 +139,38 @@ export class Logins {
     return await mutex.run(() => {
       const link = this.#require('link', code);
       return this.#issue(loginOfLink(store.view(), link, clock.wallMs()), client, [removalOf(link)]);
+    });
+  }
+
+  /** Extends the login of a user. Its id and key stay, so open requests go on, and two renewals at once do no harm. */
+  renew(id: string, publicKey: string, asker: Caller): Promise<LoginView> {
+    const { store, clock, mutex } = this.#modules;
+    return mutex.run(async () => {
+      if (asker.credential !== '')
+        throw refused(
+          'a login is renewed only on the Unix socket of a manager: use "shoal login ssh://USER@HOST"',
+        );
+      const view = store.view();
+      const expiresAtMs = Math.floor(clock.wallMs() + LOGIN_MS);
+      const { secret, given } = await keyHolder({ publicKey }).equip(
+        { port: requirePort(view), id, expiresAtMs },
+        this.#modules,
+      );
+      const row = view.credentials.get(id);
+      const caller = row && callerOf(view, row, '');
+      if (
+        !caller ||
+        row.secret !== secret ||
+        !isKept(row, clock.wallMs()) ||
+        userOf(view, caller) === undefined
+      )
+        throw new ShoalError(
+          'NOT_FOUND',
+          `no user has a login ${id} with this key: it was revoked, or has ended`,
+        );
+      const credential = { ...row, origin: SSH_ORIGIN, expiresAtMs };
+      await store.update({ changes: [{ kind: 'putCredential', credential }] });
+      return { ...identityView(caller, credential), ...given };
     });
   }
 

@@ -1,6 +1,11 @@
 import { isIP } from 'node:net';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
-import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
+import {
+  ACCESS_HOSTS_MAX,
+  ACCESS_PORT_ID,
+  type AccessPort,
+  DEFAULT_ACCESS_PORT,
+} from '#proto/types/access/login.ts';
 import type { Stored } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { checkOwnCertificate } from '../../control/certificates/own.ts';
@@ -21,7 +26,6 @@ export interface EnableRequest extends Partial<Settings> {
 }
 
 const FIRST_USER = 'admin';
-const HOSTS_MAX = 16;
 const HOST_NAME = /^(?=.{1,253}$)([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
 /** Turns the port on or changes it. Returns an invitation if no administrator can log in yet. */
@@ -73,8 +77,8 @@ function settingsOf(request: EnableRequest, before: AccessPort | undefined): Set
 }
 
 function checkHosts(hosts: readonly string[]): void {
-  if (hosts.length > HOSTS_MAX)
-    throw invalid(`${hosts.length} hosts are too many: expected at most ${HOSTS_MAX}`);
+  if (hosts.length > ACCESS_HOSTS_MAX)
+    throw invalid(`${hosts.length} hosts are too many: expected at most ${ACCESS_HOSTS_MAX}`);
   for (const host of hosts)
     if (!isHostName(host) && (isIP(host) === 0 || host.includes('%')))
       throw invalid(

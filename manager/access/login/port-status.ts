@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { isIP } from 'node:net';
 import { connect } from 'node:tls';
 import type { ManagerPortView, PortView } from '#proto/api/access.ts';
 import { fingerprintOf } from '#proto/api/login-codes.ts';
@@ -7,7 +8,9 @@ import { messageOf } from '#proto/base/errors.ts';
 import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
+import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isHostName } from './port-settings.ts';
 
 const PROBE_MS_MAX = 2_000;
 
@@ -34,11 +37,36 @@ export function loginAddressOf(view: StoreView): string {
   return address.replace(new RegExp(`:${DEFAULT_ACCESS_PORT}$`), '');
 }
 
-/** Returns HOST:PORT for the hosts of the port, and then for the managers' addresses. */
+/** Returns HOST:PORT for the hosts of the port, and then for the managers, also those that were just promoted. */
 export function portAddressesOf(view: StoreView): string[] {
   const { hosts = [], port = DEFAULT_ACCESS_PORT } = { ...view.accessPorts.get(ACCESS_PORT_ID) };
-  const all = new Set([...hosts, ...runningManagers(view).map(hostOf)]);
+  const promoted = [...view.nodes.managers.all()].flatMap(({ manager, status }) =>
+    manager ? [] : (status.addr ?? []),
+  );
+  const all = new Set([...hosts, ...publicHostsOf(view), ...runningManagers(view).map(hostOf), ...promoted]);
   return [...all].map((host) => `${host.includes(':') ? `[${host}]` : host}:${port}`);
+}
+
+/**
+ * Returns the hosts by which users reach the managers, which behind NAT are not the managers' own. Where clients trust public
+ * authorities, a name counts only as a host of the port, because no project can get a certificate for those.
+ */
+export function publicHostsOf(view: StoreView): string[] {
+  const takesNames = view.accessPorts.get(ACCESS_PORT_ID)?.source === 'authority';
+  const hosts = [...view.nodes.managers.all()].map(publicHostOf);
+  return hosts
+    .filter((host) => (isIP(host) === 0 ? takesNames && isHostName(host) : !host.includes('%')))
+    .sort();
+}
+
+function publicHostOf({ spec }: Node): string {
+  const { publicAddress, sshAddress = '' } = nodeSettingsOf(spec);
+  const host = publicAddress ?? URL.parse(sshAddress.replace(/^(ssh:\/\/)?/, 'ssh://'))?.hostname ?? '';
+  return host.replace(/^\[|\]$/g, '').toLowerCase();
+}
+
+export function sshAddressesOf(view: StoreView): string[] {
+  return [...view.nodes.managers.all()].flatMap(({ spec }) => nodeSettingsOf(spec).sshAddress ?? []).sort();
 }
 
 /** The beginning of the condition of a manager that cannot listen. */

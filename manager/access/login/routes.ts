@@ -2,7 +2,14 @@ import type { CodeView, IdentityView } from '#proto/api/access.ts';
 import { implement } from '#proto/api/routes.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
-import { type ApiHandler, type ApiRequest, emptyReply, json, type Reply } from '#proto/http/types.ts';
+import {
+  type ApiHandler,
+  type ApiRequest,
+  boolQuery,
+  emptyReply,
+  json,
+  type Reply,
+} from '#proto/http/types.ts';
 import type { Handlers } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -16,13 +23,14 @@ import {
   type LoginProof,
   loginBody,
   passwordBody,
+  renewalBody,
   rightsBody,
 } from './bodies.ts';
 import { ownerCheck } from './callers.ts';
 import { keyHolder, type LoginClient } from './clients.ts';
 import type { Logins } from './logins.ts';
-import { loginAddressOf, portStatus } from './port-status.ts';
-import { credentialsWhere, type Minted } from './rows.ts';
+import { loginAddressOf, portAddressesOf, portStatus, sshAddressesOf } from './port-status.ts';
+import { credentialsWhere, isKept, type Minted } from './rows.ts';
 import { requireUser } from './users.ts';
 import { codeView, credentialView, identityView, userView } from './views.ts';
 
@@ -94,7 +102,22 @@ function loginRoutes({ reads, writes }: AccessHandlers, view: () => StoreView): 
     ),
     implement(
       'GET /shoal/access/whoami',
-      reads(({ credentials }, { caller }) => json(identityView(caller, credentials.get(caller.credential)))),
+      reads((current, { caller, query }) => {
+        const managers = boolQuery(query, 'managers') && {
+          Managers: portAddressesOf(current),
+          ...(caller.rights.isAdministrator && { SshAddresses: sshAddressesOf(current) }),
+        };
+        return json({ ...identityView(caller, current.credentials.get(caller.credential)), ...managers });
+      }),
+    ),
+    implement(
+      'POST /shoal/access/credentials/{id}/renew',
+      writes(async (logins, request) => {
+        const { publicKey } = await bodyOf(request, renewalBody);
+        const login = await logins.renew(request.ref, publicKey, request.caller);
+        request.note({ object: `certificate ${login.Credential} of ${login.Name}` });
+        return json(login);
+      }),
     ),
     implement(
       'POST /shoal/access/password',
@@ -187,10 +210,10 @@ function credentialRoutes({ reads, writes, shown }: AccessHandlers, { clock }: M
     implement(
       'GET /shoal/access/credentials',
       reads((view, { caller }) => {
-        const valid = credentialsWhere(view, ownerCheck(view, caller)).filter(
-          ({ expiresAtMs }) => expiresAtMs > clock.wallMs(),
+        const kept = credentialsWhere(view, ownerCheck(view, caller)).filter((row) =>
+          isKept(row, clock.wallMs()),
         );
-        return json(valid.sort((a, b) => a.version - b.version).map((row) => credentialView(view, row)));
+        return json(kept.sort((a, b) => a.version - b.version).map((row) => credentialView(view, row)));
       }),
     ),
     implement(

@@ -1,6 +1,7 @@
 import type { CodeKind } from '#proto/api/access.ts';
 import { codeDigest, fingerprintOf, newCode } from '#proto/api/login-codes.ts';
 import type { Clock } from '#proto/base/clock.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -29,6 +30,15 @@ export interface Minted {
 const CREDENTIALS_MAX = 20_000;
 /** A matrix of GitHub Actions has up to 256 jobs. */
 const LOGINS_PER_HOLDER_MAX = 256;
+
+/** The `origin` of a login that is renewed on a manager's own listeners. */
+export const SSH_ORIGIN = 'ssh';
+const RENEWABLE_MS = 365 * DAY_MS;
+
+/** Whether a credential is valid or can be renewed. Only its row tells an expired login from a revoked one. */
+export function isKept({ origin, expiresAtMs }: Credential, nowMs: number): boolean {
+  return expiresAtMs + (origin === SSH_ORIGIN ? RENEWABLE_MS : 0) > nowMs;
+}
 
 export function requirePort(view: StoreView): AccessPort {
   const port = view.accessPorts.get(ACCESS_PORT_ID);

@@ -4,6 +4,7 @@ import type { ExternalIdentity } from './oidc.ts';
 import type { Rights } from './rights.ts';
 
 export const DEFAULT_ACCESS_PORT = 2443;
+export const ACCESS_HOSTS_MAX = 16;
 /** The id of the only row of its table. */
 export const ACCESS_PORT_ID = 'port';
 

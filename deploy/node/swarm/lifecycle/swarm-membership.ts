@@ -17,6 +17,15 @@ import { nextState, type SwarmEvent, type SwarmState } from './state.ts';
 
 const ALREADY_MEMBER =
   'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.';
+const ALREADY_MANAGER =
+  'This node is already part of a swarm. It is a manager, and holds the state of that swarm: "docker node ls" lists its nodes, and "shoal login ssh://USER@HOST" logs another machine in.';
+
+/** Docker also advises a manager to leave, which may cost the swarm its quorum or its state. */
+function membershipText(state: SwarmState): string {
+  const isManager =
+    state.kind === 'locked' || (state.kind === 'active' && state.services.manager.current !== undefined);
+  return isManager ? ALREADY_MANAGER : ALREADY_MEMBER;
+}
 
 /** Options for starting the swarm services at init, join, restore or recovery. A plain restart needs none. */
 export type ServicesStart = Partial<Pick<SwarmServicesOpts, 'remoteAddrs' | 'beginning'>>;
@@ -88,7 +97,7 @@ export class SwarmMembership implements AsyncDisposable {
     { founding }: Pick<SwarmSettings, 'founding'>,
     run: (settings: SwarmSettings) => Promise<T>,
   ): Promise<T> {
-    if (this.#state.kind !== 'inactive') throw new ShoalError('UNAVAILABLE', ALREADY_MEMBER);
+    if (this.#state.kind !== 'inactive') throw new ShoalError('UNAVAILABLE', membershipText(this.#state));
     const { folder, machine, log } = this.modules;
     const chosen = await chooseSettings(requested, {
       advertiseAddr: this.opts.swarmDefaultAdvertiseAddr,

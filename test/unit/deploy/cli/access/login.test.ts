@@ -2,9 +2,23 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { checkContext, removeContext, useContext, writeContext } from '#deploy/cli/access/docker-context.ts';
+import { currentLogin, keepsLogin, storedLogins } from '#deploy/cli/access/current-login.ts';
+import {
+  checkContext,
+  rememberLogin,
+  removeContext,
+  updateLogin,
+  useContext,
+  writeCertificate,
+  writeContext,
+} from '#deploy/cli/access/docker-context.ts';
 import { parseFingerprint, parseLoginAddress } from '#deploy/cli/access/first-contact.ts';
-import { contextFolders, currentLogin, endpointOf } from '#deploy/cli/endpoint.ts';
+import { isRenewalDue } from '#deploy/cli/access/kept-login.ts';
+import { usualUser } from '#deploy/cli/access/ssh/login.ts';
+import { renewalTargets } from '#deploy/cli/access/ssh/renewal.ts';
+import { contextFolders, endpointOf } from '#deploy/cli/endpoint.ts';
+import { parseSshTarget, sshAddressOf } from '#deploy/cli/ssh/ssh.ts';
+import { DAY_MS } from '#proto/base/duration.ts';
 import fc from '#test/support/fast-check.ts';
 
 const STORED = {
@@ -75,4 +89,68 @@ test('contexts of other engines are neither followed nor replaced', (t) => {
   t.is(currentLogin(env), undefined);
   t.throws(() => checkContext('desktop', env), { message: /exists and is no login/ });
   t.throws(() => checkContext('default', env), { message: /invalid context name/ });
+});
+
+test('the login outlasts a start of Docker Desktop, but not the choice of another engine', (t) => {
+  const keeps = (docker: string, hasOwnDaemon = false): boolean =>
+    keepsLogin({ docker, hasOwnDaemon, remembered: { login: 'work', beside: 'work' } });
+  t.true(keeps('desktop-linux') && keeps('default'));
+  t.false(keeps('staging-swarm'));
+  t.false(keeps('default', true));
+});
+
+test('a login that left docker alone yields to DOCKER_CONTEXT and to another login; a logout chooses no other', (t) => {
+  const env = emptyConfig(t);
+  for (const name of ['work', 'staging']) writeContext(name, STORED, env);
+  t.is(currentLogin(env), undefined);
+  rememberLogin('work', env);
+  t.is(currentLogin(env), 'work');
+  t.is(currentLogin({ ...env, DOCKER_CONTEXT: 'default' }), undefined);
+  useContext('staging', env);
+  t.is(currentLogin(env), 'staging');
+  removeContext('staging', env);
+  t.is(currentLogin(env), undefined);
+  t.deepEqual(storedLogins(env), ['work']);
+});
+
+test('a late renewal neither damages a newer login nor undoes a logout', (t) => {
+  const env = emptyConfig(t);
+  const login = { ...STORED.login, Certificate: 'RENEWED' };
+  writeContext('work', STORED, env);
+  writeCertificate('work', { login, key: 'EARLIER' }, env);
+  t.is(endpointOf('work', {}, env).tls?.cert, 'CERT');
+  writeCertificate('work', { login, key: 'KEY' }, env);
+  t.is(endpointOf('work', {}, env).tls?.cert, 'RENEWED');
+  removeContext('work', env);
+  updateLogin('work', { ShoalCredential: 'id' }, env);
+  t.deepEqual(storedLogins(env), []);
+});
+
+test('only a login by SSH is renewed early, and at most once a day', (t) => {
+  const [nowMs, ShoalSsh] = [100 * DAY_MS, ['ssh://a']];
+  t.true(isRenewalDue({ ShoalSsh }, 119 * DAY_MS, nowMs));
+  t.false(isRenewalDue({ ShoalSsh }, 121 * DAY_MS, nowMs));
+  t.false(isRenewalDue({ ShoalSsh, ShoalRenewalMs: nowMs - 1 }, 119 * DAY_MS, nowMs));
+  t.false(isRenewalDue({}, 119 * DAY_MS, nowMs));
+});
+
+test("a renewal begins with the manager that answers, and with the user's own account", (t) => {
+  t.deepEqual(renewalTargets(['ssh://ann@a', 'ann@a', 'no host', 'root@b:2222'], 'b').map(sshAddressOf), [
+    'ssh://ann@b:2222',
+    'ssh://root@b:2222',
+    'ssh://ann@a',
+  ]);
+});
+
+test('a login by SSH does not guess among administrators', (t) => {
+  const users = ['ann', 'bob', 'admin'].map((Name) => ({ Name, Administrator: true }));
+  t.deepEqual(
+    [usualUser(users), usualUser(users, 'bob'), usualUser(users.slice(0, 1))],
+    ['admin', 'bob', 'ann'],
+  );
+  t.throws(() => usualUser(users.slice(0, 2)), { message: /one of ann, bob with --user/ });
+});
+
+test('an IPv6 host without brackets is shown with them', (t) => {
+  t.throws(() => parseSshTarget('root@fd77::4'), { message: /needs brackets: 'root@\[fd77::4\]'$/ });
 });
