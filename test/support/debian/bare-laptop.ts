@@ -4,7 +4,7 @@ import type { DebianServer } from './debian-server.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
 const USER = 1000;
-const HOME = '/home/user';
+const HOME = '/user';
 const REPLACED =
   'coreutils sed grep findutils diffutils tar gzip mawk bash dash util-linux perl-base apt dpkg';
 /** BusyBox has a dpkg and an ar of its own, which a Mac or Alpine has not. */
@@ -24,7 +24,7 @@ export class BareLaptop {
 
   static async open(machine: DebianServer, tools: Tools): Promise<BareLaptop> {
     const laptop = new BareLaptop(machine);
-    await machine.run(`useradd -m -u ${USER} user`);
+    await machine.run(`useradd -m -d ${HOME} -u ${USER} user`);
     await laptop.output('mkdir -m 700 .ssh; ssh-keygen -q -t ed25519 -N "" -f .ssh/id_ed25519');
     await laptop.copySources();
     if (tools === 'BusyBox') await machine.run(USE_BUSYBOX);

@@ -94,7 +94,11 @@ export function leanArchive(name: string, { packages, steps = [], without = [] }
 }
 
 /** Returns the path of a cached folder or archive. The first call with a name fetches it from Debian's mirror. */
-async function bootstrap(name: string, release: DebianRelease, options: readonly string[]): Promise<string> {
+export async function bootstrap(
+  name: string,
+  release: DebianRelease,
+  options: readonly string[],
+): Promise<string> {
   const path = join(CACHE, name);
   if (existsSync(path)) return path;
   const unfinished = join(CACHE, `${process.pid}-${name}`);
