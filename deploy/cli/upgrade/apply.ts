@@ -5,13 +5,15 @@ import { askToConfirm } from '../confirm.ts';
 import type { EngineClient } from '../engine-client.ts';
 import type { Finding } from '../findings/finding.ts';
 import { type HostFacts, readHostFacts } from '../fleet/host-facts.ts';
-import { checkWith, upload } from '../fleet/install.ts';
+import { awaitInstallation, checkWith, FORMER_PACKAGE, upload } from '../fleet/install.ts';
 import { Packages } from '../fleet/packages.ts';
+import { awaitNothingMissing } from '../fleet/polling.ts';
 import { onEach, openServers, type Server } from '../fleet/server.ts';
 import { rememberSsh } from '../fleet/setup.ts';
 import { printTable } from '../output.ts';
 import { withProgress } from '../progress/waiting.ts';
-import { readUpgradeFacts } from './facts.ts';
+import { nodeOf, readUpgradeFacts } from './facts.ts';
+import { setFailoverHold } from './failover-hold.ts';
 import { upgradeNode } from './node-step.ts';
 import { BACKUP, planUpgrade, type UpgradeNode, whyNoUpgrade } from './plan.ts';
 
@@ -28,6 +30,8 @@ interface Reached {
 
 type Step = UpgradeNode & Reached;
 
+const SETTLE_MS_MAX = 30_000;
+
 /** The passphrase is beside the file and as secret as the manager's own keys. With it, the backup contains the secrets. */
 const BACK_UP = `
   umask 077
@@ -37,7 +41,7 @@ const BACK_UP = `
   shoal swarm backup --passphrase-file "$file.passphrase" "$file" >/dev/null
   echo "$file"`;
 
-/** `shoal upgrade apply`. The versions of the nodes are its only state, so a second run continues. */
+/** `shoal upgrade apply`. Its state is the versions of the nodes and the hold on failovers, so a second run continues. */
 export async function applyUpgrade(
   names: readonly string[],
   opts: ApplyOpts,
@@ -48,9 +52,15 @@ export async function applyUpgrade(
   const target = packages.version;
   const given = await reach(names, stack);
   const client = given.find(({ facts }) => facts.member?.isManager)?.server.client ?? loggedIn();
-  const { steps, risks } = planUpgrade(await readUpgradeFacts(client, target));
-  if (steps.every(({ isDone }) => isDone)) return console.log(`All nodes run ${target}.`);
+  const nodes = await settledNodes(client);
+  if (nodes.every(({ release }) => release === target)) {
+    if (!opts.dryRun && nodes.every(isWell)) await finish(client, given);
+    return console.log(`All nodes run ${target}.`);
+  }
   const reached = [...given, ...(await reach(await storedAddresses(client, given), stack))];
+  // Reaching them has waited for an installation that a killed client had begun.
+  if (nodes.every(isWell)) await settledNodes(client);
+  const { steps, risks } = planUpgrade(await readUpgradeFacts(client, target));
   const all = withServers(steps, reached);
   const open = all.filter(({ release }) => release !== target);
   const { AutoLock } = await callApi(client, 'GET /shoal/raft');
@@ -74,8 +84,19 @@ export async function applyUpgrade(
   if (opts.dryRun) return;
   if (!(await askToConfirm('\nUpgrade them?', opts.yes)))
     throw new ShoalError('CANCELLED', 'nothing was changed');
-  const paths = await checkByNewVersion(open, packages);
   const managers = all.filter(({ role }) => role !== 'worker').map(({ server }) => server);
+  await upgradeAll(open, managers, packages);
+  await finish((managers[0] as Server).client, given);
+  console.log(`All nodes run ${target}.`);
+}
+
+async function upgradeAll(
+  open: readonly Step[],
+  managers: readonly Server[],
+  packages: Packages,
+): Promise<void> {
+  const target = packages.version;
+  const paths = await checkByNewVersion(open, packages);
   const keeper = managers[0] as Server;
   const backup = await withProgress('backing the managers up', keeper.run(BACK_UP, { args: [target] }));
   console.log(`Backup: ${backup} on ${keeper.name}, with its passphrase beside it.`);
@@ -83,9 +104,28 @@ export async function applyUpgrade(
     await upgradeNode(step, { path: paths[at] as string, target, managers });
     console.log(`${step.name} runs ${target}.`);
   }
+}
+
+/** Also completes a run that was killed during its last node. */
+async function finish(client: EngineClient, given: readonly Reached[]): Promise<void> {
+  await setFailoverHold(client, false);
   for (const { facts, server } of given)
-    await rememberSsh(keeper.client, facts.member?.nodeId ?? '', server.name);
-  console.log(`All nodes run ${target}.`);
+    if (facts.member) await rememberSsh(client, facts.member.nodeId, server.name);
+}
+
+function isWell({ state, role, isReachable }: UpgradeNode): boolean {
+  return state === 'ready' && (role === 'worker' || isReachable);
+}
+
+/** Gives a daemon that an earlier run has restarted the time to report. Returns the nodes, whether they are well or not. */
+async function settledNodes(client: EngineClient): Promise<UpgradeNode[]> {
+  let nodes = (await callApi(client, 'GET /nodes')).map(nodeOf);
+  if (nodes.every(isWell)) return nodes;
+  await awaitNothingMissing('waiting until all nodes are ready', SETTLE_MS_MAX, async (signal) => {
+    nodes = (await callApi(client, 'GET /nodes', { signal })).map(nodeOf);
+    return nodes.filter((node) => !isWell(node)).map(({ name }) => name);
+  }).catch(() => undefined);
+  return nodes;
 }
 
 const AUTOLOCK =
@@ -94,6 +134,7 @@ const AUTOLOCK =
 async function reach(names: readonly string[], stack: DisposableStack): Promise<Reached[]> {
   return await onEach(await openServers(names, stack), async (server, show) => {
     show('checking');
+    await awaitInstallation(server);
     return { server, facts: await readHostFacts(server) };
   });
 }
@@ -113,7 +154,8 @@ function withServers(nodes: readonly UpgradeNode[], reached: readonly Reached[])
   }));
   refuseFor(
     found.flatMap(({ node: { name, state }, host }) => {
-      if (state !== 'ready') return `${name}: the node is ${state}: start it, or remove it`;
+      if (state !== 'ready')
+        return `${name}: the node is ${state}: start it, or remove it. If its upgrade was interrupted and its daemon does not start, run there: dpkg --install ${FORMER_PACKAGE}`;
       return host
         ? []
         : `${name}: it is not known how to reach this node by SSH: name it, as in "shoal upgrade apply root@${name}"`;

@@ -3,6 +3,7 @@ import type { NodeJson } from '#proto/api/docker.ts';
 import { releaseOf } from '#proto/types/version.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { readKnownVolumes } from '../volume/requests.ts';
+import { ownDelayRisks } from './failover-hold.ts';
 import type { UpgradeFacts, UpgradeNode } from './plan.ts';
 
 export async function readUpgradeFacts(client: EngineClient, target: string): Promise<UpgradeFacts> {
@@ -20,7 +21,7 @@ export async function readUpgradeFacts(client: EngineClient, target: string): Pr
       ...(Mode.Replicated && { replicas: Mode.Replicated.Replicas }),
       hasHostPorts: EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ?? false,
     })),
-    volumeRisks: checkAdoption(volumes, services),
+    volumeRisks: [...checkAdoption(volumes, services), ...ownDelayRisks(nodes.map(nodeOf), volumes)],
   };
 }
 

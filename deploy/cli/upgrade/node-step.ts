@@ -16,7 +16,9 @@ import {
 import { awaitNothingMissing } from '../fleet/polling.ts';
 import type { Server } from '../fleet/server.ts';
 import { withProgress } from '../progress/waiting.ts';
+import { readKnownVolumes } from '../volume/requests.ts';
 import { nodeOf } from './facts.ts';
+import { setFailoverHold, volumesAtRisk } from './failover-hold.ts';
 import { mayReturn, type UpgradeNode } from './plan.ts';
 
 type Step = UpgradeNode & { readonly server: Server; readonly facts: HostFacts };
@@ -41,6 +43,7 @@ export async function upgradeNode(step: Step, { path, target, managers }: StepOp
   // After a client that was killed, the new package may be installed already.
   if (facts.installed === release)
     await withProgress(`${name}: keeping the former package`, keepInstalled(server));
+  await setFailoverHold(client, volumesAtRisk(step, await readKnownVolumes(client)).length > 0);
   try {
     await withProgress(`${name}: installing ${target}`, aptInstall(server, [path]));
     await withProgress(`${name}: starting the daemon`, startRelease(server, target));
@@ -55,6 +58,7 @@ export async function upgradeNode(step: Step, { path, target, managers }: StepOp
       { cause: error },
     );
   }
+  await setFailoverHold(client, false);
 }
 
 /** The package restarts only a daemon that was running, and none if it is installed already. */
@@ -115,5 +119,6 @@ async function putBack(step: Step, target: string, manager: EngineClient): Promi
     return `It keeps ${target}: the cluster may have stored what ${release} cannot read. See "journalctl -u shoal" there.`;
   await withProgress(`${name}: putting ${release} back`, installFormer(server));
   await awaitRelease(step, release, manager);
+  await setFailoverHold(manager, false);
   return `It runs ${release} again.`;
 }

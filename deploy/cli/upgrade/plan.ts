@@ -8,7 +8,7 @@ export interface UpgradeFacts {
   readonly target: string;
   readonly nodes: readonly UpgradeNode[];
   readonly services: readonly UpgradeService[];
-  /** The volumes that the upgrade adopts. They remain a risk afterwards, until the operator opts in. */
+  /** Volumes that the upgrade adopts remain a risk afterwards, until the operator opts in. */
   readonly volumeRisks: readonly Finding[];
 }
 

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { join } from 'node:path';
 import test from 'ava';
 import { buildDeb } from '#deploy/package/deb.ts';
+import { MINUTE_MS } from '#proto/base/duration.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { COUNTER_HOST, visit, writeCounterApp } from '#test/support/debian/counter-app.ts';
 import type { DebianServer } from '#test/support/debian/debian-server.ts';
@@ -10,6 +12,15 @@ import {
   releasedPackage,
   requestThroughBalancer,
 } from '#test/support/debian/fleet.ts';
+import { RowWriter } from '#test/support/debian/row-writer.ts';
+import {
+  deployDatabase,
+  PASSWORD,
+  protectedServer,
+  volumeOf,
+  WAIT_MS_MAX,
+} from '#test/support/debian/standby-database.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 import type { Fleet } from '../../support/debian/fleet.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
@@ -63,9 +74,9 @@ test.serial(
     t.is(failed.code, 1);
     t.regex(
       failed.err,
-      /^server2 does not work with [\s\S]*planted fault[\s\S]*It runs 0\.4\.0 again\.\nNo further node was upgraded/m,
+      /^server2 does not work with [\s\S]*planted fault[\s\S]*It runs 0\.5\.0 again\.\nNo further node was upgraded/m,
     );
-    t.deepEqual(await versionsOf(servers), ['0.4.0', '0.4.0', '0.4.0']);
+    t.deepEqual(await versionsOf(servers), ['0.5.0', '0.5.0', '0.5.0']);
 
     const upgraded = await applying(good);
     t.log(upgraded.out, upgraded.err);
@@ -89,5 +100,69 @@ test.serial(
     t.log(`${answered} requests`);
     t.true(answered > 1_000);
     t.deepEqual(failures, []);
+  },
+);
+
+/** The daemon's next start creates /run/waiting, and then waits for /run/open. */
+const GATE = `mkdir -p /etc/systemd/system/shoal.service.d
+cat >/etc/systemd/system/shoal.service.d/gate.conf <<'END'
+[Service]
+TimeoutStartSec=infinity
+ExecStartPre=/bin/sh -c 'touch /run/waiting; until [ -e /run/open ]; do sleep 1; done'
+END
+systemctl daemon-reload`;
+const APPLY = ['shoal', 'upgrade', 'apply', '--yes'];
+
+async function killUpgradeWhen(
+  { laptop }: Fleet,
+  what: string,
+  check: () => Promise<unknown>,
+): Promise<void> {
+  const client = laptop.start(...APPLY);
+  let errors = '';
+  client.stderr?.on('data', (chunk) => (errors += chunk));
+  const ended = once(client, 'exit');
+  try {
+    await waitFor(what, async () => client.exitCode !== null || (await check()), 10 * MINUTE_MS);
+  } finally {
+    client.kill('SIGKILL');
+  }
+  if ((await ended)[1] !== 'SIGKILL') throw new Error(`the upgrade has ended before ${what}: ${errors}`);
+}
+
+test.serial(
+  'a standby database loses no row, although the client is killed and a daemon stays away',
+  async (t) => {
+    t.timeout(30 * MINUTE_MS);
+    const [released, fleet] = [await releasedPackage(), await openFleet(t, 3)];
+    const { laptop, servers, hosts } = fleet;
+    await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', released, ...hosts);
+    await deployDatabase(fleet);
+    await using rows = new RowWriter(fleet, PASSWORD);
+    await rows.start();
+    const keeper = await protectedServer(fleet, rows);
+    const other = servers.find((server) => server !== keeper) as DebianServer;
+    const { NodeID, Generation, Settings } = await volumeOf(fleet);
+
+    await keeper.run(GATE);
+    await killUpgradeWhen(fleet, "the database's daemon has stopped", () => keeper.run('ls /run/waiting'));
+    const decision = await waitFor(
+      'the leader has decided about the volume',
+      async () => {
+        const { CannotMove, Operation } = await volumeOf(fleet, other);
+        return Operation?.Kind ?? CannotMove;
+      },
+      WAIT_MS_MAX,
+    );
+    t.regex(decision, /the node may still return/);
+    await keeper.run('touch /run/open');
+    t.log(await laptop.output(...APPLY));
+
+    t.deepEqual(await versionsOf(servers), [SHOAL_VERSION, SHOAL_VERSION, SHOAL_VERSION]);
+    await protectedServer(fleet, rows);
+    t.deepEqual(await rows.missing(), []);
+    t.log(`${rows.confirmed.length} rows`);
+    const after = await volumeOf(fleet);
+    t.deepEqual([after.NodeID, after.Generation, after.Settings], [NodeID, Generation, Settings]);
   },
 );

@@ -1,6 +1,7 @@
 import { projectOfName } from '#proto/types/access/owners.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { isRebooting } from '#proto/types/reboot.ts';
+import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { type BrokenPromise, brokenPromises } from '../../../orchestrator/volumes/promises/judge.ts';
 import type { StoreView } from '../../../store/view.ts';
 import { type CountedContext, nodeKey, passingKey } from './context.ts';
@@ -11,10 +12,22 @@ export function* failoverProblems({ view, nowMs, usage }: CountedContext): Gener
   const broken = usage ? yield* brokenPromises(view, { usage, nowMs }) : [];
   // A planned reboot takes room away for some minutes, and raises no alert.
   const reboots = broken.length > 0 && Iterator.from(view.nodes.all()).some(isRebooting);
-  return broken.map((each) =>
+  const problems = broken.map((each) =>
     problemOf(view, { ...each, isPassing: each.isPassing || (reboots && each.kind === 'placement') }),
   );
+  const isHeld = view.cluster?.spec.labels?.[SWARM_SETTINGS.delayBeforeUpgrade.label] !== undefined;
+  return isHeld ? [...problems, HELD_FOR_UPGRADE] : problems;
 }
+
+const HELD_FOR_UPGRADE: Problem = {
+  key: passingKey('failover'),
+  kind: 'failover-blocked',
+  level: 'warning',
+  summary: 'no volume fails over by itself',
+  cause: 'an upgrade is running, or was interrupted',
+  next: 'shoal upgrade apply',
+  subject: { type: 'cluster', name: 'cluster' },
+};
 
 function problemOf(view: StoreView, broken: BrokenPromise): Problem {
   const { volume: name, summary, cause, next, isPassing } = broken;

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { labelsWithHold } from '#deploy/cli/upgrade/failover-hold.ts';
 import { hasLasted, type Sightings, sightingsAfter } from '#manager/observe/alerts/plan/sightings.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { beginBackup } from '#manager/orchestrator/volumes/operations/requests.ts';
@@ -250,4 +251,16 @@ test('a dead disk: its volumes are its effects, with the reason why the leader d
   t.is(lost?.causedBy, disk?.key);
   t.regex(lost?.summary ?? '', /the disk of its node a has failed/);
   for (const each of [disk, lost]) t.regex(each?.cause ?? '', /node b is drained/);
+});
+
+test('the hold of an upgrade prevents a failover, and is a problem until it ends', (t) => {
+  const pair = new Pair().add('db', [DATA]);
+  const row = pair.view.cluster ?? t.fail();
+  const labels = labelsWithHold({}, true) ?? t.fail();
+  pair.commit([{ kind: 'putCluster', cluster: { ...row, spec: { ...row.spec, labels } } }]);
+  t.like(pair.problems('failover-blocked'), [{ next: 'shoal upgrade apply' }]);
+  t.false(pair.survivesLoss());
+  pair.commit([{ kind: 'putCluster', cluster: row }]);
+  pair.advance(MINUTE_MS);
+  t.regex(pair.describe('data'), /^b 2 ready/);
 });
