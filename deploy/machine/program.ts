@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { examplesHelp } from '../cli/help/examples.ts';
 import { COMMANDS, type CommandEntry } from './commands.ts';
+import { checkOnWindows } from './windows.ts';
 
 /**
  * Loads the commands that `isNeeded` names, and returns a function that creates `shoal`. The other commands only have their
@@ -31,6 +32,7 @@ function programWith(commands: readonly Command[]): Command {
     )
     .version(SHOAL_VERSION, '-v, --version')
     .option('-H, --host <url>', 'address of the daemon: unix:///path, tcp://host:port or ssh://user@host')
+    .hook('preAction', (_program, command) => checkOnWindows(command))
     .enablePositionalOptions()
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .addHelpText('afterAll', ({ command }) => examplesHelp(command));
