@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { lstatSync } from 'node:fs';
+import { createReadStream, lstatSync, readdirSync, readlinkSync } from 'node:fs';
 import { cp, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -8,6 +8,8 @@ import { pipeline } from 'node:stream/promises';
 import type { Command } from 'commander';
 import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
+import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
+import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printable } from '../printable.ts';
@@ -71,6 +73,7 @@ async function download({ client, id }: Archive, source: string, target: string)
     const response = await client.open(...requestOf('GET /containers/{id}/archive', { id, query: { path } }));
     const tar = spawn('tar', [
       '--extract',
+      '--file=-',
       '--no-same-owner',
       '--no-same-permissions',
       '--directory',
@@ -132,15 +135,31 @@ async function folderAt(
 
 /** Yields an archive of `path` under the name `name`, with files that belong to root. */
 async function* packed(path: string, name: string): AsyncGenerator<Uint8Array> {
-  // tar has no escape for the separator, so that is a control character. S: the targets of symbolic links stay.
-  const renaming = ['--transform=s', '^\\./[^/]*', name.replace(/[\\&]/g, '\\$&'), 'S'].join('\x01');
-  const owner = ['--owner=0', '--group=0', '--numeric-owner'];
-  const source = ['--directory', dirname(path), '--no-unquote', `./${basename(path)}`];
-  const tar = spawn('tar', ['--create', ...owner, renaming, ...source]);
-  const failure = success(tar).catch((error: unknown) => error as Error);
-  yield* tar.stdout as AsyncIterable<Buffer>;
-  const error = await failure;
-  if (error) throw error;
+  yield* membersOf(nameOf(path), nameOf(name));
+  yield TAR_END;
+}
+
+/** Only GNU's tar can rename. Sockets and devices are left out. Both names are in latin1 form. */
+async function* membersOf(path: string, name: string): AsyncGenerator<Uint8Array> {
+  const [file, stats] = [pathOf(path), lstatSync(pathOf(path))];
+  const entry = { ...EMPTY_FILE_ENTRY, name, mode: stats.mode & 0o7777, mtime: stats.mtimeMs / 1000 };
+  if (stats.isSymbolicLink())
+    yield headerOf({ ...entry, type: 'symlink', linkName: readlinkSync(file, 'latin1') });
+  else if (stats.isFIFO()) yield headerOf({ ...entry, type: 'fifo' });
+  else if (stats.isDirectory()) {
+    yield headerOf({ ...entry, type: 'directory' });
+    for (const child of readdirSync(file, 'latin1')) yield* membersOf(`${path}/${child}`, `${name}/${child}`);
+  } else if (stats.isFile()) {
+    yield headerOf({ ...entry, size: stats.size });
+    if (stats.size > 0) yield* contentOf(file, stats.size);
+  }
+}
+
+async function* contentOf(file: Buffer, size: number): AsyncGenerator<Uint8Array> {
+  const content = createReadStream(file, { end: size - 1 });
+  yield* content as AsyncIterable<Buffer>;
+  if (content.bytesRead < size) throw refused(`${file.toString()} has shrunk while it was copied: try again`);
+  yield paddingOf(size);
 }
 
 async function success(tar: ChildProcessWithoutNullStreams): Promise<void> {
