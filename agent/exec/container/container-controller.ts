@@ -100,7 +100,7 @@ export class ContainerController implements TaskController {
     const ensure = (source: string): Promise<void> =>
       imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
     for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
-    if (container.mounts) this.#folderWarnings = await folders.fill(container.mounts, ensure);
+    if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure);
     const joined = await awaitJoined(this.#context, this.#modules, signal, explain);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {

@@ -1,3 +1,5 @@
+import { statSync } from 'node:fs';
+import { basename } from 'node:path';
 import type { NamedJson, StackJson, StackProblem, UnsetVariableJson } from '#proto/api/stacks.ts';
 import { invalid } from '#proto/base/errors.ts';
 import { adviseRoutes } from '../route/traefik-advice.ts';
@@ -6,14 +8,16 @@ import { textsBelow } from './background/texts.ts';
 import type { StackBuild } from './builds.ts';
 import { buildsOf } from './builds.ts';
 import { checkKeys, findValues, refuseAt } from './check-keys.ts';
+import { Checkout } from './checkout/checkout.ts';
 import { ComposeFiles } from './compose-files.ts';
 import { readMessages } from './compose-messages.ts';
 import { seccompFileOf } from './container.ts';
 import { startsOf } from './deploy.ts';
+import { UMASK_NOTE } from './file-origins.ts';
 import { projectPathOf, spellingsOf } from './folders/binds.ts';
 import { findPlaces } from './folders/find-places.ts';
 import { NEW_STACK, type StackState, type Upload } from './folders/places.ts';
-import { readLocalPath } from './local-paths.ts';
+import { dataOnDiskOf, readLocalPath } from './local-paths.ts';
 import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
 import { externalVolumesOf } from './mounts.ts';
 import { networksOf } from './networks.ts';
@@ -21,7 +25,7 @@ import { parseModel } from './parse-output.ts';
 import { previewVariablesOf } from './preview/hosts.ts';
 import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
 import { Findings, type Project, type StackWarning, serviceNameOf, servicesOf } from './project.ts';
-import { type LoadOpts, projectNameOf } from './project-files.ts';
+import { type LoadOpts, projectNameOf, validNameOf } from './project-files.ts';
 import { pullPoliciesOf } from './pull-policy.ts';
 import { dataObjectsOf } from './secrets-and-configs.ts';
 import { serviceOf } from './service.ts';
@@ -36,6 +40,8 @@ export interface LoadedStack extends Translation {
   readonly uploads: readonly Upload[];
   readonly running: StackState;
   readonly decrypted: Decrypted;
+  /** By the `Data` of a secret or config: the same with the line ends of this checkout, if they differ. */
+  readonly dataOnDisk: ReadonlyMap<string, string>;
 }
 
 type StateReader = (stack: string, withVolumes: boolean) => Promise<StackState>;
@@ -72,6 +78,13 @@ export async function loadStack(
   const readable = { ...project, variables, decrypted: decrypted.files };
   const translation = translate(readable);
   if (all.includes(project.stack)) await checkNamedLikeService(project, opts, stateOf);
+  await checkSpelling(project, opts, stateOf);
+  if (
+    uploads.some(({ entries }) =>
+      entries.some(({ stats, form }) => stats.isFile() && form.mode & ~stats.mode & 0o004),
+    )
+  )
+    findings.reportFor().warn('volumes', UMASK_NOTE, 'note');
   const Inactive = all
     .filter((name) => entryOf(model.services, name) === undefined)
     .map((name) => serviceNameOf(project, name));
@@ -90,6 +103,7 @@ export async function loadStack(
     uploads,
     running: project.running,
     decrypted,
+    dataOnDisk: dataOnDiskOf(project.paths.values()),
     problems: [...findings.problems, ...translation.problems].map(decrypted.hideInProblem),
     warnings: [
       ...warnings.map((Message) => ({ Message })),
@@ -110,6 +124,21 @@ async function checkNamedLikeService(
   if (!own || (await stateOf(own, false)).services.size === 0) return;
   throw invalid(
     `${stack} is a service, but the argument names a stack: this would start a second copy of all services of ${own}. Run "shoal deploy" without it, which updates only what has changed. If you want that copy, set COMPOSE_PROJECT_NAME=${stack}`,
+  );
+}
+
+/** Compose names the project in `café` `caf`, or `cafe` where the accent is a character of its own, as on a Mac. */
+async function checkSpelling(
+  { stack, running, directory }: Project,
+  opts: LoadOpts,
+  stateOf: StateReader,
+): Promise<void> {
+  const names = ['NFC', 'NFD'].map((form) => validNameOf(basename(directory).normalize(form)));
+  const other = names.includes(stack) && names.find((name) => name !== stack);
+  if (!other || opts.name !== undefined || running.services.size > 0) return;
+  if ((await stateOf(other, false)).services.size === 0) return;
+  throw invalid(
+    `the directory ${basename(directory)} gives the name ${stack} here, but ${other} on other systems, and that stack exists: write "name: ${other}" in the Compose file. For a second stack, run "shoal deploy ${stack}"`,
   );
 }
 
@@ -159,8 +188,8 @@ async function projectOf(
 ): Promise<{ project: Project; uploads: Upload[] }> {
   const [{ directory }, stack] = [files, opts.name ?? model.name];
   const data: ComposeData[] = [...Object.values(model.secrets ?? {}), ...Object.values(model.configs ?? {})];
-  const mounts = servicesOf(model).flatMap(([service, { volumes = [] }]) =>
-    volumes.map((mount) => ({ service, mount })),
+  const mounts = servicesOf(model).flatMap(([service, { volumes = [], user }]) =>
+    volumes.map((mount) => ({ service, mount, user })),
   );
   const [relativeBinds, variables, running] = await Promise.all([
     files.relativeBinds(model),
@@ -173,6 +202,7 @@ async function projectOf(
   const facts = {
     stack,
     directory,
+    ownerUid: statSync(directory).uid,
     spellings: spellingsOf(directory, opts.env['PWD']),
     relativeBinds,
     running,
@@ -190,8 +220,9 @@ async function projectOf(
       (path) => path !== undefined,
     ),
   );
-  const paths = new Map([...wanted].map((path) => [path, readLocalPath(path)]));
-  const { places, uploads } = await findPlaces({ ...facts, paths }, binds);
+  const checkout = new Checkout({ directory, named: [...wanted] });
+  const paths = new Map([...wanted].map((path) => [path, readLocalPath(path, checkout)]));
+  const { places, uploads } = await findPlaces({ ...facts, paths, checkout }, binds);
   // Compose 2 prints `create_host_path` if it is true, later releases if it is false.
   const createsHostPaths = !files.version.startsWith('2.');
   return { project: { ...facts, model, paths, places, variables, createsHostPaths }, uploads };

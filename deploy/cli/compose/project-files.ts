@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { parseDocument } from 'yaml';
 import { envEntriesOf } from '#proto/base/env-file.ts';
 import type { Preview } from '#proto/types/previews.ts';
@@ -62,7 +62,7 @@ export function projectNameOf(given: Location): string | undefined {
     ...envFiles.flatMap((path) => envEntriesOf(textOf(path))).map(({ name, value }) => ({ [name]: value })),
     opts.env,
   );
-  const listed = variables['COMPOSE_FILE']?.split(':').map((file) => resolve(opts.cwd, file));
+  const listed = variables['COMPOSE_FILE']?.split(delimiter).map((file) => resolve(opts.cwd, file));
   const files = opts.files?.length ? opts.files : (listed ?? defaultFilesOf(directory));
   if (files.length === 0) return undefined;
   const written = files.flatMap((path) => nameIn(textOf(path)) || []).at(-1);
@@ -70,6 +70,10 @@ export function projectNameOf(given: Location): string | undefined {
     variables['COMPOSE_PROJECT_NAME'] ||
     interpolated(written ?? '', (each) => variables[each]) ||
     basename(directory);
+  return validNameOf(name);
+}
+
+export function validNameOf(name: string): string {
   return name
     .toLowerCase()
     .replace(/[^a-z0-9_-]/g, '')
@@ -99,9 +103,10 @@ export function withAbsolutePaths<Opts extends Location>(opts: Opts): Opts {
     text ? text.split(separator) : [];
   return {
     ...opts,
-    files: (files?.length ? files : listed(env['COMPOSE_FILE'], env['COMPOSE_PATH_SEPARATOR'] || ':')).map(
-      absolute,
-    ),
+    files: (files?.length
+      ? files
+      : listed(env['COMPOSE_FILE'], env['COMPOSE_PATH_SEPARATOR'] || delimiter)
+    ).map(absolute),
     envFiles: (envFiles?.length ? envFiles : listed(env['COMPOSE_ENV_FILES'], ',')).map(absolute),
     projectDirectory: projectDirectory === undefined ? undefined : resolve(cwd, projectDirectory),
   };
@@ -110,7 +115,7 @@ export function withAbsolutePaths<Opts extends Location>(opts: Opts): Opts {
 /** Compose does not print the project's folder, so this follows its rules. */
 export function directoryOf({ cwd, files = [], projectDirectory }: Omit<Location, 'env'>): string {
   if (projectDirectory !== undefined) return projectDirectory;
-  const first = files.find((file) => file.startsWith('/'));
+  const first = files.find((file) => isAbsolute(file));
   if (files.length > 0) return first === undefined ? cwd : dirname(first);
   for (let folder = cwd; ; folder = dirname(folder)) {
     if (DEFAULT_FILES.some((name) => existsSync(join(folder, name)))) return folder;

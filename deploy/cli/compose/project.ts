@@ -11,6 +11,8 @@ export interface Project {
   readonly model: ComposeModel;
   /** The folder to which relative paths refer. */
   readonly directory: string;
+  /** The owner of that folder. */
+  readonly ownerUid?: number;
   /** All absolute names of that folder. */
   readonly spellings: readonly string[];
   /** By service: the targets of the binds whose source the file gives as a relative path. */
@@ -34,6 +36,10 @@ export interface LocalFile {
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
+  /** The file before its checkout's umask, line ends and spelling were undone. `name` is its path in a folder. */
+  readonly onDisk?: { readonly data: Uint8Array; readonly mode: number; readonly name: string };
+  /** The mode that it would get if Git tracked it. */
+  readonly lenientMode?: number;
 }
 
 /** What the client has found at a path. The `reason` continues a sentence that begins with the path. */

@@ -2,11 +2,17 @@ import { createHash } from 'node:crypto';
 import { basename, join, posix, relative } from 'node:path';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
-import { PLAIN_ORIGIN, writableOriginOf } from './file-origins.ts';
+import { PLAIN_ORIGIN, readOnlyOriginOf, withRunningAccess, writableOriginOf } from './file-origins.ts';
 import { runsAsConfig } from './folders/binds.ts';
 import type { Compose as Json } from './json.ts';
 import type { ComposeMount } from './model.ts';
-import { type LocalFile, type Project, type ServiceContext, withStackLabel } from './project.ts';
+import {
+  type LocalFile,
+  type Project,
+  type ServiceContext,
+  serviceNameOf,
+  withStackLabel,
+} from './project.ts';
 import { type DataUse, dataFieldsOf, shownPath } from './secrets-and-configs.ts';
 
 /*
@@ -32,14 +38,16 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
   const { project } = context;
   const { target = '', read_only } = mount;
   const found = project.paths.get(source);
-  // A leader of 0.5.0 would replace the tasks that lose such a file.
-  const isSent = (path: string): boolean =>
-    !isDesktopFile(path) ||
+  const runs = (path: string): boolean =>
     runsAsConfig(project, context.name, { ...mount, target: posix.join(target, path) });
   if (found?.kind === 'folder')
-    return [...found.files]
-      .filter(([path]) => isSent(path))
-      .map(([path, file]) => boundFile(project, join(source, path), posix.join(target, path), file));
+    return [...found.files].flatMap(([name, file]) => {
+      // A leader of 0.5.0 would replace the tasks that lose such a file.
+      if (isDesktopFile(name) && !runs(name)) return [];
+      const others = [file.onDisk?.name ?? name, name.normalize()].filter((each) => !found.files.has(each));
+      const path = [name, ...others].find(runs) ?? name;
+      return boundFile(context, join(source, path), posix.join(target, path), file, readOnlyOriginOf);
+    });
   if (found?.kind !== 'file') {
     context.warn(
       'volumes',
@@ -54,21 +62,27 @@ export function boundFilesOf(context: ServiceContext, mount: ComposeMount, sourc
       `${shownPath(project, source)} is a copy in each task, so what a task writes to ${target} is not shared, and ends with it. Add :ro if tasks only read it; "x-shoal-path: files" in the long syntax keeps it in a volume`,
       'note',
     );
-  return [boundFile(project, source, target, found, read_only ? PLAIN_ORIGIN : writableOriginOf(found))];
+  const originOf: typeof readOnlyOriginOf = (file, running) =>
+    read_only ? (readOnlyOriginOf(file, running) ?? PLAIN_ORIGIN) : writableOriginOf(file);
+  return [boundFile(context, source, target, found, originOf)];
 }
 
 function boundFile(
-  project: Project,
+  context: ServiceContext,
   path: string,
   target: string,
-  file: LocalFile,
-  Origin?: Json,
+  found: LocalFile,
+  originOf: typeof readOnlyOriginOf,
 ): BoundFile {
+  const { project } = context;
+  const { references } = project.running.services.get(serviceNameOf(project, context.name)) ?? {};
+  const running = references?.configs.find(({ File }) => File?.Name === target);
+  const file = withRunningAccess(context, found, running?.File);
   const name = derivedName(project, basename(path), relative(project.directory, path));
   return {
     target,
     config: { Name: name, Labels: withStackLabel(project), ...dataFieldsOf(file.data) },
-    use: { name, target: { File: { Name: target, ...accessOf(file) }, Origin } },
+    use: { name, target: { File: { Name: target, ...accessOf(file) }, Origin: originOf(file, running) } },
   };
 }
 

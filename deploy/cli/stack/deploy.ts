@@ -15,7 +15,6 @@ import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
 import { addressForPrograms } from '../ssh/daemon-line.ts';
 import { openBoard } from './board.ts';
-import type { BuildOrder } from './build/build-order.ts';
 import { planBuilds } from './build/build-plan.ts';
 import { BuildError, runBuildx } from './build/buildx.ts';
 import {
@@ -26,6 +25,7 @@ import {
   withPlannedPulls,
 } from './build/pulls.ts';
 import { buildFor, imageOf, runBuilds } from './build/run-builds.ts';
+import { portableRecipe } from './build/sources.ts';
 import { StackImages } from './build/stack-images.ts';
 import { chooseFolderImages, withFolderImages } from './folders/folder-images.ts';
 import { sendFolders } from './folders/send-folders.ts';
@@ -38,6 +38,7 @@ import { addressLines, mainAddressOf, printStackPlan } from './plan-text.ts';
 import { placeOf, previewOf, tooOldForExpiry } from './preview.ts';
 import { credentialsFor } from './registry-credentials.ts';
 import { StackClient } from './stack-client.ts';
+import { withStoredLineEnds } from './stored-line-ends.ts';
 import { agrees, counted } from './terminal.ts';
 import {
   EXIT,
@@ -94,7 +95,7 @@ interface RunOutcome extends Outcome {
 export function deploy(name: string | undefined, opts: DeployOpts, command: Command): Promise<void> {
   return exitWith(async () => {
     try {
-      const run = await withoutPulledBuilds(await openRun(name, opts, command));
+      const run = await withStoredData(await withoutPulledBuilds(await openRun(name, opts, command)));
       const outcome = await carryOut(run);
       if (opts.json) printJson(reportOf(run, outcome));
       else printAddresses(run, outcome);
@@ -146,19 +147,28 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
 }
 
 async function withoutPulledBuilds(run: Run): Promise<Run> {
-  const { loaded, opts, stack } = run;
+  const { loaded, opts } = run;
   if (loaded.problems.length > 0) return run;
-  const { builds, notices } = await chooseBuilds(loaded, opts, async (certain) => {
-    const request = await requestOf({ ...run, loaded: { ...loaded, builds: certain } });
-    const images = new StackImages({
-      order: planBuilds(certain).order,
-      prefix: await imagePrefixOf(run),
-      rebuild: [],
-    });
-    return await stack.plan(images.planned(request));
-  });
+  const { builds, notices } = await chooseBuilds(loaded, opts, (certain) =>
+    trialPlan(run, { ...loaded, builds: certain }),
+  );
   run.notices.add(notices.map(loaded.decrypted.hideInNotice));
   return { ...run, loaded: { ...loaded, builds } };
+}
+
+async function withStoredData(run: Run): Promise<Run> {
+  const { loaded } = run;
+  if (loaded.problems.length > 0) return run;
+  const stack = await withStoredLineEnds(loaded, (tried) => trialPlan(run, { ...loaded, stack: tried }));
+  return { ...run, loaded: { ...loaded, stack } };
+}
+
+/** Returns the plan of another form of the stack, before any build. */
+async function trialPlan(run: Run, loaded: LoadedStack): Promise<StackPlanView> {
+  const request = await requestOf({ ...run, loaded });
+  const { order } = planBuilds(loaded.builds);
+  const images = new StackImages({ order, prefix: await imagePrefixOf(run), rebuild: [] });
+  return await run.stack.plan(images.planned(request));
 }
 
 function loadOptsOf(name: string | undefined, opts: DeployOpts): LoadOpts {
@@ -216,7 +226,7 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const { unbuilt } = images;
   if (unbuilt.length === 0 || opts.dryRun || plan.Problems.length > 0)
     return offer(run, images.planned(request), plan, unbuilt);
-  const results = await build(run, images.order, prefix);
+  const results = await build(run, images, prefix);
   if (!(results instanceof Map)) return results;
   const built = images.built(request, results);
   return offer(run, built, await planOf(run, built));
@@ -289,7 +299,7 @@ function refuse({ errors, stack }: Run, problems: readonly StackProblem[]): RunO
 /** Returns the images by service, or the outcome if a build has failed. */
 async function build(
   { out, errors, address, stack }: Run,
-  order: BuildOrder,
+  { order, knowsSources }: StackImages,
   prefix: string,
 ): Promise<Map<string, string> | RunOutcome> {
   using interrupt = catchInterrupt();
@@ -298,7 +308,11 @@ async function build(
     using board = openBoard(out);
     return await runBuilds(
       order,
-      { board, buildx: (call, opts) => runBuildx(call, { ...opts, address }) },
+      {
+        board,
+        prepare: (recipe, folder) => portableRecipe(recipe, folder, !knowsSources),
+        buildx: (call, opts) => runBuildx(call, { ...opts, address }),
+      },
       interrupt.signal,
       prefix,
     );

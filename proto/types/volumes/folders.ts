@@ -3,6 +3,9 @@
 /** The name of the folder, or single file, at the top of its image or volume. */
 export const FILES = 'files';
 
+/** The user and group of files that belong to the first task that mounts them writable and is not root. Debian reserves it. */
+export const UNCLAIMED_ID = 65_501;
+
 /** Returns the tag of an image with a project's files. Equal tags mean equal files. */
 export function filesTag(count: number, fingerprint: string): string {
   return `${count}-${fingerprint}`;

@@ -1,13 +1,16 @@
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
-import type { Mount } from '#proto/types/specs.ts';
+import type { ContainerSpec } from '#proto/types/specs.ts';
 import { FILES } from '#proto/types/volumes/folders.ts';
 import { isNamedFolder, type NamedMount } from '#proto/types/volumes/rules.ts';
 import type { MountPoint } from '../../containers/record.ts';
 import type { CoreModules } from '../../core-modules.ts';
 import { randomId } from '../../names.ts';
+import type { OciUser } from '../../oci/types.ts';
+import { resolveUser } from '../../oci/user.ts';
+import { accountsIn } from '../accounts.ts';
 import { volumeMount } from '../mount-config.ts';
 import type { Paths, SyncResult } from './sync-job.ts';
 
@@ -25,16 +28,38 @@ export class FolderFills {
   }
 
   /** Fills the volumes of a task before its container is created. Returns warnings of files that differ from the project's. */
-  async fill(mounts: readonly Mount[], ensure: Ensure): Promise<string[]> {
+  async fill(container: ContainerSpec, ensure: Ensure): Promise<string[]> {
     const warnings: string[] = [];
-    for (const mount of mounts.filter(isNamedFolder)) {
+    let user: Promise<OciUser | undefined> | undefined;
+    for (const mount of (container.mounts ?? []).filter(isNamedFolder)) {
       const { folder } = volumeSettingsOf(mount.volume);
       if (folder === undefined) continue;
-      const { conflicts, left } = await this.#inUse(mount, () => this.#fill(mount, ensure));
+      if (!mount.readOnly) user ??= this.#userOf(container);
+      const writer = mount.readOnly ? undefined : await user;
+      const isNew = !existsSync(join(this.#modules.volumes.path(mount.source), FILES));
+      const { conflicts, left, closedBy } = await this.#inUse(mount, () => this.#fill(mount, ensure, writer));
+      if (isNew && writer && closedBy !== undefined) warnings.push(closedText(folder, closedBy, writer));
       if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
       if (left.count > 0) warnings.push(leftText(folder, left));
     }
     return warnings;
+  }
+
+  /** Returns undefined for root, and for a user that the image lacks: a mount may provide it, or the start reports it. */
+  async #userOf({ image, user, groups = [] }: ContainerSpec): Promise<OciUser | undefined> {
+    const name = user || (await this.#modules.images.resolve(image)).config.User;
+    if (!name) return undefined;
+    const accounts = await this.#withImage(
+      image,
+      async () => undefined,
+      async ({ root }) => accountsIn(root),
+    );
+    try {
+      const found = resolveUser(name, groups, accounts);
+      return found.uid === 0 ? undefined : found;
+    } catch {
+      return undefined;
+    }
   }
 
   /** Refuses a volume whose data is missing or being moved, as the start of a container would. */
@@ -52,11 +77,11 @@ export class FolderFills {
     }
   }
 
-  async #fill(mount: NamedMount, ensure: Ensure): Promise<SyncResult> {
+  async #fill(mount: NamedMount, ensure: Ensure, writer: OciUser | undefined): Promise<SyncResult> {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
     const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
-    const args = { volume, subpath: subpathOf(mount), owner };
+    const args = { volume, subpath: subpathOf(mount), owner, writer };
     if (dataImage !== undefined && (await volumes.inspect(mount.source))?.content === 'empty')
       await this.#withImage(dataImage, ensure, ({ root }) =>
         volumes.fill(mount.source, () => helpers.run(subject, 'fill', { from: root, volume })),
@@ -94,6 +119,10 @@ function subpathOf({ source, volume: { subpath = '' } = {} }: NamedMount): strin
   throw invalid(
     `volume ${source} stands for a folder of a project: expected the subpath ${FILES} or one below it, found ${JSON.stringify(subpath)}`,
   );
+}
+
+function closedText(folder: string, owner: number, { uid }: OciUser): string {
+  return `${folder} belongs to user ${owner}, so the task's user ${uid} cannot write to it. If it only reads, add :ro. Otherwise run "chown -R ${uid}" on it as root in the container.`;
 }
 
 function conflictText(folder: string, paths: Paths): string {

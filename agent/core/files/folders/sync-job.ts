@@ -18,10 +18,12 @@ import { deletionRuleOf, FILES, type FolderManifest, isDesktopFile } from '#prot
 import { setTime } from '../../image/tree/attributes.ts';
 import { contentOf, filesOf } from '../../image/tree/tree-reader.ts';
 import { syncFileSystemNow } from '../../linux/sys.ts';
+import type { OciUser } from '../../oci/types.ts';
 import type { JobContext } from '../helpers/container-view.ts';
 import { type FillRecord, readManifest, readRecord, writeRecord } from './fill-record.ts';
 import { FolderTree, setOwner } from './folder-tree.ts';
 import { type Action, actionFor, FOLDER, type Version } from './merge.ts';
+import { canWrite, maybeClaim, ownerOfNew } from './owners.ts';
 
 export interface SyncArgs {
   /** The volume's data folder. */
@@ -31,6 +33,8 @@ export interface SyncArgs {
   /** The project's files for that path, mounted at `root`. */
   readonly image?: { readonly id: string; readonly root: string } | undefined;
   readonly owner?: FolderOwner | undefined;
+  /** The task's user, if it is not root and the mount is writable. */
+  readonly writer?: OciUser | undefined;
 }
 
 /** Relative to the volume's folder of the project. */
@@ -44,9 +48,11 @@ export interface SyncResult {
   readonly conflicts: Paths;
   /** The files that stay although the project has just lost them. */
   readonly left: Paths;
+  /** The owner of the mounted path, if the writer cannot write to it. */
+  readonly closedBy?: number;
 }
 
-type Merged = Record<keyof SyncResult, string[]>;
+type Merged = Record<'conflicts' | 'left', string[]>;
 
 const PATHS_NAMED_MAX = 10;
 /** In the volume, so that a rename puts each file in place whole. */
@@ -54,7 +60,7 @@ const INCOMING = 'incoming';
 
 /** Writes what the project has changed to a path of a volume, and creates that path if it is missing. */
 export function syncFolder(
-  { volume, image, owner, ...args }: SyncArgs,
+  { volume, image, owner, writer, ...args }: SyncArgs,
   { progress }: JobContext,
 ): SyncResult {
   const subpath = nameOf(args.subpath);
@@ -62,11 +68,16 @@ export function syncFolder(
   const record = readRecord(volume);
   const isDue = image !== undefined && record.images.get(subpath) !== image.id;
   using source = isDue ? new FolderTree(image.root, progress) : undefined;
+  const [mounted, sent] = [tree.at(subpath, (_, stats) => stats), source?.at(FILES, (_, stats) => stats)];
+  const ownerOf = (stats: Stats): FolderOwner => ownerOfNew(stats, { mounted, sent, writer });
   const { conflicts = [], left = [] } =
-    image && source ? merge({ volume, subpath, tree, source, record, progress }, image) : {};
+    image && source ? merge({ volume, subpath, tree, source, record, progress, ownerOf }, image) : {};
   if (tree.at(subpath, (_, stats) => stats) === undefined) tree.makeFolder(subpath);
   if (owner !== undefined) tree.maybeSetOwner(subpath, owner);
-  return { conflicts: pathsOf(conflicts), left: pathsOf(left) };
+  if (writer !== undefined) maybeClaim(tree, subpath, writer, progress);
+  const top = tree.at(subpath, (_, stats) => stats);
+  const closed = writer && top && !canWrite(top, writer) && { closedBy: top.uid };
+  return { conflicts: pathsOf(conflicts), left: pathsOf(left), ...closed };
 }
 
 function pathsOf(names: readonly string[]): Paths {
@@ -80,6 +91,7 @@ interface Merging extends Pick<JobContext, 'progress'> {
   readonly tree: FolderTree;
   readonly source: FolderTree;
   readonly record: FillRecord;
+  readonly ownerOf: (sent: Stats) => FolderOwner;
 }
 
 interface Change {
@@ -198,13 +210,14 @@ function stage(merging: Merging, name: string, file: string): void {
   merging.source.at(inImage(merging, name), (path, stats) => {
     if (stats?.isSymbolicLink()) {
       symlinkSync(readlinkSync(pathOf(path), 'buffer'), file);
-      lchownSync(file, stats.uid, stats.gid);
+      const { uid, gid } = merging.ownerOf(stats);
+      lchownSync(file, uid, gid);
     } else if (stats?.isFile()) copyFile(merging, { path, stats }, file);
   });
 }
 
 function copyFile(
-  { progress }: Merging,
+  { progress, ownerOf }: Merging,
   { path, stats }: { path: string; stats: Stats },
   file: string,
 ): void {
@@ -217,7 +230,7 @@ function copyFile(
   } finally {
     closeSync(fd);
   }
-  setOwner(nameOf(file), stats);
+  setOwner(nameOf(file), ownerOf(stats));
   setTime(nameOf(file), stats.mtimeMs / 1000);
 }
 
@@ -262,6 +275,6 @@ function write(merging: Merging, { name, wanted }: Change, file: string): boolea
   if (!isFolder) return tree.put(name, file);
   return tree.makeFolder(
     name,
-    source.at(inImage(merging, name), (_, stats) => stats),
+    source.at(inImage(merging, name), (_, stats) => stats && merging.ownerOf(stats)),
   );
 }

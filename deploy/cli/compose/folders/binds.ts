@@ -2,6 +2,7 @@ import { realpathSync } from 'node:fs';
 import { isAbsolute, join, relative, resolve } from 'node:path';
 import { isJsonObject } from '#proto/base/json.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { withParents } from '#proto/types/volumes/folders.ts';
 import type { ComposeMount } from '../model.ts';
 import { type Project, type ServiceContext, serviceNameOf } from '../project.ts';
 import { PATH_KINDS, type PathKind } from './places.ts';
@@ -21,8 +22,11 @@ export function spellingsOf(directory: string, pwd: string | undefined): string[
   };
   const [own, working] = [real(directory) ?? directory, pwd && real(pwd)];
   const byPwd = pwd && working && isWithin(own, working) ? [join(pwd, relative(working, own))] : [];
+  const names = [directory, own, ...byPwd];
+  const forms = process.platform === 'darwin' ? ['NFC', 'NFD'] : [];
+  const accented = forms.flatMap((form) => names.map((name) => name.normalize(form)));
   // Every path of the machine is inside the root folder.
-  return [...new Set([directory, own, ...byPwd])].filter((path) => path !== '/');
+  return [...new Set([...names, ...accented])].filter((path) => path !== '/');
 }
 
 /** Returns the path on this machine if a mount of the service binds files of the project; else undefined. */
@@ -111,4 +115,15 @@ export function rootOf(path: string, roots: readonly string[]): string | undefin
 
 export function rootsBelow(path: string, roots: readonly string[]): string[] {
   return roots.filter((root) => root !== path && isWithin(root, path));
+}
+
+/** Returns the path of a volume with its accents as the binds now spell them. `stored` has the paths of all volumes. */
+export function spellingIn(
+  binds: readonly { readonly path: string }[],
+  path: string,
+  stored: readonly string[],
+): string {
+  const named = binds.flatMap((bind) => withParents(bind.path));
+  if (named.includes(path)) return path;
+  return named.find((each) => each.normalize() === path.normalize() && !stored.includes(each)) ?? path;
 }

@@ -1,4 +1,4 @@
-import { createHash, type Hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import {
   closeSync,
   lstatSync,
@@ -9,10 +9,13 @@ import {
   type Stats,
   statSync,
 } from 'node:fs';
+import { basename } from 'node:path';
 import { humanSize } from '#proto/base/bytes.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
+import { type Checkout, type Form, formOnDisk } from '../checkout/checkout.ts';
+import { piecesOf } from '../checkout/content.ts';
 
 /* Lists the files of a folder that is sent to the cluster. The messages of errors continue a sentence that begins with the folder. */
 
@@ -25,6 +28,9 @@ export interface Entry {
   readonly name: string;
   readonly path: string;
   readonly stats: Stats;
+  readonly form: Form;
+  /** Absent if it is that of `stats`. */
+  readonly owner?: { readonly uid: number; readonly gid: number };
   /** Only a place for another mount, or for a preview's data: its content is not sent. */
   readonly isHollow?: boolean;
 }
@@ -36,6 +42,8 @@ export interface ListOpts {
   readonly isData?: (entry: Entry, children: readonly string[] | undefined) => boolean;
   /** Lists `.DS_Store` and its kind, too. */
   readonly hasDesktopFiles?: boolean;
+  /** Without it, files are listed as they are on the disk. */
+  readonly checkout?: Checkout | undefined;
 }
 
 export interface Listing {
@@ -48,11 +56,14 @@ export interface Listing {
 /** Returns undefined if nothing is at the path. A link at the top is followed, as by a bind. */
 export function topOf(path: string): Entry | undefined {
   const stats = statSync(path, { throwIfNoEntry: false });
-  return stats && { name: '', path: nameOf(path), stats };
+  return stats && { name: '', path: nameOf(path), stats, form: formOnDisk(stats) };
 }
 
 /** Leaves out `.git`, which changes without a change of the project, and sockets, pipes and devices. */
-export function list(tops: readonly Entry[], { hollow, isData, hasDesktopFiles }: ListOpts): Listing {
+export function list(
+  tops: readonly Entry[],
+  { hollow, isData, hasDesktopFiles, checkout }: ListOpts,
+): Listing {
   const [entries, data, waiting] = [[] as Entry[], [] as Entry[], tops.toReversed()];
   let bytes = 0;
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
@@ -60,15 +71,22 @@ export function list(tops: readonly Entry[], { hollow, isData, hasDesktopFiles }
     const children =
       entry.stats.isDirectory() && !entry.isHollow ? childrenOf(entry, isData !== undefined) : [];
     if (!entry.isHollow && isData?.(entry, children)) {
-      data.push(entry);
+      data.push(entry.stats.isDirectory() ? entry : withNameOnDisk(entry));
       continue;
     }
     bytes += sizeOf(entry);
-    checkLimits(entries.push(entry), bytes);
-    for (const name of (children ?? []).toReversed())
-      if (hasDesktopFiles || !isDesktopFile(name)) waiting.push(...childOf(entry, name));
+    const form = (!entry.isHollow && checkout?.formOf(entry.path, entry.stats)) || entry.form;
+    checkLimits(entries.push({ ...entry, form }), bytes);
+    const names = (children ?? []).filter((name) => hasDesktopFiles || !isDesktopFile(name));
+    const spelled = checkout?.spell(entry.path, names) ?? names.map((name) => [name, name] as const);
+    for (const pair of spelled.toReversed()) waiting.push(...childOf(entry, pair));
   }
   return { entries, data };
+}
+
+/** A database may name an upload by its bytes. */
+function withNameOnDisk(entry: Entry): Entry {
+  return { ...entry, name: entry.name.replace(/[^/]+$/, () => basename(entry.path)) };
 }
 
 /** Whether an entry belongs to a database. A folder that this user may not read is a container's. */
@@ -86,15 +104,15 @@ export function childrenOf({ path }: Entry, mayBeClosed: boolean): string[] | un
   }
 }
 
-function childOf(parent: Entry, base: string): Entry[] {
-  const [name, path] = [`${parent.name}/${base}`, `${parent.path}/${base}`];
+function childOf(parent: Entry, [spelled, base]: readonly [string, string]): Entry[] {
+  const [name, path] = [`${parent.name}/${spelled}`, `${parent.path}/${base}`];
   if (base.startsWith('.wh.'))
     throw invalid(
       `has ${decodeFileName(name.slice(1))}, and an image takes such a name for a deletion: rename it`,
     );
   const stats = base === '.git' ? undefined : lstatSync(pathOf(path), { throwIfNoEntry: false });
   return stats && (stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())
-    ? [{ name, path, stats }]
+    ? [{ name, path, stats, form: formOnDisk(stats) }]
     : [];
 }
 
@@ -107,8 +125,8 @@ function checkLimits(entries: number, bytes: number): void {
   );
 }
 
-export function sizeOf({ stats, isHollow }: Entry): number {
-  return stats.isFile() && !isHollow ? stats.size : 0;
+export function sizeOf({ stats, form, isHollow }: Entry): number {
+  return stats.isFile() && !isHollow ? form.size : 0;
 }
 
 export function totalSizeOf(entries: readonly Entry[]): number {
@@ -116,7 +134,7 @@ export function totalSizeOf(entries: readonly Entry[]): number {
 }
 
 export function fileCountOf(entries: readonly Entry[]): number {
-  return entries.filter(({ stats, isHollow }) => !stats.isDirectory() && !isHollow).length;
+  return filesIn(entries).length;
 }
 
 export function linkOf({ stats, path }: Entry): string {
@@ -124,29 +142,32 @@ export function linkOf({ stats, path }: Entry): string {
 }
 
 const FINGERPRINT_CHARS = 20;
-const READ_BYTES = 1024 * 1024;
 
 /**
  * Returns a hash that is the same for all checkouts of the same files. So it leaves out owners, times, the write permission
  * of others, and folders that have no files, which Git does not keep.
  */
 export function fingerprintOf(entries: readonly Entry[]): string {
-  const [hash, buffer] = [createHash('sha256'), Buffer.allocUnsafe(READ_BYTES)];
-  for (const entry of entries.filter(({ stats, isHollow }) => !stats.isDirectory() && !isHollow)) {
-    hash.update(`${entry.name}\0${entry.stats.mode & 0o755} ${sizeOf(entry)} ${linkOf(entry)}\0`, 'latin1');
-    if (entry.stats.isFile()) hashFile(hash, entry.path, buffer);
+  const hash = createHash('sha256');
+  for (const entry of filesIn(entries)) {
+    hash.update(headingOf(entry), 'latin1');
+    if (entry.stats.isFile())
+      for (const piece of piecesOf(entry.path, entry.form.dropsCr)) hash.update(piece);
   }
   return hash.digest('hex').slice(0, FINGERPRINT_CHARS);
 }
 
-function hashFile(hash: Hash, path: string, buffer: Buffer): void {
-  const fd = openSync(pathOf(path), 'r');
-  try {
-    for (let length = readSync(fd, buffer); length > 0; length = readSync(fd, buffer))
-      hash.update(buffer.subarray(0, length));
-  } finally {
-    closeSync(fd);
-  }
+/** Two listings of one folder with the same outline have the same fingerprint. */
+export function outlineOf(entries: readonly Entry[]): string {
+  return filesIn(entries).map(headingOf).join('');
+}
+
+function headingOf(entry: Entry): string {
+  return `${entry.name}\0${entry.form.mode & 0o755} ${sizeOf(entry)} ${linkOf(entry)}\0`;
+}
+
+function filesIn(entries: readonly Entry[]): Entry[] {
+  return entries.filter(({ stats, isHollow }) => !stats.isDirectory() && !isHollow);
 }
 
 /* Recognises the files of databases. They are consistent only together, so they must not be updated one by one. */

@@ -5,7 +5,8 @@ import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
 import { FOLDER_SETTINGS } from '#proto/types/settings/folder-table.ts';
 import { FILES, filesTag, isDesktopFile, NO_MANIFEST, parseFilesTag } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
-import type { ComposeMount } from '../model.ts';
+import type { Checkout } from '../checkout/checkout.ts';
+import { isPersonal } from '../file-origins.ts';
 import { type Project, serviceNameOf } from '../project.ts';
 import { derivedName, INIT_SCRIPTS } from '../relative-binds.ts';
 import { shownPath } from '../secrets-and-configs.ts';
@@ -15,22 +16,24 @@ import {
   rootOf,
   rootsBelow,
   runsAsConfig,
+  spellingIn,
   volumeLabelsOf,
   volumeRootsOf,
 } from './binds.ts';
-import { type Entry, fileCountOf, fingerprintOf, isOfDatabase, list, topOf } from './entries.ts';
+import { type Entry, fileCountOf, fingerprintOf, isOfDatabase, list, outlineOf, topOf } from './entries.ts';
 import { emptyFolderNote, type MountedPath, newVolumeNote, removalsOf, unsentDataNotes } from './notes.ts';
+import { type FolderUse, inImage, inVolume, type OwnerRule, ownerRuleOf } from './owners.ts';
 import type { FolderVolume, InVolume, Note, Place, Upload } from './places.ts';
 import { manifestBelow, type Split, splitData } from './split-data.ts';
 
 /** A mount of a path of the project. */
-export interface Bind {
+export interface Bind extends FolderUse {
   readonly service: string;
-  readonly mount: ComposeMount;
   readonly path: string;
 }
 
-type Facts = BindFacts & Pick<Project, 'paths'> & { readonly isPreview?: boolean };
+type Facts = BindFacts &
+  Pick<Project, 'paths' | 'ownerUid'> & { readonly checkout: Checkout; readonly isPreview?: boolean };
 
 /** Reads the folders that are not sent as configs, and decides where each is in the cluster. */
 export async function findPlaces(
@@ -75,14 +78,19 @@ class PlaceFinder {
   readonly #binds: readonly Bind[];
   readonly #roots: readonly string[];
   readonly #volumes = new Map<string, Promise<Root>>();
+  /** By path: the spelling from which an existing volume has its name. */
+  readonly #spellings = new Map<string, string>();
+  readonly #isPersonal = (uid: number): boolean => isPersonal(uid, this.#project);
 
   constructor(project: Facts, binds: readonly Bind[]) {
     this.#project = project;
     this.#binds = binds;
-    const existing = [...project.running.volumes].flatMap(([name, { folder }]) => {
+    const stored = [...project.running.volumes].flatMap(([name, { folder }]) => {
       const path = folder && resolve(project.directory, folder);
       return path && name === this.#nameOf(path) ? [path] : [];
     });
+    for (const path of stored) this.#spellings.set(spellingIn(binds, path, stored), path);
+    const existing = [...this.#spellings.keys()];
     const kept = binds.filter((bind) => needsVolume(project, bind, existing)).map(({ path }) => path);
     this.#roots = volumeRootsOf(kept, existing);
   }
@@ -97,9 +105,13 @@ class PlaceFinder {
     const top = isSmall && last === undefined ? undefined : topOf(path);
     if (top === undefined) return undefined;
     const hollow = this.#hollowOf(path);
-    const listed = (hasDesktopFiles: boolean): Entry[] =>
-      withMountPoints(list([checkedKind(top)], { hollow, hasDesktopFiles }).entries, hollow);
-    const upload = this.#formerUploadOf(path, () => listed(true), last, this.#uploadOf(path, listed(false)));
+    const listed = (checkout?: Checkout): Entry[] => {
+      const { entries } = list([checkedKind(top)], { hollow, checkout, hasDesktopFiles: !checkout });
+      return withMountPoints(entries, hollow).map((entry) => inImage(entry, this.#isPersonal));
+    };
+    const { checkout } = this.#project;
+    const others = (): Entry[][] => [listed(), listed(checkout.lenient())];
+    const upload = this.#formerUploadOf(path, others, last, this.#uploadOf(path, listed(checkout)));
     if (isSmall && !hasSameFiles(last, upload.image)) return undefined;
     return { kind: 'image', image: this.#send(upload), inner };
   }
@@ -116,10 +128,7 @@ class PlaceFinder {
     const read = await (this.#volumes.get(root) as Promise<Root>);
     const subpath = FILES + decodeFileName(nameIn(root, path));
     const { image, notes } = await this.#sendFiles(path, subpath, read);
-    const stats = topOf(path)?.stats;
-    const owner = stats?.isDirectory()
-      ? `${stats.uid}:${stats.gid}:${(stats.mode & 0o7777).toString(8)}`
-      : undefined;
+    const owner = this.#ownerOf(path, read.rule);
     return {
       kind: 'volume',
       volume: read.volume,
@@ -131,10 +140,20 @@ class PlaceFinder {
     };
   }
 
+  #ownerOf(path: string, rule: OwnerRule): string | undefined {
+    const top = topOf(path);
+    if (top ? !top.stats.isDirectory() : process.platform === 'linux') return undefined;
+    const own = top && inVolume({ ...top, form: this.#project.checkout.formOf(top.path, top.stats) }, rule);
+    const { uid, gid, mode } = own
+      ? { ...own.owner, ...own.form }
+      : rule({ uid: 0, gid: 0, mode: 0o755 }, true);
+    return `${uid}:${gid}:${mode.toString(8)}`;
+  }
+
   async #sendFiles(
     path: string,
     subpath: string,
-    { root, volume, split }: Root,
+    { root, volume, split, rule }: Root,
   ): Promise<Pick<InVolume, 'image' | 'notes'>> {
     const name = nameIn(root, path);
     const last = this.#runningLabel(volume.name, FOLDER_SETTINGS.filesImage.label, subpath);
@@ -142,8 +161,11 @@ class PlaceFinder {
     const own = this.#uploadOf(path, entriesBelow(split.entries, name));
     // A checkout that lacks the folder, such as that of CI, must not delete the files.
     if (fileCountOf(own.entries) === 0) return { image: last, notes: last ? [emptyFolderNote(mounted)] : [] };
-    const former = this.#formerUploadOf(path, () => entriesBelow(split.formerEntries(), name), last, own);
-    const upload = { ...former, manifest: manifestBelow(split.manifest, name) };
+    const others = (): Entry[][] =>
+      [split.formerEntries(), split.lenientEntries()].map((each) => entriesBelow(each, name));
+    const former = this.#formerUploadOf(path, others, last, own);
+    const entries = former.entries.map((entry) => inVolume(entry, rule, entry.name === ''));
+    const upload = { ...former, entries, manifest: manifestBelow(split.manifest, name) };
     const { volumes, sentFilesOf } = this.#project.running;
     const isChanged = !hasSameFiles(last, upload.image);
     const mayRemove = volumes.has(volume.name) && (isChanged || upload.manifest.owned.length > 0);
@@ -170,9 +192,10 @@ class PlaceFinder {
     const [name, shown] = [this.#nameOf(root), this.#shown(root)];
     const binds = this.#binds.filter(({ path }) => rootOf(path, this.#roots) === root);
     const split = await this.#split(root, binds);
+    const rule = ownerRuleOf(binds, this.#isPersonal);
     const hasFiles = (running.volumes.get(name)?.sizeBytes ?? 0) > 0;
     const isUsed = hasFiles || this.#runningMounts(name).length > 0;
-    const upload = isUsed ? undefined : this.#sendData(root, split);
+    const upload = isUsed ? undefined : this.#sendData(root, split, rule);
     // The node may not have measured the volume yet, or the first deployment has not filled it yet.
     const dataImage = hasFiles
       ? undefined
@@ -190,19 +213,28 @@ class PlaceFinder {
         isPreview ? 'a preview starts without data' : `volume ${name} has its own`,
       ),
     ];
-    return { root, volume: { name, folder: relativeName(directory, root), labels, dataImage }, split, notes };
+    const folder = relativeName(directory, this.#spellings.get(root) ?? root);
+    return { root, volume: { name, folder, labels, dataImage }, split, rule, notes };
   }
 
   async #split(root: string, binds: readonly Bind[]): Promise<Split> {
     const top = topOf(root);
-    if (top === undefined) return { entries: [], data: [], manifest: NO_MANIFEST, formerEntries: () => [] };
+    if (top === undefined)
+      return {
+        entries: [],
+        data: [],
+        manifest: NO_MANIFEST,
+        formerEntries: () => [],
+        lenientEntries: () => [],
+      };
     const kinds = binds.flatMap(({ path, mount }) => {
       const kind = pathKindOf(mount);
       return kind === undefined ? [] : [[nameIn(root, path), kind] as const];
     });
-    const { directory } = this.#project;
+    const { directory, checkout } = this.#project;
     return await splitData(checkedKind(top), {
       directory,
+      checkout,
       root,
       hollow: this.#hollowOf(root),
       kinds: new Map(kinds),
@@ -214,11 +246,16 @@ class PlaceFinder {
     return { shown: this.#shown(path), image, entries };
   }
 
-  /** Returns the files as 0.5.0 has sent them if they are unchanged since, so that no task is replaced; else `current`. */
-  #formerUploadOf(path: string, entriesOf: () => Entry[], last: string | undefined, current: Upload): Upload {
-    if (countOf(last) <= countOf(current.image)) return current;
-    const former = this.#uploadOf(path, entriesOf());
-    return hasSameFiles(last, former.image) ? former : current;
+  /** Returns the files as 0.5.0 or another checkout has sent them if they are unchanged since, so that no task is replaced; else `current`. */
+  #formerUploadOf(path: string, others: () => Entry[][], last: string | undefined, current: Upload): Upload {
+    if (countOf(last) < countOf(current.image) || hasSameFiles(last, current.image)) return current;
+    const listings = others()
+      .flatMap((entries) => [entries, entries.filter(({ name }) => !isDesktopFile(name))])
+      .filter((entries) => fileCountOf(entries) === countOf(last));
+    const distinct = new Map(listings.map((entries) => [outlineOf(entries), entries]));
+    distinct.delete(outlineOf(current.entries));
+    const uploads = distinct.values().map((entries) => this.#uploadOf(path, entries));
+    return uploads.find(({ image }) => hasSameFiles(last, image)) ?? current;
   }
 
   #send(upload: Upload): string {
@@ -227,14 +264,14 @@ class PlaceFinder {
   }
 
   /** The image also has all folders, because the project's files are sent only where there are some. */
-  #sendData(root: string, { entries: files, data }: Split): Upload | undefined {
+  #sendData(root: string, { entries: files, data }: Split, rule: OwnerRule): Upload | undefined {
     const folders = files.filter(({ stats }) => stats.isDirectory());
     const hasEmptyFolders = folders.length > 1 && fileCountOf(files) === 0;
     if (data.length === 0 && !hasEmptyFolders) return undefined;
     const sent = this.#project.isPreview
       ? this.#placesFor(root, data)
       : list(data, { hollow: this.#hollowOf(root), hasDesktopFiles: true }).entries;
-    const entries = [...folders, ...sent];
+    const entries = [...folders, ...sent].map((entry) => inVolume(entry, rule, true));
     const upload = { shown: this.#shown(root), image: `${this.#imageNameOf(root)}-data:first`, entries };
     this.#send(upload);
     return upload;
@@ -277,7 +314,7 @@ class PlaceFinder {
   }
 
   #nameOf(path: string): string {
-    const folder = relative(this.#project.directory, path);
+    const folder = relative(this.#project.directory, this.#spellings.get(path) ?? path);
     return derivedName(
       this.#project,
       folder.match(/[a-zA-Z0-9]+/g)?.join('-') ?? 'project',
@@ -300,6 +337,7 @@ interface Root {
   readonly volume: FolderVolume;
   readonly root: string;
   readonly split: Split;
+  readonly rule: OwnerRule;
   readonly notes: readonly Note[];
 }
 

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
 import { decodeFileName } from '#proto/image/tar-entry.ts';
+import { GIT_LIMITS } from '../checkout/repository.ts';
 
 /* Asks Git about a folder. The messages of errors continue a sentence that begins with the folder. */
 
@@ -19,8 +20,6 @@ export interface GitFiles {
 
 export const NO_GIT: GitFiles = { tracked: [], ignored: [], ignoredBySubmodules: [], absent: [] };
 
-const GIT_MS_MAX = 60_000;
-const OUTPUT_BYTES_MAX = 256 * 1024 * 1024;
 const SUBMODULE_MODE = '160000';
 
 /** Whether Git ignores the folder itself, and tracks nothing in it. False without Git or a repository. */
@@ -116,6 +115,6 @@ function checkoutAround(folder: string): string | undefined {
 }
 
 async function run(cwd: string, args: readonly string[]): Promise<string> {
-  const opts = { cwd, timeout: GIT_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX, encoding: 'latin1' } as const;
+  const opts = { cwd, ...GIT_LIMITS };
   return (await promisify(execFile)('git', ['--no-optional-locks', ...args], opts)).stdout;
 }

@@ -2,6 +2,7 @@ import { basename, dirname } from 'node:path';
 import { nameOf } from '#proto/image/tar-entry.ts';
 import { comparableName, type FolderManifest, withParents } from '#proto/types/volumes/folders.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
+import type { Checkout } from '../checkout/checkout.ts';
 import { childrenOf, type Entry, isOfDatabase, type Listing, list } from './entries.ts';
 import { type GitFiles, gitFilesOf, ignoredIn, isIgnored, NO_GIT } from './git.ts';
 import type { PathKind } from './places.ts';
@@ -10,6 +11,7 @@ export interface SplitOpts {
   /** The project's folder. */
   readonly directory: string;
   readonly root: string;
+  readonly checkout: Checkout;
   readonly hollow: ReadonlySet<string>;
   /** The values of `x-shoal-path`, by the names of entries. */
   readonly kinds: ReadonlyMap<string, PathKind>;
@@ -19,6 +21,7 @@ export interface Split extends Listing {
   readonly manifest: FolderManifest;
   /** Lists the files as 0.5.0 did: with those of desktops, and those that are ignored in submodules or in another spelling. */
   readonly formerEntries: () => readonly Entry[];
+  readonly lenientEntries: () => readonly Entry[];
 }
 
 /** Separates the project's files from data: databases, and what Git ignores, which another checkout lacks. */
@@ -26,18 +29,24 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
   const innermostFirst = [...opts.kinds].sort(([a], [b]) => b.length - a.length);
   const kindAt = (name: string): PathKind | undefined =>
     innermostFirst.find(([folder]) => isWithin(name, folder))?.[1];
-  const listed = (ignores: (name: string) => boolean, hasDesktopFiles: boolean): Listing => {
+  const listed = (ignores: (name: string) => boolean, checkout?: Checkout): Listing => {
     const isData = (entry: Entry, children: readonly string[] | undefined): boolean => {
       const kind = kindAt(entry.name);
       return kind === undefined ? ignores(entry.name) || isOfDatabase(entry, children) : kind !== 'files';
     };
-    const { entries, data } = list([top], { hollow: opts.hollow, isData, hasDesktopFiles });
+    const { entries, data } = list([top], {
+      hollow: opts.hollow,
+      isData,
+      checkout,
+      hasDesktopFiles: !checkout,
+    });
     return { entries: entries.filter(({ isHollow }) => !isHollow), data };
   };
   const git = await askGit(top, opts);
   const ignored = new Set([...git.ignored, ...git.ignoredBySubmodules].map(comparableName));
   const tracked = new Set(git.tracked.map(comparableName).flatMap(withParents));
-  const { entries, data } = listed((name) => ignored.has(comparableName(name)), false);
+  const ignores = (name: string): boolean => ignored.has(comparableName(name));
+  const { entries, data } = listed(ignores, opts.checkout);
   const isTracked = (name: string): boolean => kindAt(name) === 'files' || tracked.has(comparableName(name));
   const { owned = [], others = [] } = Object.groupBy(opts.kinds.keys(), (name) =>
     kindAt(name) === 'files' ? 'owned' : 'others',
@@ -51,7 +60,8 @@ export async function splitData(top: Entry, opts: SplitOpts): Promise<Split> {
       owned,
       spared: [...others, ...data.map(({ name }) => name), ...git.absent],
     },
-    formerEntries: () => listed((name) => formerlyIgnored.has(name), true).entries,
+    formerEntries: () => listed((name) => formerlyIgnored.has(name)).entries,
+    lenientEntries: () => listed(ignores, opts.checkout.lenient()).entries,
   };
 }
 

@@ -1,8 +1,12 @@
-import { createHash, type Hash } from 'node:crypto';
-import { closeSync, lstatSync, openSync, readdirSync, readlinkSync, readSync, type Stats } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { type PathMatch, PathPatterns } from '#proto/dockerfile/ignore.ts';
 import { patternOf } from '#proto/image/pattern.ts';
+import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
+import { isDesktopFile } from '#proto/types/volumes/folders.ts';
+import { type Checkout, type Form, formOnDisk } from '../../compose/checkout/checkout.ts';
+import { piecesOf } from '../../compose/checkout/content.ts';
 
 /** The files of a folder that a build can read. */
 export interface ContextFiles {
@@ -13,31 +17,78 @@ export interface ContextFiles {
   readonly paths?: readonly string[] | undefined;
 }
 
-interface Entry {
+export interface ContextEntry {
   /** The path below the folder, in parts. */
   readonly parts: readonly string[];
+  /** The path on this machine, which may be spelled differently. */
+  readonly path: string;
   readonly stats: Stats;
+  readonly form: Form;
 }
 
 /** A path that a step names, with one pattern for each level. */
 type Source = readonly RegExp[];
 
 const EVERYTHING: readonly Source[] = [[]];
-const CHUNK_BYTES = 1024 * 1024;
+
+export interface Reading {
+  /** Without it, all files count as they are on the disk, as in the hashes of 0.5.0. */
+  readonly checkout: Checkout | undefined;
+  /** The hashes of earlier readings, so that those that list the same files read them once. */
+  readonly hashes: Map<string, string>;
+}
 
 /** Returns a hash of names, modes, links and content. Times and owners do not count. Throws if a file cannot be read. */
-export function hashContext({ folder, exclude, paths }: ContextFiles): string {
-  const ignored = new PathPatterns(exclude);
-  const sources = paths?.map(sourceOf) ?? EVERYTHING;
-  const named = [...entriesOf(folder, ignored, sources)];
+export function hashContext(files: ContextFiles, { checkout, hashes }: Reading): string {
+  const all = contextEntries(files, checkout);
+  const { entries, versions } = checkout
+    ? ofAllCheckouts(all, files, checkout)
+    : { entries: all, versions: [] };
+  const key = JSON.stringify([files.folder, versions, entries.map(headingOf)]);
+  const known = hashes.get(key);
+  if (known !== undefined) return known;
+  const hash = createHash('sha256').update(versions.join());
+  for (const entry of entries) {
+    hash.update(headingOf(entry));
+    if (entry.stats.isFile())
+      for (const piece of piecesOf(nameOf(entry.path), entry.form.dropsCr)) hash.update(piece);
+  }
+  const digest = hash.digest('hex');
+  hashes.set(key, digest);
+  return digest;
+}
+
+/** Leaves out the files of desktops, and replaces `.git` by its commit, unless a step names such a file. */
+function ofAllCheckouts(
+  all: readonly ContextEntry[],
+  { paths = [] }: ContextFiles,
+  checkout: Checkout,
+): { entries: ContextEntry[]; versions: string[] } {
+  const repositories = all
+    .filter(({ parts }) => parts.at(-1) === '.git' && !paths.some((path) => path.includes('.git/')))
+    .map(({ path }) => ({ path, version: checkout.versionAt(nameOf(dirname(path))) }))
+    .filter(({ version }) => version !== '');
+  const isLocal = ({ parts, path }: ContextEntry): boolean =>
+    repositories.some((each) => `${path}/`.startsWith(`${each.path}/`)) ||
+    (parts.some(isDesktopFile) && !paths.some(isDesktopFile) && !checkout.tracked(nameOf(path)));
+  return {
+    entries: all.filter((entry) => !isLocal(entry)),
+    versions: repositories.map(({ version }) => version),
+  };
+}
+
+/** Lists what a build can read, each folder before its content. */
+export function contextEntries(
+  { folder, exclude, paths }: ContextFiles,
+  checkout: Checkout | undefined,
+): ContextEntry[] {
+  const [ignored, sources] = [new PathPatterns(exclude), paths?.map(sourceOf) ?? EVERYTHING];
+  const top = { parts: [], path: folder };
+  const named = [...entriesOf(top, { ignored, sources, checkout })];
   // A step follows a link that its path names or passes, which may lead to any other file.
-  const isFollowed = ({ parts, stats }: Entry): boolean =>
+  const isFollowed = ({ parts, stats }: ContextEntry): boolean =>
     stats.isSymbolicLink() && sources.some((source) => source.length >= parts.length && meets(source, parts));
-  const hash = createHash('sha256');
-  const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-  for (const entry of named.some(isFollowed) ? entriesOf(folder, ignored, EVERYTHING) : named)
-    addEntry(hash, join(folder, ...entry.parts), entry, chunk);
-  return hash.digest('hex');
+  return named.some(isFollowed) ? [...entriesOf(top, { ignored, sources: EVERYTHING, checkout })] : named;
 }
 
 /** The pattern ends before `**`, so it has all that `COPY --parents` can find below. */
@@ -52,33 +103,36 @@ function meets(source: Source, parts: readonly string[]): boolean {
   return parts.every((part, at) => source[at]?.test(part) ?? true);
 }
 
+interface Walk extends Pick<Reading, 'checkout'> {
+  readonly ignored: PathPatterns;
+  readonly sources: readonly Source[];
+}
+
 function* entriesOf(
-  root: string,
-  ignored: PathPatterns,
-  sources: readonly Source[],
-  parent: { readonly parts: readonly string[]; readonly match?: PathMatch } = { parts: [] },
-): Generator<Entry> {
-  for (const name of readdirSync(join(root, ...parent.parts)).sort()) {
-    const parts = [...parent.parts, name];
+  parent: Pick<ContextEntry, 'parts' | 'path'> & { readonly match?: PathMatch },
+  walk: Walk,
+): Generator<ContextEntry> {
+  const { ignored, sources, checkout } = walk;
+  for (const [name = '', onDisk = name] of namesIn(parent.path, checkout)) {
+    const [parts, path] = [[...parent.parts, name], join(parent.path, onDisk)];
     const match = ignored.match(parts.join('/'), parent.match);
     if ((match.isMatch && !ignored.hasExceptions) || !sources.some((each) => meets(each, parts))) continue;
-    const stats = lstatSync(join(root, ...parts));
-    const below = stats.isDirectory() ? [...entriesOf(root, ignored, sources, { parts, match })] : [];
-    if (!match.isMatch || below.length > 0) yield { parts, stats };
+    const stats = lstatSync(path);
+    const below = stats.isDirectory() ? [...entriesOf({ parts, path, match }, walk)] : [];
+    if (!match.isMatch || below.length > 0)
+      yield { parts, path, stats, form: checkout?.formOf(nameOf(path), stats) ?? formOnDisk(stats) };
     yield* below;
   }
 }
 
-function addEntry(hash: Hash, path: string, { parts, stats }: Entry, chunk: Buffer): void {
+function namesIn(folder: string, checkout: Checkout | undefined): string[][] {
+  const names = readdirSync(folder, 'latin1');
+  const pairs = checkout?.spell(nameOf(folder), names) ?? names.map((name) => [name]);
+  return pairs.map((pair) => pair.map(decodeFileName)).sort(([a = ''], [b = '']) => (a < b ? -1 : 1));
+}
+
+function headingOf({ parts, path, stats, form }: ContextEntry): string {
   // The mode of a link differs between operating systems, and has no effect.
-  const kind = stats.isSymbolicLink() ? readlinkSync(path, 'latin1') : stats.mode;
-  hash.update(JSON.stringify([parts, kind, stats.isFile() ? stats.size : 0]));
-  if (!stats.isFile()) return;
-  const file = openSync(path, 'r');
-  try {
-    for (let bytes = readSync(file, chunk); bytes > 0; bytes = readSync(file, chunk))
-      hash.update(chunk.subarray(0, bytes));
-  } finally {
-    closeSync(file);
-  }
+  const kind = stats.isSymbolicLink() ? readlinkSync(path, 'latin1') : (stats.mode & ~0o7777) | form.mode;
+  return JSON.stringify([parts, kind, stats.isFile() ? form.size : 0]);
 }

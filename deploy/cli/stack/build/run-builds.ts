@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { NamedJson, StackJson } from '#proto/api/stacks.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { withShortDigests } from '#proto/base/text.ts';
@@ -15,6 +18,8 @@ import { nameOf, type Recipe, withPrefix } from './recipe.ts';
 interface BuildModules {
   /** Builds one image and returns its digest. */
   readonly buildx: (call: BuildxCall, opts: Omit<BuildxOpts, 'address'>) => Promise<string>;
+  /** Returns the recipe to run. It may have files in the folder, which is private and lasts as long as the build. */
+  readonly prepare?: (recipe: Recipe, folder: string) => Recipe;
   readonly board: Pick<Board, 'show'>;
 }
 
@@ -41,9 +46,11 @@ export async function runBuilds(
   const build = async (recipe: Recipe): Promise<void> => {
     const startMs = performance.now();
     const named = withPrefix(recipe, prefix);
-    const call = buildxCall(named, (service) => images.get(service) ?? service);
     show(recipe, 'building');
     try {
+      using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-context-'));
+      const prepared = modules.prepare?.(named, folder.path) ?? named;
+      const call = buildxCall(prepared, (service) => images.get(service) ?? service);
       const digest = await modules.buildx(call, {
         signal: stop,
         onStep: (step) => show(recipe, 'building', step),

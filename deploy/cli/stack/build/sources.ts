@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import type { BaseJson } from '#proto/api/stacks.ts';
 import { BuildArgs } from '#proto/dockerfile/build-args.ts';
@@ -9,11 +9,14 @@ import type { Dockerfile, Instruction, Stage } from '#proto/dockerfile/instructi
 import { contextPaths, isRemote, neededStages } from '#proto/dockerfile/needed.ts';
 import { expandWord } from '#proto/dockerfile/shell-words.ts';
 import { sourcesOf, stageByName, stageNamed } from '#proto/dockerfile/stage-references.ts';
+import { nameOf } from '#proto/image/tar-entry.ts';
+import { Checkout } from '../../compose/checkout/checkout.ts';
 import type { ComposeBuild } from '../../compose/model.ts';
 import { readIfPresent } from '../../endpoint.ts';
 import { type BuildOrder, canonicalName } from './build-order.ts';
 import { localDockerfile } from './buildx-arguments.ts';
-import { hashContext } from './context-hash.ts';
+import { portableContext } from './context-copy.ts';
+import { type ContextFiles, hashContext, type Reading } from './context-hash.ts';
 import { type Recipe, SERVICE_CONTEXT, tagsOf } from './recipe.ts';
 
 /** All that decides what a build makes, with the builds that it needs. */
@@ -23,6 +26,9 @@ export interface Sources {
   /** The images that the steps read, other than those of the stack's builds. */
   readonly bases: readonly BaseJson[];
 }
+
+/** How files are read. The last two only recognise images that were built by 0.5.0, or from a copy with another umask. */
+export type View = 'portable' | 'on-disk' | 'lenient';
 
 /** Variables of the client that change what buildx builds. */
 const VARIABLES = ['DOCKER_DEFAULT_PLATFORM', 'SOURCE_DATE_EPOCH'];
@@ -35,13 +41,17 @@ const IMAGE_CONTEXT = 'docker-image://';
 export function sourcesReader(
   order: BuildOrder,
   env: NodeJS.ProcessEnv = process.env,
-): (recipe: Recipe) => Sources | undefined {
-  const known = new Map<Recipe, Sources | undefined>();
-  const read = (recipe: Recipe): Sources | undefined => {
-    if (known.has(recipe)) return known.get(recipe);
+): (recipe: Recipe, view?: View) => Sources | undefined {
+  const known = new Map<Recipe, Map<View, Sources | undefined>>();
+  const hashes = new Map<string, string>();
+  const read = (recipe: Recipe, view: View = 'portable'): Sources | undefined => {
+    const views = known.get(recipe) ?? new Map<View, Sources | undefined>();
+    if (views.has(view)) return views.get(view);
+    known.set(recipe, views);
     const needs = order.get(recipe) ?? [];
-    const parts = [tryOwnSources(recipe, needs, env), ...needs.map(read)];
-    return known.set(recipe, joined(parts)).get(recipe);
+    const checkout = view === 'on-disk' ? undefined : checkoutOf(recipe, view === 'lenient');
+    const own = unlessInvalid(() => ownSources(recipe, needs, env, { checkout, hashes }));
+    return views.set(view, joined([own, ...needs.map((each) => read(each, view))])).get(view);
   };
   return read;
 }
@@ -62,25 +72,79 @@ export function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 32);
 }
 
-function tryOwnSources(...args: Parameters<typeof ownSources>): Sources | undefined {
+function checkoutOf({ build }: Recipe, isLenient = false): Checkout {
+  return new Checkout({ directory: build.context ?? '.', isLenient });
+}
+
+/**
+ * Returns the recipe with copies in `folder` of the files that another machine would have in another form. `readsAll` is true if
+ * the triggers of a base image may read any file.
+ */
+export function portableRecipe(recipe: Recipe, folder: string, readsAll: boolean): Recipe {
+  const [{ build }, checkout] = [recipe, checkoutOf(recipe)];
+  const [{ context: own = '.', additional_contexts: others = {} }, file] = [build, localDockerfile(build)];
+  const text = dockerfileText(build, checkout);
+  const portable = (source: string, name: string, more: Partial<ContextFiles> = {}): string =>
+    isAbsolute(source)
+      ? portableContext(
+          { folder: source, exclude: excludedIn(source), ...more },
+          checkout,
+          join(folder, name),
+          readsAll,
+        )
+      : source;
+  const exclude = isAbsolute(own) ? excludedIn(own, file) : [];
+  const paths = unlessInvalid(() => dockerfileInputs(text, build))?.paths;
+  const named = Object.entries(others).map(([name, source], at) => [name, portable(source, String(at))]);
+  const copies = {
+    context: portable(own, 'context', { exclude, paths }),
+    additional_contexts: Object.fromEntries(named),
+    ...(file && { dockerfile: portableDockerfile(file, text, join(folder, 'Dockerfile')) }),
+  };
+  return { ...recipe, build: { ...build, ...copies } };
+}
+
+function portableDockerfile(file: string, text: string, copy: string): string {
+  if (text === readFileSync(file, 'utf8')) return file;
+  writeFileSync(copy, text);
+  const ignored = readIfPresent(`${file}.dockerignore`);
+  if (ignored !== undefined) writeFileSync(`${copy}.dockerignore`, ignored);
+  return copy;
+}
+
+function dockerfileText(build: ComposeBuild, checkout: Checkout | undefined): string {
+  const file = localDockerfile(build);
+  if (file === undefined) return build.dockerfile_inline ?? '';
+  const text = readFileSync(file, 'utf8');
+  return checkout?.formOf(nameOf(file), statSync(file)).dropsCr ? text.replaceAll('\r', '') : text;
+}
+
+function unlessInvalid<T>(read: () => T): T | undefined {
   try {
-    return ownSources(...args);
+    return read();
   } catch {
     // The build reports an invalid Dockerfile or a file that cannot be read, with its own words.
     return undefined;
   }
 }
 
-function ownSources(recipe: Recipe, needs: readonly Recipe[], env: NodeJS.ProcessEnv): Sources | undefined {
+function ownSources(
+  recipe: Recipe,
+  needs: readonly Recipe[],
+  env: NodeJS.ProcessEnv,
+  reading: Reading,
+): Sources | undefined {
   const { build, platform, secrets } = recipe;
   const { context: folder = '.', additional_contexts: contexts = {}, pull: Pull = false } = build;
   if (build.no_cache || build.no_cache_filter?.length || !isAbsolute(folder)) return undefined;
   const file = localDockerfile(build);
-  const text = file === undefined ? (build.dockerfile_inline ?? '') : readFileSync(file, 'utf8');
+  const text = dockerfileText(build, reading.checkout);
   const inputs = dockerfileInputs(text, build);
-  const named = Object.entries(contexts).map(([name, source]) => [name, namedContextKey(source)] as const);
+  const named = Object.entries(contexts).map(
+    ([name, source]) => [name, namedContextKey(source, reading)] as const,
+  );
   if (inputs === undefined || named.some(([, key]) => key === undefined)) return undefined;
-  const files = hashContext({ folder, exclude: excludedIn(folder, file), paths: inputs.paths });
+  const files = hashContext({ folder, exclude: excludedIn(folder, file), paths: inputs.paths }, reading);
   const settings = [
     settingsOf(build),
     platform,
@@ -104,8 +168,8 @@ function settingsOf(build: ComposeBuild): object {
 }
 
 /** Returns undefined for a context that the daemon fetches. */
-function namedContextKey(source: string): string | undefined {
-  if (isAbsolute(source)) return hashContext({ folder: source, exclude: excludedIn(source) });
+function namedContextKey(source: string, reading: Reading): string | undefined {
+  if (isAbsolute(source)) return hashContext({ folder: source, exclude: excludedIn(source) }, reading);
   return source.startsWith(SERVICE_CONTEXT) || source.startsWith(IMAGE_CONTEXT) ? source : undefined;
 }
 

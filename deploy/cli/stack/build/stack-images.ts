@@ -13,7 +13,7 @@ import {
   withImages,
   withPlannedImages,
 } from './run-builds.ts';
-import { joined, sourcesReader } from './sources.ts';
+import { joined, type Sources, sourcesReader, type View } from './sources.ts';
 import { type Comparison, type Consumer, compareSources, NOT_COMPARED } from './unchanged.ts';
 
 export interface StackImagesOpts {
@@ -74,6 +74,11 @@ export class StackImages {
     return new Map(entries.map(([recipe, needs]) => [runOf(recipe), needs.map(runOf)]));
   }
 
+  /** Whether the builds read only the files that their Dockerfiles name. */
+  get knowsSources(): boolean {
+    return this.#consumers.every((each) => this.#comparison.labelOf(each, { Image: '', Mounts: {} }));
+  }
+
   /** The short names of the services whose builds have to run. */
   get unbuilt(): string[] {
     return [...this.order.keys()].flatMap(({ services }) => services.map(({ service }) => service));
@@ -117,9 +122,11 @@ export class StackImages {
       [...this.#opts.order.keys()].filter(({ services }) => services.includes(build)),
     );
     const names = { hash: builds.map(({ image }) => image).join(), bases: [] };
-    const sources = joined([names, ...recipes.map(this.#read)]);
+    const read = (view: View): Sources | undefined =>
+      joined([names, ...recipes.map((each) => this.#read(each, view))]);
+    const sources = { sources: read('portable'), otherSources: () => [read('on-disk'), read('lenient')] };
     const targets = mounts.map(({ target }) => target);
-    return { name: service.Name, runsBuild: own !== undefined, targets, recipes, sources };
+    return { name: service.Name, runsBuild: own !== undefined, targets, recipes, ...sources };
   }
 
   /** Returns undefined if files have changed since `compare`: the build may have read either version. */

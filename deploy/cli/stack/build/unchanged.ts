@@ -13,6 +13,8 @@ export interface Consumer {
   readonly targets: readonly string[];
   readonly runsBuild: boolean;
   readonly sources: Sources | undefined;
+  /** Returns the same sources as other clients have read them. */
+  readonly otherSources: () => readonly (Sources | undefined)[];
 }
 
 type ServiceImages = Pick<BuiltService, 'Image' | 'Mounts'>;
@@ -44,9 +46,10 @@ export async function compareSources(
   const { present, digests } = answer;
   const candidates = consumers.filter((consumer) => {
     const service = present.get(consumer.name);
-    return (
-      service && isStored(consumer, service) && service.Sources.startsWith(`${filesPart(consumer, service)}-`)
-    );
+    if (service === undefined || !isStored(consumer, service)) return false;
+    const fits = (sources: Sources | undefined): boolean =>
+      service.Sources.startsWith(`${filesPart({ ...consumer, sources }, service)}-`);
+    return fits(consumer.sources) || consumer.otherSources().some(fits);
   });
   const hasBases = ({ name, sources }: Consumer, known: Digests): boolean =>
     present.get(name)?.Sources.endsWith(`-${basesPart(sources, known)}`) === true;

@@ -10,6 +10,7 @@ import type { EntryType } from '#proto/image/tar-entry.ts';
 import { decodeFileName, pathOf } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { FILES, type FolderManifest, MANIFEST } from '#proto/types/volumes/folders.ts';
+import { withoutCr } from '../../compose/checkout/content.ts';
 import type { Entry } from '../../compose/folders/entries.ts';
 import { linkOf, sizeOf, totalSizeOf } from '../../compose/folders/entries.ts';
 import type { Upload } from '../../compose/folders/places.ts';
@@ -98,10 +99,10 @@ export function* archiveOf(
     yield* [content, paddingOf(content.length)];
   }
   for (const entry of entries) {
-    const { name, stats } = entry;
-    const { uid, gid, mode, mtimeMs } = stats;
+    const { name, stats, form } = entry;
+    const { uid, gid } = entry.owner ?? stats;
     const own = { name: FILES + name, type: typeOf(stats), size: sizeOf(entry), linkName: linkOf(entry) };
-    yield headerOf({ ...EMPTY_FILE_ENTRY, ...own, uid, gid, mode: mode & 0o7777, mtime: mtimeMs / 1000 });
+    yield headerOf({ ...EMPTY_FILE_ENTRY, ...own, uid, gid, mode: form.mode, mtime: stats.mtimeMs / 1000 });
     if (own.size === 0) continue;
     yield* contentOf(entry, onRead);
     yield paddingOf(own.size);
@@ -126,8 +127,9 @@ function* contentOf(entry: Entry, onRead: (bytes: number) => void): Generator<Bu
       const length = readSync(fd, piece);
       if (length === 0) requireUnchanged(entry, undefined);
       left -= length;
-      onRead(length);
-      yield piece.subarray(0, length);
+      const sent = entry.form.dropsCr ? withoutCr(piece.subarray(0, length)) : piece.subarray(0, length);
+      onRead(sent.length);
+      yield sent;
     }
   } finally {
     closeSync(fd);

@@ -2,11 +2,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { Checkout } from '#deploy/cli/compose/checkout/checkout.ts';
 import { projectPathOf } from '#deploy/cli/compose/folders/binds.ts';
 import { findPlaces } from '#deploy/cli/compose/folders/find-places.ts';
 import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.ts';
 import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
-import type { MountJson } from '#proto/api/docker.ts';
+import type { FileReferenceJson, MountJson } from '#proto/api/docker.ts';
 import type { StackJson } from '#proto/api/stacks.ts';
 import { translatedService } from './translated.ts';
 
@@ -38,8 +39,9 @@ export async function deployed(
     const path = projectPathOf(facts, 'web', mount);
     return path === undefined ? [] : [{ service: 'web', mount, path }];
   });
-  const paths = new Map(binds.map(({ path }) => [path, readLocalPath(path)]));
-  const { places, uploads } = await findPlaces({ ...facts, paths, isPreview }, binds);
+  const files = new Checkout({ directory, named: binds.map(({ path }) => path) });
+  const paths = new Map(binds.map(({ path }) => [path, readLocalPath(path, files)]));
+  const { places, uploads } = await findPlaces({ ...facts, paths, isPreview, checkout: files }, binds);
   const translation = translatedService({ volumes }, {}, { ...facts, paths, places });
   const sent = uploads.map(({ entries }) =>
     entries.filter(({ stats }) => stats.isFile()).map(({ name }) => name),
@@ -51,15 +53,18 @@ export async function deployed(
 /** Returns the state of a cluster that runs the stack, and has measured its volumes. */
 export function stateOf({ Services }: StackJson, sizeBytes = 1): StackState {
   const { TaskTemplate } = Services[0] as unknown as {
-    TaskTemplate: { ContainerSpec: { Mounts: MountJson[] } };
+    TaskTemplate: { ContainerSpec: { Mounts?: MountJson[]; Configs?: FileReferenceJson[] } };
   };
-  const mounts = TaskTemplate.ContainerSpec.Mounts;
+  const { Mounts: mounts = [], Configs: configs = [] } = TaskTemplate.ContainerSpec;
+  const configTargets = configs.flatMap(({ File }) => File?.Name ?? []);
   const volumes = mounts.map(
     ({ Source = '', VolumeOptions }) =>
       [Source, { folder: VolumeOptions?.Labels?.['shoal.volume.folder'], sizeBytes }] as const,
   );
   return {
-    services: new Map([['shop_web', { isJob: false, mounts, configTargets: [] }]]),
+    services: new Map([
+      ['shop_web', { isJob: false, mounts, configTargets, references: { secrets: [], configs } }],
+    ]),
     volumes: new Map(volumes),
   };
 }

@@ -5,6 +5,8 @@ import type { FileReferenceJson } from '#proto/api/docker.ts';
 import { effectiveOriginOf } from '#proto/types/file-origins.ts';
 import { localFile, translatedService } from './translated.ts';
 
+/* Needs Linux: owners have no effect elsewhere. */
+
 const OWN = process.getuid?.() ?? 0;
 const CHOSEN = OWN + 999;
 const PRIVATE = { Origin: { UID: CHOSEN, GID: 100, Mode: 0o400 } };
