@@ -1,9 +1,7 @@
-/* The one probe of what a machine needs for containers. It runs before Debian's packages are installed, so it uses none. */
+/* The one probe of what a machine needs for containers. It runs before Debian's packages are installed, so it uses none. It loads Linux's modules late, so that it also runs elsewhere. */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, mkdirSync, mkdtempDisposableSync } from 'node:fs';
 import { join } from 'node:path';
-import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
-import { checkNftables } from '#agent/core/linux/net/nftables.ts';
 import { messageOf } from '#proto/base/errors.ts';
 
 interface Requirement {
@@ -19,6 +17,11 @@ const MORE_PRIVILEGES = 'use a virtual machine, or start this container with --p
 
 /** Each needs those before it, and the others need all. */
 const PRIVILEGES: readonly Requirement[] = [
+  {
+    name: 'Linux',
+    advice: 'use a virtual machine with Debian or Ubuntu, as by Lima on macOS or WSL on Windows',
+    check: checkLinux,
+  },
   { name: 'root', advice: 'run this as root, for example with sudo', check: checkRoot },
   { name: 'the right to create namespaces', advice: MORE_PRIVILEGES, check: () => inNamespaces('true') },
 ];
@@ -32,7 +35,7 @@ const KERNEL_FEATURES: readonly Requirement[] = [
   {
     name: 'nftables',
     advice: 'run modprobe nf_tables; a container needs the capability NET_ADMIN',
-    check: checkNftables,
+    check: async () => (await import('#agent/core/linux/net/nftables.ts')).checkNftables(),
   },
   { name: 'writable control groups', advice: MORE_PRIVILEGES, check: checkControlGroups },
 ];
@@ -60,6 +63,10 @@ async function missingOf({ name, advice, check }: Requirement): Promise<string[]
   }
 }
 
+function checkLinux(): void {
+  if (process.platform !== 'linux') throw new Error(`this is ${process.platform}`);
+}
+
 function checkRoot(): void {
   const user = process.getuid?.();
   if (user !== 0) throw new Error(`this is user ${user}`);
@@ -74,7 +81,8 @@ function checkOverlay(): void {
   inNamespaces('mount', '-t', 'overlay', '-o', options.join(','), 'overlay', folder.path);
 }
 
-function checkControlGroups(): void {
+async function checkControlGroups(): Promise<void> {
+  const { readCgroupLayout } = await import('#agent/core/linux/cgroups/cgroup-layout.ts');
   for (const root of readCgroupLayout().roots) accessSync(root, constants.W_OK);
 }
 

@@ -2,11 +2,13 @@
  * `npm test [-- [--verbose] [--units | --machine] [PATH…]]`: runs all tests outside test/release and test/vm, or those in these
  * files and folders. A machine that cannot run containers runs the others, and says what it has left out.
  */
+import { existsSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { whyNoContainers } from '#deploy/local/requirements.ts';
 import { readArguments, refuse, setUp } from './command.ts';
 import { REPO, readFiles, type SourceFile } from './files.ts';
 import { countTests, isInNpmTest, jobsOf, needsMachine } from './jobs.ts';
+import { linuxFiles } from './reach.ts';
 import { budgetLines, closingLines, type NotRun } from './report.ts';
 import { runJobs } from './run-job.ts';
 
@@ -28,19 +30,29 @@ function filesAt(all: readonly SourceFile[]): (path: string) => SourceFile[] {
   };
 }
 
+const BROWSER = '/usr/bin/chromium';
+const NO_BROWSER = `Missing: ${BROWSER}. Ubuntu has Chromium only as a snap: install Chrome, and link it there.`;
+
+function lacksBrowser({ text }: SourceFile): boolean {
+  return text.includes('/console/browser.ts') && !existsSync(BROWSER);
+}
+
 function notRunOf(files: readonly SourceFile[], reason: string): NotRun {
   const tests = files.reduce((sum, file) => sum + countTests(file), 0);
   return { files: files.length, tests, reason, isFailure: process.env['CI'] === 'true' };
 }
 
 const chosen = chosenFiles();
-const forMachine = chosen.filter(needsMachine);
+const ofLinux = process.platform === 'linux' ? undefined : linuxFiles(readFiles('*.ts'));
+const forMachine = chosen.filter((file) => needsMachine(file) || ofLinux?.has(file.path));
 const refusal = forMachine.length > 0 ? await whyNoContainers() : undefined;
 const isolates = forMachine.length > 0 && refusal === undefined;
-if (refusal !== undefined) console.log(`${refusal}\nRunning the tests that need no privileges.`);
+if (refusal !== undefined)
+  console.log(`${refusal}\nRunning the tests that need no ${ofLinux ? 'Linux' : 'privileges'}.`);
 if (isolates) setUp('--test');
-const runnable = isolates ? chosen : chosen.filter((file) => !needsMachine(file));
+const leftOut = isolates ? forMachine.filter(lacksBrowser) : forMachine;
+const runnable = chosen.filter((file) => !leftOut.includes(file));
 const results = await runJobs(jobsOf(runnable), { isolates, verbose: opts.verbose });
-const notRun = refusal === undefined ? undefined : notRunOf(forMachine, refusal);
+const notRun = leftOut.length === 0 ? undefined : notRunOf(leftOut, refusal ?? NO_BROWSER);
 console.log([...budgetLines(results), ...closingLines(results, performance.now(), { notRun })].join('\n'));
 process.exitCode = results.some(({ failed }) => failed > 0) || notRun?.isFailure ? 1 : 0;

@@ -20,6 +20,15 @@ export function reachedFiles(files: readonly SourceFile[], changed: readonly str
   return files.filter(({ path }) => reached.has(path));
 }
 
+/** A call of Linux's C library, or a test's own comment that begins `Needs Linux:`. */
+const OF_LINUX = /^import koffi from |^\/[/*] Needs Linux: /m;
+
+/** Returns the paths of the files that work only on Linux, or may load one that does. */
+export function linuxFiles(files: readonly SourceFile[]): Set<string> {
+  const own = files.flatMap(({ path, text }) => (OF_LINUX.test(text) ? path : []));
+  return new Set(reachedFiles(files, own).map(({ path }) => path));
+}
+
 /** Imports of types do not count: the compiler checks them. */
 function modulesOf({ path, text }: SourceFile): string[] {
   return [...text.replace(TYPE_IMPORT, '').matchAll(MODULE_PATH)].map(([, specifier = '']) => {

@@ -2,6 +2,7 @@
 import { matchesGlob } from 'node:path/posix';
 import { fetchGalleryPackages } from '../support/gallery/recipes.ts';
 import { fetchStorageServers } from '../support/storage/programs.ts';
+import { fetchEmulators } from '../support/systems/emulators.ts';
 import type { SourceFile } from './files.ts';
 import { isReleaseFile, type Job, jobsOf } from './jobs.ts';
 
@@ -82,8 +83,17 @@ export const PARTS: readonly Part[] = [
     isOnline: true,
   },
   { name: 'fleet', files: ['release/fleet/create'], atOnce: 1, isOnline: true },
+  { name: 'fleet-ends', files: ['release/fleet/restore-and-retire'], isOnline: true },
+  { name: 'systems', files: ['release/systems/{bare-debian,setup}'], atOnce: 1, isOnline: true },
+  {
+    name: 'emulated',
+    files: ['release/systems/{emulated-clients,macos}'],
+    atOnce: 1,
+    prepare: fetchEmulators,
+  },
   { name: 'absences', files: ['release/fleet/absences'], isOnline: true },
-  { name: 'guide', files: ['release/fleet/guide'], isOnline: true },
+  { name: 'guide', files: ['release/fleet/guide'], titles: ['GNU: *'], isOnline: true },
+  { name: 'guide-busybox', files: ['release/fleet/guide'], titles: ['BusyBox: *'], isOnline: true },
   { name: 'fleet-upgrade', files: ['release/fleet/{upgrade,guest}'], atOnce: 1, isOnline: true },
   { name: 'builds-1', ...BUILDS, titles: ['* to 500: *', '* to 1000: *', 'classic *'] },
   { name: 'builds-2', ...BUILDS, titles: ['* to 1500: *', '* to 2000: *'] },

@@ -1,22 +1,17 @@
 /* Runs jobs with ava, each in namespaces and folders of its own. */
 import { spawn } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdtempDisposableSync, readFileSync, realpathSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import {
-  fixHybridCgroups,
-  holdHybridCgroups,
-  mountController,
-  readCgroupLayout,
-} from '#agent/core/linux/cgroups/cgroup-layout.ts';
-import { removeIfEmpty } from '#deploy/node/config/own-files.ts';
 import { REPO } from './files.ts';
 import type { Job } from './jobs.ts';
 import { type AvaFigures, countsOf, isFailureLine, type JobResult, progressLines } from './report.ts';
 
 const AVA = [join(REPO, 'node_modules/ava/entrypoints/cli.js'), '--config', 'test/run/ava.config.mjs'];
+/** That of macOS is too long for sockets, and behind a link. */
+const TEMPORARY = process.platform === 'darwin' ? realpathSync('/tmp') : tmpdir();
 const DATA_ROOT = '/var/lib/shoal';
 /** Tests on the machine wait for half of their time. More jobs at once would only make daemons miss their timeouts. */
 const JOBS_AT_ONCE = Math.min(availableParallelism() + 2, 8);
@@ -37,7 +32,7 @@ export async function runJobs(jobs: readonly Job[], opts: RunOpts): Promise<JobR
   {
     using stack = new DisposableStack();
     abortOnSignals(interrupted, stack);
-    if (opts.isolates) prepareMachine(stack);
+    if (opts.isolates) (await import('./machine.ts')).prepareMachine(stack, DATA_ROOT);
     const waiting = jobs.values();
     const runWaiting = async (): Promise<void> => {
       for (const job of waiting) {
@@ -62,29 +57,9 @@ function abortOnSignals(controller: AbortController, stack: DisposableStack): vo
   }
 }
 
-function prepareMachine(stack: DisposableStack): void {
-  // A hierarchy that one job mounts would be invisible to the others, and missing from their version 2 hierarchy.
-  stack.use(holdHybridCgroups());
-  for (const controller of unmountedControllers()) mountController(controller);
-  // The kernel may have released a hierarchy between the two steps, and its controller is then in version 2 again.
-  fixHybridCgroups();
-  if (mkdirSync(DATA_ROOT, { recursive: true }) !== undefined) stack.defer(() => removeIfEmpty(DATA_ROOT));
-}
-
-/**
- * The kernel keeps a version 1 hierarchy that was unmounted just after its last group was removed. Its controller returns
- * to version 2 at the next unmount, which the Debian machine of a test would cause in the middle of the run.
- */
-function unmountedControllers(): string[] {
-  const { unified, rootOf } = readCgroupLayout();
-  if (unified === undefined) return [];
-  const attached = readFileSync('/proc/self/cgroup', 'utf8').match(/(?<=^\d+:)\w+(?=:)/gm) ?? [];
-  return attached.filter((controller) => !rootOf.has(controller));
-}
-
 async function runJob(job: Job, { isolates }: RunOpts, signal: AbortSignal): Promise<JobResult> {
   // The name is short, because the path of a Unix socket has at most 107 bytes.
-  using temporary = mkdtempDisposableSync(join(tmpdir(), 's'));
+  using temporary = mkdtempDisposableSync(join(TEMPORARY, 's'));
   chmodSync(temporary.path, 0o1777);
   using data = isolates ? mkdtempDisposableSync(join(DATA_ROOT, 'test-')) : undefined;
   if (data !== undefined) chmodSync(data.path, 0o755);

@@ -48,7 +48,7 @@ that folder counts as relative, also as \`\${PWD}/data\`.
 
 A changed file updates the services that mount it. A config has the mode of its file, without write permission for group and others. It belongs to
 root, unless the file is not readable for everyone: it then keeps its owner. \`docker config inspect\` shows its content, so declare keys and passwords
-under \`secrets\`. Other files keep their owners and modes. A folder may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries; it is sent whole when a file has
+under \`secrets\`. Other files keep their owners and modes, apart from [what differs between laptops](../start/laptops.md). A folder may have ${FOLDER_BYTES_MAX / 1e9} GB and ${FOLDER_ENTRIES_MAX.toLocaleString('en')} entries; it is sent whole when a file has
 changed, so an empty subfolder alone is no change. \`.git\`, sockets, pipes and devices are left out. So are the files of desktops and editors,
 such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
 

@@ -14,6 +14,8 @@ import { rootDigest } from '#proto/rpc/join-token.ts';
 import { identityOf } from '#proto/rpc/tls.ts';
 import type { ClusterId, NodeId } from '#proto/types/ids.ts';
 
+/* Needs Linux: it reads the output of OpenSSL, and macOS has LibreSSL. */
+
 const modules = { clock: systemClock, random: systemRandom };
 const HOUR_MS = 3_600_000;
 const subject = {

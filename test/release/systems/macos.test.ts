@@ -1,0 +1,18 @@
+import test from 'ava';
+import { REPO } from '#test/run/files.ts';
+import { AS_MAC, runToEnd } from '#test/support/systems/system.ts';
+
+const ON_MAC = { cwd: REPO, env: { PATH: process.env.PATH, NODE_OPTIONS: AS_MAC } };
+
+test('macOS: npm start names a virtual machine', async (t) => {
+  const { code, text } = await runToEnd([process.execPath, 'deploy/demo/check-machine.ts'], ON_MAC);
+  t.regex(text, /Missing: Linux \(this is darwin\).*virtual machine/);
+  t.is(code, 1);
+});
+
+test('macOS: npm test passes what needs no Linux, and counts the rest', async (t) => {
+  t.timeout(20 * 60_000);
+  const { code, text } = await runToEnd([process.execPath, 'test/run/main.ts'], ON_MAC);
+  t.regex(text, /Missing: Linux .*\nNot run .*\n\d{4,} passed, 0 failed, \d+ skipped/);
+  t.is(code, 0);
+});
