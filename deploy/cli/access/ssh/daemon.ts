@@ -21,7 +21,7 @@ interface ConnectOpts {
 const NO_RIGHT = 77;
 /** Uses sudo only for a user who cannot open the socket `$0`. */
 const WITH_RIGHT = `if [ -w "$0" ] || [ ! -e "$0" ]; then exec "$@"; fi; sudo -n true 2>/dev/null || exit ${NO_RIGHT}; exec sudo -n "$@"`;
-/** An agent may wait for a confirmation that nobody gives. */
+/** The limit of a login without a terminal: ssh-agent may wait for a confirmation. */
 const UNATTENDED_MS_MAX = 30_000;
 
 /** Connects as root, as a member of the group shoal, or by sudo. The connection ends with `stack`. */

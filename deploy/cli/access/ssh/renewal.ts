@@ -44,9 +44,12 @@ export function renewalTargets(addresses: readonly string[], answering: string):
   });
   const user = targets[0]?.user;
   const own = targets.map(({ user: _other, ...target }) => ({ ...target, ...(user && { user }) }));
+  // A manager that has joined by hand has no label.
+  const guessed = targets.some(({ host }) => host === answering) ? [] : [{ ...targets[0], host: answering }];
   const distinct = new Map([...own, ...targets].map((target) => [sshAddressOf(target), target]));
   const rank = ({ host }: SshTarget): number => (host === answering ? 0 : 1);
-  return [...distinct.values()].sort((a, b) => rank(a) - rank(b)).slice(0, TARGETS_MAX);
+  const known = [...distinct.values()].sort((a, b) => rank(a) - rank(b));
+  return [...known.slice(0, TARGETS_MAX), ...guessed];
 }
 
 async function renewAt({ target, client }: SshDaemon, context: string, key: string): Promise<LoginView> {

@@ -140,6 +140,7 @@ test("a renewal begins with the manager that answers, and with the user's own ac
     'ssh://root@b:2222',
     'ssh://ann@a',
   ]);
+  t.deepEqual(renewalTargets(['ssh://ann@a'], 'c').map(sshAddressOf), ['ssh://ann@a', 'ssh://ann@c']);
 });
 
 test('a login by SSH does not guess among administrators', (t) => {
