@@ -4,6 +4,7 @@ import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { DEFAULT_ACCESS_PORT } from '#proto/types/access/login.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
+import { warnOfMissingPlugins } from '../docker-advice.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { openAccess } from './first-login.ts';
@@ -43,6 +44,7 @@ interface Existing {
 export async function createCluster(names: readonly string[], opts: CreateOpts): Promise<void> {
   const pool = { DefaultAddrPool: opts.defaultAddrPool, SubnetSize: opts.defaultAddrPoolMaskLength };
   checkPool(pool);
+  await warnOfMissingPlugins();
   using stack = new DisposableStack();
   const packages = stack.use(new Packages(opts.package));
   const servers = await openServers(names, stack).catch(withLoginAdvice);

@@ -11,6 +11,7 @@ import { printTable } from '../output.ts';
 import { changeNode } from './change-node.ts';
 import { type HostFacts, readHostFacts } from './host-facts.ts';
 import { allowPorts, aptInstall, restartDaemon, upload, writeSettings } from './install.ts';
+import { withReachableAddresses } from './nat.ts';
 import type { Packages } from './packages.ts';
 import { awaitNothingMissing } from './polling.ts';
 import { onEach, type Server } from './server.ts';
@@ -76,9 +77,10 @@ export function refuseFor(obstacles: readonly string[]): void {
 /** Shows the plan and asks. Returns undefined after a dry run. Throws if a host cannot become a node. */
 export async function agreeOnPlan(
   servers: readonly Server[],
-  facts: SetupFacts,
+  found: SetupFacts,
   opts: SetupOpts,
 ): Promise<Host[] | undefined> {
+  const facts = await withReachableAddresses(servers, found, parseKeyValues(opts.address));
   refuseFor(findObstacles(facts));
   const hosts = planHosts(facts).map((plan, at) => ({ ...plan, server: servers[at] as Server }));
   printTable(
@@ -114,10 +116,15 @@ function firewallText({ tunnelPort, accessPort }: SetupFacts): string {
 /** Brings the hosts that are no members yet to the point where their daemon runs. */
 export async function installHosts(hosts: readonly Host[], packages: Packages): Promise<void> {
   const fresh = new Map(hosts.filter(({ action }) => action !== 'stay').map((host) => [host.server, host]));
+  // A package that cannot be had for one processor changes no host.
+  await onEach([...fresh.keys()], async (server, show) => {
+    const { installed, architecture } = (fresh.get(server) as Host).facts;
+    show('getting the package');
+    if (installed !== packages.version) await packages.fileFor(architecture);
+  });
   await onEach([...fresh.keys()], async (server, show) => {
     const { facts, settings, ports, packages: others } = fresh.get(server) as Host;
     const isInstalled = facts.installed === packages.version;
-    show('getting the package');
     const file = isInstalled ? undefined : await packages.fileFor(facts.architecture);
     show('uploading the package');
     const own = file === undefined ? [] : [await upload(server, file)];

@@ -38,7 +38,7 @@ export function nodeImagesRoute({ reads }: Handlers): Route {
 }
 
 /** Throws if the node does not respond. */
-async function imagesOfNode(
+export async function imagesOfNode(
   node: Node,
   modules: NodeCallsModules,
   signal: AbortSignal,

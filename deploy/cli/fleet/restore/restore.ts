@@ -7,11 +7,13 @@ import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import { printSuspended } from '../../backup/restored.ts';
 import { askToConfirm } from '../../confirm.ts';
+import { parseKeyValues } from '../../context.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import { withProgress } from '../../progress/waiting.ts';
 import { changeNode, removeNode } from '../change-node.ts';
 import { type CreateOpts, maybeAcceptTerms } from '../create.ts';
 import { openAccess } from '../first-login.ts';
+import { withReachableAddresses } from '../nat.ts';
 import { Packages } from '../packages.ts';
 import { awaitNothingMissing } from '../polling.ts';
 import { openServers, type Server } from '../server.ts';
@@ -104,7 +106,7 @@ async function readSetup({
   packages: { version, architectures },
   opts,
 }: Given): Promise<SetupFacts> {
-  return {
+  const found = {
     ...{
       hosts: await readHosts(servers, opts),
       nodes: [],
@@ -113,6 +115,7 @@ async function readSetup({
     },
     ...{ version, architectures, tunnelPort: WIREGUARD_PORT, accessPort: DEFAULT_ACCESS_PORT },
   };
+  return await withReachableAddresses(servers, found, parseKeyValues(opts.address));
 }
 
 /** Returns the restore that an earlier run has begun; undefined if no host is a manager. */
