@@ -3,11 +3,11 @@ import type { NodeJson } from '#proto/api/docker.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { invalid, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { isIpv4 } from '#proto/base/ip.ts';
-import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
 import { askToConfirm } from '../confirm.ts';
 import { errorText, parseKeyValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printTable } from '../output.ts';
+import { withSshLabels } from '../ssh/node-labels.ts';
 import { changeNode } from './change-node.ts';
 import { type HostFacts, readHostFacts } from './host-facts.ts';
 import { allowPorts, aptInstall, restartDaemon, upload, writeSettings } from './install.ts';
@@ -226,8 +226,7 @@ function whyNotJoined(
 
 /** Stores how a node is reached, for later upgrades. */
 export async function rememberSsh(manager: EngineClient, id: string, address: string): Promise<void> {
-  const { label } = NODE_SETTINGS.sshAddress;
-  await changeNode(manager, id, ({ Labels }) => ({ Labels: { ...Labels, [label]: address } }));
+  await changeNode(manager, id, ({ Labels = {} }) => ({ Labels: withSshLabels(Labels, address) }));
 }
 
 /** Adds to the error of a step that the command can be repeated. */

@@ -88,7 +88,7 @@ export async function restoreCluster(
     await replaceNodes(first.client, hosts, restoration);
     if (!restoration.IsDone) await forgetFormerHosts(first.client, restoration, opts);
     // The login comes before the data, because the remedies for what follows need it.
-    await openAccess(
+    const isLoggedIn = await openAccess(
       first.client,
       hosts.filter(({ role }) => role === 'manager').map(({ server }) => server),
       opts,
@@ -97,8 +97,10 @@ export async function restoreCluster(
     await writeRecord(first, { ...restoration, IsDone: true });
     await reportUnsaved(first.client);
     await startServices(first.client);
+    await printResult(first.client, hosts);
+    if (!isLoggedIn)
+      throw refused(`this machine has no login, because it reaches no manager at port ${ports.accessPort}`);
   });
-  await printResult(first.client, hosts);
 }
 
 async function readSetup({
