@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { providePackages, readLock } from './locked.mjs';
+import { providePackages, readLock } from '../node/client/locked.mjs';
 
 const REPO = join(fileURLToPath(import.meta.url), '../../..');
 

@@ -6,7 +6,7 @@
 import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { CACHES, cacheName, REPO, readCached, readIfThere } from './module-cache.mjs';
+import { CACHES, cacheName, REPO, readCached, readIfThere } from '../node/module-cache.mjs';
 
 const ROOT = `${pathToFileURL(REPO)}/`;
 const PACKAGES = `${ROOT}node_modules/`;

@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
-import { CACHES, cacheName, END, REPO, readCached } from './module-cache.mjs';
+import { CACHES, cacheName, END, REPO, readCached } from '../node/module-cache.mjs';
 
 const FOLDERS = ['agent', 'deploy', 'manager', 'proto', 'scheduler'];
 /** Files that belong to no module of this checkout are deleted after this time. */

@@ -1,10 +1,15 @@
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
 import { Command } from 'commander';
 
-/** The launchers start the same installation by themselves, because commander is missing in a fresh clone. */
+const LAUNCHER = join(import.meta.dirname, '../bin/shoal.mjs');
+
+/** The launcher carries the installation out, because a fresh clone has neither commander nor perhaps Node 24. */
 export function installCommand(): Command {
   return new Command('install')
     .option('--prefix <folder>', 'the command becomes bin/shoal in this folder (default: ~/.local)')
-    .action(async ({ prefix }: { readonly prefix?: string }) => {
-      await (await import('../package/install/install.ts')).install(prefix);
+    .action(({ prefix }: { readonly prefix?: string }) => {
+      const args = [LAUNCHER, 'install', ...(prefix === undefined ? [] : ['--prefix', prefix])];
+      process.exitCode = spawnSync(process.execPath, args, { stdio: 'inherit' }).status ?? 1;
     });
 }

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { compileProgram } from '../node/client/program-files.ts';
 import { type Architecture, architectureOf } from './architecture.ts';
-import { compileProgram } from './compile.ts';
 import { type Compression, encodeDeb } from './deb-format.ts';
 import { debianDocs, PROGRAM, template, versionOf } from './debian-docs.ts';
 import { sharedFiles } from './manual/shared-files.ts';

@@ -1,9 +1,9 @@
 import { mkdtempDisposableSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { INSTALLED, lockText, OF_PROCESSOR, providePackages, readLock } from '../bin/locked.mjs';
+import { INSTALLED, lockText, OF_PROCESSOR, providePackages, readLock } from '../node/client/locked.mjs';
+import { compileProgram } from '../node/client/program-files.ts';
 import type { Architecture } from './architecture.ts';
-import { compileProgram } from './compile.ts';
 import { type Files, isScript, writeTree } from './tree.ts';
 
 /**

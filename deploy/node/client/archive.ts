@@ -5,10 +5,10 @@ import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
-import { LOCK_COPY } from '../../bin/locked.mjs';
-import { programTexts, SERVER_FILES } from '../../package/compile.ts';
 import { IMPORT } from '../console/modules.ts';
 import { compiledManifest, RAFT } from './compiled.ts';
+import { LOCK_COPY } from './locked.mjs';
+import { programTexts, SERVER_FILES } from './program-files.ts';
 
 /* Makes the npm package of the client from the files of this program, in a checkout or on a server. */
 

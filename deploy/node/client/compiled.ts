@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
-import { CACHES, cacheName, END, readCached } from '../../bin/module-cache.mjs';
+import { CACHES, cacheName, END, readCached } from '../module-cache.mjs';
 
 /* The program as plain JavaScript, as packages contain it. */
 

@@ -2,9 +2,9 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
-import { INSTALLED } from '../../bin/locked.mjs';
+import { INSTALLED } from '../../node/client/locked.mjs';
+import { compileProgram } from '../../node/client/program-files.ts';
 import { type Architecture, architectureOf, run } from '../architecture.ts';
-import { compileProgram } from '../compile.ts';
 import { writeLinuxPrograms } from '../linux-programs.ts';
 import { sharedFiles } from '../manual/shared-files.ts';
 import { readModules } from '../program.ts';

@@ -1,8 +1,8 @@
 /** `ARCHITECTURE FOLDER`: prints the path of this program's Debian package in a cache folder. The client runs it. */
 import { messageOf } from '#proto/base/errors.ts';
-import { REPO } from '../../bin/module-cache.mjs';
+import { compileProgram } from '../../node/client/program-files.ts';
+import { REPO } from '../../node/module-cache.mjs';
 import { architectureOf } from '../architecture.ts';
-import { compileProgram } from '../compile.ts';
 import { cachedPackage, keyOf } from './cache.ts';
 
 try {

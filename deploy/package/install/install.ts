@@ -15,7 +15,7 @@ import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { refused } from '#proto/base/errors.ts';
 import { isExecutable } from '#proto/base/find-program.ts';
-import { REPO } from '../../bin/module-cache.mjs';
+import { REPO } from '../../node/module-cache.mjs';
 import { architectureOf, run } from '../architecture.ts';
 import { writeProgram } from '../program.ts';
 

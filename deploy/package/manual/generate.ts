@@ -1,7 +1,7 @@
 /** Writes the generated pages of docs/, the OpenAPI document and the copy of the lock file. With `--check`, only reports whether they are current. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LOCK_COPY, lockText, readLock } from '../../bin/locked.mjs';
+import { LOCK_COPY, lockText, readLock } from '../../node/client/locked.mjs';
 import { apiPage } from './api-page.ts';
 import { cliPage } from './cli-page.ts';
 import { composePage } from './compose-page.ts';

@@ -3,8 +3,8 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } fro
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { compileProgram, programFiles } from '#deploy/node/client/program-files.ts';
 import { VERSIONS_MIN } from '#deploy/node/program-versions.ts';
-import { compileProgram, programFiles } from '#deploy/package/compile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
 import { releaseTest } from '#test/support/suite.ts';

@@ -73,7 +73,7 @@ test('modules: a cached module that a power loss has emptied is written again', 
   const lines = "console.log(Object.keys(await import('#deploy/demo/screen.ts')))";
   const whole = await run(lines, ['--import', PRELOAD]);
   const source = JSON.stringify(readFileSync(join(REPO, 'deploy/demo/screen.ts'), 'utf8'));
-  const where = `import { CACHES, cacheName } from './deploy/bin/module-cache.mjs';
+  const where = `import { CACHES, cacheName } from './deploy/node/module-cache.mjs';
     console.log(CACHES[0] + '/' + cacheName(${source}))`;
   truncateSync(await run(where, []));
   t.is(await run(lines, ['--import', PRELOAD]), whole);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { programFiles } from '#deploy/package/compile.ts';
+import { programFiles } from '#deploy/node/client/program-files.ts';
 
 const REPO = join(import.meta.dirname, '../../../..');
 

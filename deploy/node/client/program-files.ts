@@ -1,9 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { LOCK_COPY, lockText, readLock } from '../bin/locked.mjs';
-import { compiled, compiledManifest, FOLDERS } from '../node/client/compiled.ts';
-import type { Files } from './tree.ts';
+import { compiled, compiledManifest, FOLDERS } from './compiled.ts';
+import { LOCK_COPY, lockText, readLock } from './locked.mjs';
 
 /** In the client's package: the texts of the files that the client does not load itself, by their paths. */
 export const SERVER_FILES = 'server-files.json.gz';
@@ -21,7 +20,7 @@ const KINDS =
  * Returns the program as plain JavaScript, in the same folders, so that an installed program needs no cache of modules without
  * types. The result is the same for a checkout and for each package made of it, so each of them can make the others.
  */
-export function compileProgram(repo: string): Files {
+export function compileProgram(repo: string): ReadonlyMap<string, Buffer> {
   const texts = new Map(programTexts(repo));
   texts.set('package.json', `${JSON.stringify(compiledManifest(repo), undefined, 2)}\n`);
   return new Map(
