@@ -4,7 +4,7 @@ import { refused } from '#proto/base/errors.ts';
 import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
 import { moveContext } from '../../access/docker-context.ts';
 import { clientAt } from '../../context.ts';
-import { endpointOf, readContext } from '../../endpoint.ts';
+import { endpointOf, readLogin } from '../../endpoint.ts';
 import { EngineClient } from '../../engine-client.ts';
 import { Server } from '../server.ts';
 import { loginCommand } from '../setup-plan.ts';
@@ -34,7 +34,7 @@ export async function stayingManager(
   };
   const given = clientAt(address);
   if (await stays(given)) return { client: given };
-  for (const other of readContext(address, process.env)?.Metadata?.ShoalManagers ?? []) {
+  for (const other of readLogin(address)?.ShoalManagers ?? []) {
     const client = new EngineClient(`tcp://${other}`, undefined, endpointOf(address).tls);
     const handOver = (): void => {
       moveContext(address, other, process.env);
