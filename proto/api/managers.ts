@@ -228,6 +228,8 @@ export interface FormerNodeView {
   readonly Name: string;
   readonly Addr: string;
   readonly Labels: LabelMap;
+  /** The services whose constraints allow this node, but not under another host name. */
+  readonly NamedBy: readonly string[];
   /** A server at its address shows a certificate of this cluster now. */
   readonly Responds: boolean;
 }

@@ -7,6 +7,7 @@ import { ACCESS_PORT_ID } from '#proto/types/access/login.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { StoredBackup } from '#proto/types/volumes/backups.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { meetsConstraints, parseConstraints } from '#scheduler/constraints.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import { trustedRoots } from '../../ca/roots.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -33,6 +34,7 @@ export async function surveyBackup(
       Name: node.description?.hostname ?? node.id,
       Addr: addresses[0]?.host ?? '',
       Labels: node.spec.labels ?? {},
+      NamedBy: servicesNaming(node, view),
       Responds: found.some((id) => id !== undefined),
     };
   };
@@ -48,6 +50,15 @@ export async function surveyBackup(
     Nodes: await Promise.all(nodes.map(describe)),
     Volumes: volumes.map((volume) => volumeView(volume, backups)),
   };
+}
+
+function servicesNaming(node: Node, { services }: StoreView): string[] {
+  if (node.description === undefined) return [];
+  const renamed = { ...node, description: { ...node.description, hostname: '' } };
+  return [...services.all()].flatMap(({ spec }) => {
+    const constraints = parseConstraints(spec.task.placement?.constraints ?? []);
+    return meetsConstraints(node, constraints) && !meetsConstraints(renamed, constraints) ? spec.name : [];
+  });
 }
 
 /** A worker may have been promoted since. With WireGuard, only managers respond outside the tunnel. */

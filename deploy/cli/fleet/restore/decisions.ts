@@ -115,6 +115,13 @@ export function restorationLines(
   return [
     `Backup ${BackupID} of cluster ${ClusterID} is ${age(CreatedAt)}.`,
     ...Nodes.map(nodeLine),
+    ...Nodes.filter(({ Name }) => !hosts.some(({ hostname }) => hostname === Name)).flatMap(
+      ({ Name, NamedBy }) =>
+        NamedBy.map(
+          (service) =>
+            `  service ${service}: NEEDS THE HOST NAME ${Name}: run "hostnamectl hostname ${Name}" on a server first, or change its constraint afterwards`,
+        ),
+    ),
     ...Volumes.map(
       ({ Name, BackupAt }) =>
         `  volume ${Name}: ${BackupAt ? `its backup is ${age(BackupAt)}` : 'NO BACKUP is known'}`,

@@ -70,6 +70,8 @@ const UNINSTALL = [
   'shoald --remove-everything',
   'fi',
   '! dpkg-query -s shoal >/dev/null 2>&1 || apt-get -qy -o DPkg::Lock::Timeout=900 -o Dpkg::Use-Pty=0 purge shoal',
+  'rm -f /var/lib/shoal/daemon.lock',
+  'rmdir /var/lib/shoal 2>/dev/null || true',
 ].join('; ');
 
 /** Goes on if the client is killed. */

@@ -78,6 +78,10 @@ function ofFollowed(volume: VolumeView, { nodeId, name }: Holdings): OnlyCopy[] 
       needsStandby && {
         text: `volume ${Name} is lost, and has its standby copy there: bring ${volume.Node} back, or run "shoal volume failover ${Name}"`,
       },
+    Operation?.Node === name &&
+      !hasDataOn(volume, nodeId) && {
+        text: `the ${Operation.Kind} of volume ${Name} is in progress there: wait for its end`,
+      },
     Losses.some(({ Node }) => Node === name) && {
       text: `volume ${Name} may lack writes that are only there: get them back as "shoal status" says, or run "shoal volume acknowledge ${Name}"`,
     },

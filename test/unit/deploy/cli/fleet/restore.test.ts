@@ -14,7 +14,14 @@ import type { VolumeView } from '#proto/api/volumes.ts';
 
 function former(number: number, labels = {}): FormerNodeView {
   const Labels = { 'shoal.ssh': `root@192.0.2.${number}`, ...labels };
-  return { ID: `n${number}`, Name: `s${number}`, Addr: `10.0.0.${number}`, Labels, Responds: false };
+  return {
+    ID: `n${number}`,
+    Name: `s${number}`,
+    Addr: `10.0.0.${number}`,
+    Labels,
+    NamedBy: number === 2 ? ['db'] : [],
+    Responds: false,
+  };
 }
 
 const AT = '2026-01-01T00:00:00Z';
@@ -76,6 +83,7 @@ test('cluster restore: with fewer hosts the plan keeps labels, and it names volu
     '  node s1: removed',
     '  node s2: removed',
     '  node s3: replaced by new, with its labels disk=ssd',
+    '  service db: NEEDS THE HOST NAME s2: run "hostnamectl hostname s2" on a server first, or change its constraint afterwards',
     '  volume data: its backup is 3 hours old',
     '  volume cache: NO BACKUP is known',
   ]);

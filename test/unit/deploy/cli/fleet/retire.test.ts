@@ -49,6 +49,7 @@ const KINDS: Record<string, [object, ...string[]]> = {
   'the data of a volume': [{ ...followed({ NodeID: 'n1' }), ...local('db') }, '!'],
   'the standby copy of a lost volume': [followed({ State: 'node down', Standby: { Node: 's1' } }), '!'],
   'the standby copy of an intact volume': [followed({ Standby: { Node: 's1' } })],
+  'a volume that is arriving': [followed({ Operation: { Kind: 'move', Node: 's1' } }), '!'],
   'an unacknowledged loss': [followed({ Losses: [{ Node: 's1' }] }), '!'],
   'a loss on another node': [followed({ Losses: [{ Node: 's2' }] })],
   'data that a restore has set aside': [aside({}), 'db.aside-1'],
