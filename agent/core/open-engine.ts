@@ -41,6 +41,7 @@ import { routedSubnets } from './linux/net/routes.ts';
 import { ExitWatch } from './linux/processes/exit-watch.ts';
 import { Runtime } from './linux/processes/runtime.ts';
 import { Spawner } from './linux/processes/spawner.ts';
+import { refreshDefaultProfile } from './linux/security/apparmor.ts';
 import { SeccompFilters } from './linux/security/seccomp.ts';
 import { UserNamespace } from './linux/security/user-namespace.ts';
 import { joinNewSessionKeyring } from './linux/sys.ts';
@@ -120,6 +121,9 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   );
   const creator = new Creator(core);
   await recover(core, { creator, starter, exits, remover, onStarted });
+  refreshDefaultProfile(opts.execRoot).catch((err) =>
+    core.log.warn('cannot renew the AppArmor profile', { err }),
+  );
   core.keptLogs.keeper.start();
   watchExits(core, exits, stack);
   stack.defer(() => finishOperations(core));

@@ -29,6 +29,13 @@ const POLL_MS = 20;
 /** What precedes the 32 bytes of an X25519 key in PKCS #8 (RFC 8410). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
+/**
+ * Runs a program with one line of input, and with pipes in place of the sockets that Node gives a child. Ubuntu's AppArmor
+ * profile lets `wg` open no file outside /etc/wireguard, and a socket cannot be opened as /dev/stdin.
+ */
+const THROUGH_PIPES =
+  'read -r line; exec </dev/null 2>/dev/null; out=$(echo "$line" | "$@" 2>&1); code=$?; printf "%s\\n" "$out"; exit $code';
+
 /** Creates the WireGuard device, and runs `wg` on it. Errors name the remedy. */
 export class WireguardDevice {
   readonly #opts: DeviceOpts;
@@ -66,14 +73,15 @@ export class WireguardDevice {
   }
 
   async read(): Promise<DeviceState> {
-    return parseDump(await this.#wg('show', this.#opts.name, 'dump'));
+    return parseDump(await this.#wg(['show', this.#opts.name, 'dump']));
   }
 
   /** Sets key and port unless `found` has them. Returns the public key. */
   async listen(port: number, found: DeviceState): Promise<string> {
-    const file = join(this.#opts.directory, 'wireguard.key');
-    const publicKey = publicKeyOf(keyIn(file));
-    if (found.publicKey !== publicKey) await this.set(['private-key', file]);
+    const key = keyIn(join(this.#opts.directory, 'wireguard.key'));
+    const publicKey = publicKeyOf(key);
+    if (found.publicKey !== publicKey)
+      await this.#wg(['set', this.#opts.name, 'private-key', '/dev/stdin'], key.toString('base64'));
     if (found.port !== port)
       await this.set(['listen-port', String(port)]).catch((cause: unknown) => {
         throw refused(
@@ -85,7 +93,7 @@ export class WireguardDevice {
   }
 
   async set(args: readonly string[]): Promise<void> {
-    if (args.length > 0) await this.#wg('set', this.#opts.name, ...args);
+    if (args.length > 0) await this.#wg(['set', this.#opts.name, ...args]);
   }
 
   /** wireguard-go ends by itself when its device is deleted. */
@@ -131,14 +139,10 @@ export class WireguardDevice {
     while (!isDone() && clock.monotonicMs() < untilMs) await clock.sleep(POLL_MS);
   }
 
-  async #wg(...args: string[]): Promise<string> {
-    const { code, stdout, stderr } = await runProgram(
-      undefined,
-      [findProgram('wg') ?? 'wg', ...args],
-      '',
-      this.#modules,
-    );
-    if (code !== 0) throw refused(`wg ${args[0]}: ${stderr.trim()}`);
+  async #wg(args: readonly string[], input = ''): Promise<string> {
+    const argv = ['/bin/sh', '-c', THROUGH_PIPES, 'sh', findProgram('wg') ?? 'wg', ...args] as const;
+    const { code, stdout } = await runProgram(undefined, argv, `${input}\n`, this.#modules);
+    if (code !== 0) throw refused(`wg ${args[0]}: ${stdout.trim()}`);
     return stdout;
   }
 }

@@ -1,11 +1,14 @@
-import { existsSync } from 'node:fs';
+import { chmodSync, copyFileSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { profileText } from '#agent/core/linux/security/default-profile.ts';
 import { buildDeb } from '#deploy/package/deb.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { openFleet } from '#test/support/debian/fleet.ts';
 import { startGuest } from '#test/support/debian/guest.ts';
 import type { Laptop } from '#test/support/debian/laptop.ts';
+import { leanArchive } from '#test/support/debian/root-folder.ts';
+import { RECIPES } from '#test/support/gallery/recipes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Finished } from '../../support/debian/laptop.ts';
 
@@ -22,6 +25,34 @@ const WRITES = [
 const PROBE = `cat /proc/self/attr/current
   for path in ${WRITES.join(' ')}; do ! echo 64 2>/dev/null >$path || echo wrote $path; done
   ! mount -t tmpfs none /tmp 2>/dev/null || echo mounted`;
+/** Confines `wg` as Ubuntu does from 25.04 on: it may open no file outside /etc/wireguard. */
+const WG_PROFILE = `abi <abi/4.0>,
+include <tunables/global>
+profile wg /usr/bin/wg flags=(attach_disconnected) {
+  include <abstractions/base>
+  /usr/bin/wg mr,
+  /etc/wireguard/** rw,
+  capability net_admin,
+  network netlink, network inet, network inet6,
+}`;
+/** Each of the two needs a signal between PostgreSQL's processes. The holder keeps its lock until the other session waits for it. */
+const LOCK_AND_CHECKPOINT = `export PATH=/usr/lib/postgresql/15/bin:$PATH PGDATA=/tmp/db PGHOST=/tmp
+  cat /proc/self/attr/current
+  initdb --no-sync >&2
+  pg_ctl start -t 600 -o "-k /tmp -c fsync=off -c deadlock_timeout=1h" >&2
+  sql() { timeout 240 psql -Atc "$1"; }
+  await_lock() { echo "do 'begin while not exists (select from pg_locks where objid = 7 and $1) loop perform pg_sleep(0.2); end loop; end'"; }
+  sql "select pg_advisory_lock(7); $(await_lock 'not granted')" >&2 &
+  sql "$(await_lock granted)" >&2
+  sql "select 'woken' from pg_advisory_lock(7)"
+  sql checkpoint`;
+const NO_NEW_PRIVILEGES = ['--security-opt', 'no-new-privileges'];
+
+type Docker = (...args: string[]) => Promise<Finished>;
+
+function loadCommand(profile: string): string {
+  return `echo '${profile}' | apparmor_parser --replace`;
+}
 
 test.serial(
   "Debian's kernel: its WireGuard meets that of another node, AppArmor confines containers, and limits hold",
@@ -44,6 +75,8 @@ test.serial(
     );
     const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
     await waitFor('the guest has booted', () => inGuest('true').then(() => true));
+    await inGuest(loadCommand(WG_PROFILE));
+    t.regex(await inGuest('wg set none private-key /etc/hostname 2>&1 | cat'), /Permission denied/);
     t.regex(
       await laptop.output('shoal', 'node', 'add', '--yes', '--package', deb, `root@${address}`),
       /turn AppArmor on/,
@@ -105,6 +138,35 @@ async function checkContainers(t: ExecutionContext, laptop: Laptop, address: str
 
   await checkProfile(t, (...args) => docker('run', '--rm', ...args, image, 'sh', '-c', PROBE));
   t.is((await docker('stop', '-t', '1', task)).code, 0);
+  await checkPostgres(t, laptop, docker);
+  await checkRenewal(t, docker, image, (script) => laptop.output('ssh', `root@${address}`, script));
+}
+
+async function checkPostgres(t: ExecutionContext, { home }: Laptop, docker: Docker): Promise<void> {
+  const archive = join(home, 'postgres.tar');
+  copyFileSync(await leanArchive('postgres', RECIPES.postgres), archive);
+  chmodSync(archive, 0o644);
+  t.like(await docker('import', archive, 'postgres'), { code: 0 });
+  const run = ['run', '--rm', '--pull', 'never', '--init', '--user', 'postgres', ...NO_NEW_PRIVILEGES];
+  const { out, err } = await docker(...run, 'postgres', 'sh', '-ec', LOCK_AND_CHECKPOINT);
+  t.regex(out, /^crun\/\/&shoal-default .*\nwoken\nCHECKPOINT\n$/, err);
+}
+
+/** A new daemon replaces the profile of an earlier release, also for containers that keep running. */
+async function checkRenewal(
+  t: ExecutionContext,
+  docker: Docker,
+  image: string,
+  inGuest: (script: string) => Promise<string>,
+): Promise<void> {
+  // A task that starts would load the profile, too.
+  await waitFor('the task runs again', async () => (await docker('ps', '-q')).out !== '');
+  await docker('run', '-d', '--name', 'kept', ...NO_NEW_PRIVILEGES, image, 'sleep', '9999');
+  const signal = (): Promise<Finished> => docker('exec', 'kept', 'sh', '-c', 'kill -CONT 1');
+  await inGuest(loadCommand(profileText(true).replaceAll(/.*crun\/\/&.*/g, '')));
+  t.regex((await signal()).err, /Permission denied/);
+  await inGuest('systemctl restart shoal');
+  await waitFor('signals pass', async () => (await signal()).code === 0);
 }
 
 async function checkProfile(

@@ -34,9 +34,19 @@ let loading: Promise<void> | undefined;
 
 /** Loads the default profile once per daemon, which also replaces that of an earlier release. Throws FAILED_PRECONDITION. */
 export function loadDefaultProfile(folder: string): Promise<void> {
-  const isLoaded = maybeReadText(LOADED)?.includes(`${DEFAULT_PROFILE} (`) ?? true;
+  const isLoaded = isDefaultLoaded() ?? true;
   loading = (isLoaded ? loading : undefined)?.catch(() => load(folder)) ?? load(folder);
   return loading;
+}
+
+/** Replaces a default profile that an earlier daemon has loaded. Running containers get the new rules at once. */
+export async function refreshDefaultProfile(folder: string): Promise<void> {
+  if (isDefaultLoaded()) await loadDefaultProfile(folder);
+}
+
+/** Undefined if the kernel's list cannot be read. */
+function isDefaultLoaded(): boolean | undefined {
+  return maybeReadText(LOADED)?.includes(`${DEFAULT_PROFILE} (`);
 }
 
 async function load(folder: string): Promise<void> {

@@ -27,6 +27,9 @@ const DENIED = [
   '/sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx',
 ];
 
+/** With `no-new-privileges`, a process cannot leave the profile that the system has for crun, so crun stacks both. */
+const OWN_LABELS = [DEFAULT_PROFILE, `crun//&${DEFAULT_PROFILE}`];
+
 /** With a later ABI than 3.0, `network` would not include Unix sockets. */
 export function profileText(hasAbi3: boolean): string {
   return `${hasAbi3 ? 'abi <abi/3.0>,\n' : ''}profile ${DEFAULT_PROFILE} flags=(attach_disconnected,mediate_deleted) {
@@ -36,8 +39,8 @@ export function profileText(hasAbi3: boolean): string {
   unix,
   umount,
   signal (receive) peer={unconfined,crun,runc},
-  signal (send,receive) peer=${DEFAULT_PROFILE},
-  ptrace (trace,read,tracedby,readby) peer=${DEFAULT_PROFILE},
+${OWN_LABELS.map((label) => `  signal (send,receive) peer="${label}",`).join('\n')}
+${OWN_LABELS.map((label) => `  ptrace (trace,read,tracedby,readby) peer="${label}",`).join('\n')}
   ptrace (tracedby,readby) peer={unconfined,crun,runc},
 ${DENIED.map((rule) => `  deny ${rule},\n`).join('')}}
 `;
