@@ -17,6 +17,8 @@ export interface NetworkNeeds {
   readonly loopbackPorts: readonly LoopbackPort[];
 }
 
+export type FactsOpts = Pick<NodeFacts, 'names' | 'netnsDir' | 'allowedPorts'>;
+
 export interface FactsModules {
   readonly machine: NetMachine;
   /** Source address of this node's VXLAN packets; undefined while the node is not in a swarm. */
@@ -25,7 +27,7 @@ export interface FactsModules {
 
 /** Reads the node's properties before every plan, because its addresses change. */
 export class NodeFactsReader {
-  readonly #opts: Pick<NodeFacts, 'names' | 'netnsDir'>;
+  readonly #opts: FactsOpts;
   readonly #modules: FactsModules;
   #mtu: { readonly of: string | undefined; readonly value: number } = {
     of: undefined,
@@ -34,7 +36,7 @@ export class NodeFactsReader {
 
   #busy: readonly string[] = [];
 
-  constructor(opts: Pick<NodeFacts, 'names' | 'netnsDir'>, modules: FactsModules) {
+  constructor(opts: FactsOpts, modules: FactsModules) {
     this.#opts = opts;
     this.#modules = modules;
   }
@@ -57,6 +59,7 @@ export class NodeFactsReader {
     return {
       names: this.#opts.names,
       netnsDir: this.#opts.netnsDir,
+      allowedPorts: this.#opts.allowedPorts,
       ownNetns: machine.ownNetns,
       resolverPort,
       ...(dataPathAddr === undefined ? {} : { dataPathAddr }),

@@ -51,6 +51,7 @@ export interface LinuxNodeNetworkOpts {
   readonly dynamicPorts: readonly [number, number];
   /** `off` disables the packet filter for bridged frames; `leave` keeps the setting for other programs that need it. */
   readonly bridgeNetfilter: 'off' | 'leave';
+  readonly allowedPorts?: readonly string[] | undefined;
   readonly slotsFile?: string | undefined;
 }
 

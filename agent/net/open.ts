@@ -36,6 +36,8 @@ export interface NodeNetworkOpts {
   readonly execRoot: string;
   /** File that stores which services have used the mesh addresses; without it, a new daemon does not know them. */
   readonly slotsFile?: string;
+  /** Ports of the machine, such as `2377/tcp`, that pass its other firewalls. */
+  readonly allowedPorts?: readonly string[] | undefined;
   /** Remove all networks when the daemon ends. By default containers keep their network while the daemon restarts. */
   readonly teardown?: boolean;
   /**
@@ -82,6 +84,7 @@ export async function openNodeNetwork(
       netnsDir: netnsDir(opts),
       dynamicPorts: dynamicPorts(),
       bridgeNetfilter: opts.bridgeNetfilter ?? 'off',
+      allowedPorts: opts.allowedPorts,
       slotsFile: opts.slotsFile,
     },
     {

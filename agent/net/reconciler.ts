@@ -10,7 +10,7 @@ import { ConditionKind } from '#proto/types/conditions.ts';
 import type { NamespaceFailure } from './apply.ts';
 import { DataPlane, type DataPlaneOpts } from './data-plane.ts';
 import type { OverlayEncryption } from './encryption/overlay-encryption.ts';
-import { type NetworkNeeds, NodeFactsReader } from './facts.ts';
+import { type FactsOpts, type NetworkNeeds, NodeFactsReader } from './facts.ts';
 import type { FlowRemover } from './flow-remover.ts';
 import { causeOf, failuresText } from './kernel/failures.ts';
 import type { Obstacles } from './kernel/instances.ts';
@@ -78,7 +78,7 @@ export class NetworkReconciler implements AsyncDisposable {
   #failingSinceMs: number | undefined;
   #settingsDueMs = 0;
 
-  constructor(opts: DataPlaneOpts, modules: ReconcilerModules) {
+  constructor(opts: DataPlaneOpts & FactsOpts, modules: ReconcilerModules) {
     const { machine, wanted } = modules;
     this.#opts = opts;
     this.#modules = modules;

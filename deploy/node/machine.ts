@@ -82,7 +82,12 @@ export async function openContainerCore(
   const conditions = new Conditions({ log });
   const network = stack.use(
     await openNodeNetwork(
-      { instance, execRoot: opts.execRoot, slotsFile: join(opts.dataRoot, 'mesh-slots.json') },
+      {
+        instance,
+        execRoot: opts.execRoot,
+        allowedPorts: opts.allowedPorts,
+        slotsFile: join(opts.dataRoot, 'mesh-slots.json'),
+      },
       { ...modules, ...{ conditions }, log: log.child('network'), socketStore: serviceSocketStore(log) },
     ),
   );

@@ -59,6 +59,8 @@ export interface NodeFacts {
   readonly lacks?: readonly FeatureName[];
   /** The ports on which HAProxy listens; by default none. */
   readonly openIngressPorts?: readonly number[];
+  /** The daemon's setting `allowed-ports`, such as `2377/tcp`. */
+  readonly allowedPorts?: readonly string[] | undefined;
   /** The loopback ports of services that programs of the node use (`bindingOf`); by default none. */
   readonly busyLoopbackPorts?: readonly string[];
 }
@@ -116,6 +118,7 @@ export interface PlanContext extends ChosenPeers {
   readonly apart: IsolatedDevices;
   readonly lacks: readonly FeatureName[];
   readonly openIngressPorts: readonly number[];
+  readonly allowedPorts: readonly string[];
   readonly mesh?: MeshContext;
   /** By network id. */
   readonly routers: Readonly<Record<string, RouterContext>>;
@@ -140,6 +143,7 @@ export function planContextOf(
     apart: facts.apart ?? { ipv4: false, ipv6: false },
     lacks: facts.lacks ?? [],
     openIngressPorts: facts.openIngressPorts ?? [],
+    allowedPorts: facts.allowedPorts ?? [],
     ...(mesh === undefined ? {} : { mesh }),
     routers: mesh === undefined ? {} : routersOf(facts, cluster, sandboxes),
     ...(mesh === undefined || cluster === undefined

@@ -78,10 +78,9 @@ export function nftChainScript(
 ): string | undefined {
   const rules = objectsIn<NftRule>(json, 'rule');
   const ownRules = rules.filter(({ comment }) => comment === names.table);
-  const last = rules.findLast(({ comment }) => comment !== names.table);
   const denies =
     chain.policy === 'drop' ||
-    (last !== undefined && isPlainDenial(last)) ||
+    rules.some(isPlainDenial) ||
     (chain.hook === 'input' && rules.some(dropsSharedRange));
   const wanted = denies && presence === 'stay' ? nftRules(names, chain) : [];
   if (ownRules.length === wanted.length) return undefined;
@@ -114,6 +113,9 @@ function dropsSharedRange({ expr }: NftRule): boolean {
 
 /** Matches a rule that drops packets from 100.64.0.0/10, in the format of `iptables -S`. */
 const DROPS_SHARED_RANGE = /^-A INPUT -s 100\.64\.0\.0\/10 .*-j DROP$/;
+
+/** Such a rule need not be the last: people and programs append theirs behind it. */
+const DENIES_ALL = /^-A \S+ (-m comment --comment ("[^"]*"|\S+) )?-j (DROP|REJECT)\b/;
 
 function nftRules(names: InstanceNames, { family, hook }: ForeignChain): string[] {
   const { insideGroup: inside, meshGroup: mesh } = names;
@@ -156,7 +158,7 @@ function iptablesCommands(names: InstanceNames, text: string, needed: readonly s
   const denies =
     rangeDrop >= 0 ||
     lines.some((line) => /^-P \S+ DROP$/.test(line)) ||
-    /^-A \S+ -j (DROP|REJECT)\b/.test(others.at(-1) ?? '');
+    others.some((rule) => DENIES_ALL.test(rule));
   const wanted = denies ? needed : [];
   const usersJump = (among: readonly string[]): number => among.indexOf('-A FORWARD -j DOCKER-USER');
   const first = rules.findIndex(isOurs);

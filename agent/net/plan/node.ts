@@ -41,9 +41,22 @@ export function nodeTables(context: PlanContext): { readonly base: string; reado
     nodeTable(context) +
     clearTextChains(context) +
     wireguardChains(context) +
+    allowedPortsChain(context) +
     ingressMarkChain(context) +
     ingressOutputChain(context);
   return context.ipv6 ? { base, base6: nodeTable6(context) + ingressMarkChain(context) } : { base };
+}
+
+/** Returns the chain that marks connections to the allowed ports. Shoal's rules in other firewalls accept the mark. */
+function allowedPortsChain({ names, allowedPorts }: PlanContext): string {
+  if (allowedPorts.length === 0) return '';
+  const rules = allowedPorts
+    .map((text) => text.split('/'))
+    .map(([port, protocol]) => `${protocol} dport ${port} ct state new ct mark set ${names.markBase}`);
+  return `
+  chain allowed_in { type filter hook input priority mangle; policy accept;
+    ${rules.join('\n    ')}
+  }`;
 }
 
 /** Plans the device through which published ports reach tasks on other nodes. */

@@ -26,14 +26,17 @@ export interface HostFacts {
   readonly openPorts: readonly string[];
   readonly hasKernelWireguard: boolean;
   readonly hasAppArmor: boolean;
-  readonly firewall: '' | 'ufw' | 'firewalld';
+  readonly firewall: '' | 'ufw' | 'firewalld' | 'iptables' | 'nftables';
   /** The text of /etc/shoal/daemon.json; empty without it. */
   readonly settings: string;
   /** Absent if it is in no cluster. */
   readonly member?: { readonly nodeId: string; readonly state: string; readonly isManager: boolean };
 }
 
-/** Changes nothing, but may load the module of WireGuard. */
+/**
+ * Changes nothing, but may load the module of WireGuard. The last firewall counts: ufw has a policy of iptables, and a rule that
+ * rejects everything may come before ufw's chains.
+ */
 const SCRIPT = `
   . /etc/os-release
   echo "system=$ID \${VERSION_ID:-}"
@@ -52,7 +55,11 @@ const SCRIPT = `
   modprobe -q wireguard 2>/dev/null || true
   [ ! -d /sys/module/wireguard ] || echo wireguard=yes
   echo "apparmor=$(cat /sys/module/apparmor/parameters/enabled 2>/dev/null)"
+  ! nft -s -t list ruleset 2>/dev/null | sed -n "/hook input/,/^.}/p" | grep -qE "policy drop|^[[:space:]]*(counter )?(drop|reject)" || echo firewall=nftables
+  rules=$(iptables-nft-save -t filter 2>/dev/null || true; iptables-legacy-save 2>/dev/null || true)
+  ! echo "$rules" | grep -q "^:INPUT DROP" || echo firewall=iptables
   ! grep -qs "^ENABLED=yes" /etc/ufw/ufw.conf || echo firewall=ufw
+  ! echo "$rules" | grep -qE "^-A INPUT (-m comment --comment .* )?-j (DROP|REJECT)" || echo firewall=iptables
   ! systemctl -q is-active firewalld 2>/dev/null || echo firewall=firewalld
   echo "settings=$(cat /etc/shoal/daemon.json 2>/dev/null | base64 -w 0)"
   [ ! -s /var/lib/shoal/swarm/settings.json ] || echo member=yes`;

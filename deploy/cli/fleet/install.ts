@@ -1,3 +1,4 @@
+import type { HostFacts } from './host-facts.ts';
 import type { DebFile } from './packages.ts';
 import type { Server } from './server.ts';
 
@@ -80,14 +81,28 @@ export async function writeSettings(server: Server, settings: string): Promise<v
 /** Only adds rules, and never turns a firewall on, so the user cannot be locked out. */
 export async function allowPorts(
   server: Server,
-  firewall: 'ufw' | 'firewalld',
+  firewall: Exclude<HostFacts['firewall'], ''>,
   ports: readonly string[],
 ): Promise<void> {
+  if (firewall === 'iptables' || firewall === 'nftables') return await allowByDaemon(server, ports);
   const allow =
     firewall === 'ufw'
       ? 'ufw allow "$port" comment Shoal'
       : 'firewall-cmd --add-port "$port"; firewall-cmd --permanent --add-port "$port"';
   await server.run(`for port in "$@"; do ${allow}; done`, { args: ports });
+}
+
+/** Plain rules are loaded from a file that Shoal does not know, so the daemon adds its own after each boot and reload. */
+async function allowByDaemon(server: Server, ports: readonly string[]): Promise<void> {
+  if (!(await server.run('shoald --help')).includes('--allowed-port'))
+    return console.error(
+      `Warning: ${server.name}: the package is too old to change its firewall: allow ${ports.join(' ')} yourself`,
+    );
+  const text = await server.run('cat /etc/shoal/daemon.json');
+  const settings = JSON.parse(text || '{}') as { readonly 'allowed-ports'?: readonly string[] };
+  const allowed = [...new Set([...(settings['allowed-ports'] ?? []), ...ports])];
+  await writeSettings(server, JSON.stringify({ ...settings, 'allowed-ports': allowed }));
+  await restartDaemon(server);
 }
 
 /** Starts the daemon anew, so that it has the current settings. */

@@ -18,6 +18,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   'registry-mirrors': ({ registryMirrors }) => registryMirrors.forEach(mirrorUrl),
   'insecure-registries': ({ insecureRegistries }) => insecureRegistries.forEach(checkInsecureRegistry),
   'node-generic-resources': ({ genericResources }) => genericResources.forEach(checkGenericResource),
+  'allowed-ports': ({ allowedPorts }) => allowedPorts?.forEach(checkAllowedPort),
   'metrics-addr': ({ metricsAddr }) => metricsAddr !== undefined && checkListenAddress(metricsAddr),
   tls: ({ tls }) => tls !== undefined && checkTls(tls),
 };
@@ -53,6 +54,11 @@ function checkGenericResource(text: string): void {
   const [kind, value = ''] = text.split(/=(.*)/s);
   if (!kind || !(/^[^=]+$/.test(value) || isCdiName(value)))
     throw new Error(`found "${text}", expected KIND=COUNT or KIND=NAME`);
+}
+
+function checkAllowedPort(text: string): void {
+  if (!/^[1-9]\d*\/(tcp|udp)$/.test(text) || Number.parseInt(text, 10) > PORT_MAX)
+    throw new Error(`found "${text}", expected PORT/tcp or PORT/udp`);
 }
 
 function checkListenAddress(text: string): void {

@@ -43,6 +43,7 @@ export interface DaemonOpts extends HostOpts {
   readonly executor: 'container' | 'mock';
   readonly bridge?: NonNullable<EngineDefaults['bridge']>;
   readonly mtu?: number;
+  readonly allowedPorts?: readonly string[];
   readonly networkOptions?: NonNullable<EngineDefaults['networkOptions']>;
   readonly dns: readonly string[];
   readonly dnsOptions: readonly string[];
@@ -170,6 +171,7 @@ interface Values {
   readonly 'no-proxy'?: string;
   readonly 'default-address-pools'?: readonly AddressPool[];
   readonly 'default-network-opts'?: EngineDefaults['networkOptions'];
+  readonly 'allowed-ports'?: readonly string[];
   readonly mtu?: number;
   readonly 'cgroup-parent'?: string;
   readonly 'userns-remap'?: string;
@@ -211,6 +213,7 @@ function optsOf(given: Readonly<Record<string, unknown>>): DaemonOpts {
     cdiFolders: values['cdi-spec-dirs'] ?? DEFAULTS.cdiFolders,
     ...present('metricsAddr', values['metrics-addr']),
     ...present('networkOptions', values['default-network-opts']),
+    ...present('allowedPorts', values['allowed-ports']),
     ...present('mtu', values.mtu || undefined),
     ...present('cgroupParent', values['cgroup-parent'] || undefined),
     ...present('swarmDefaultAdvertiseAddr', values['swarm-default-advertise-addr'] || undefined),

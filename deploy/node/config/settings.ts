@@ -227,7 +227,7 @@ const NETWORKS: readonly Row[] = [
     'IPv6 addresses of containers on the default bridge',
     'a private subnet',
   ],
-  ['mtu', '--mtu <bytes>', COUNT, 'MTU of the default bridge'],
+  ['mtu', '--mtu <bytes>', COUNT, 'MTU of the default bridge', 'that of the default route, at most 1500'],
   ['icc', '--icc [boolean]', SWITCH, 'containers on the default bridge reach each other', 'true'],
   ['ip-masq', '--ip-masq [boolean]', SWITCH, 'outgoing connections have the address of the machine', 'true'],
   ['ip', '--ip <address>', TEXT, 'host address of published ports', '0.0.0.0'],
@@ -289,6 +289,12 @@ const CONTAINERS: readonly Row[] = [
     '--seccomp-profile <file>',
     TEXT,
     'system calls of containers: a file, "builtin" or "unconfined"',
+  ],
+  [
+    'allowed-ports',
+    '--allowed-port <port/protocol>',
+    LIST,
+    'IPv4 port of this machine to allow in iptables or nftables rules that deny by default',
   ],
   [
     'default-apparmor',

@@ -117,3 +117,12 @@ test('iptables: with denied input, DNS queries, neighbour discovery and publishe
     /-I INPUT 1 .* --mark 0x5a000000 -j ACCEPT\n-I INPUT 2 -p ipv6-icmp .*--src-group 0x4d -j ACCEPT/,
   );
 });
+
+test('firewalls: a rule that rejects everything counts also with a comment, and with rules behind it', (t) => {
+  t.truthy(nftChainScript(NAMES, { ...CHAIN, policy: 'accept' }, rulesJson(BLOCKS_ALL, BLOCKS_ONE)));
+  const script = iptablesScript(NAMES, 'ip', {
+    input: '-A INPUT -j REJECT --reject-with icmp-host-prohibited\n-A INPUT -p tcp --dport 80 -j ACCEPT',
+    forward: '-A FORWARD -m comment --comment "the rest" -j DROP',
+  });
+  t.regex(script ?? '', /-I FORWARD 1 .*-I INPUT 1 /s);
+});

@@ -27,6 +27,8 @@ const REFUSED: readonly (readonly [settings: object, message: RegExp])[] = [
   [{ 'log-opts': { 'max-file': '0' } }, /log-opts: invalid value for max-file: 0/],
   [{ 'log-opts': { maxsize: '10m' } }, /log-opts: unknown log opt 'maxsize'/],
   [{ dns: ['8.8.8'] }, /dns: invalid nameserver 8\.8\.8:/],
+  [{ 'allowed-ports': ['2377'] }, /expected PORT\/tcp or PORT\/udp/],
+  [{ 'allowed-ports': ['70000/tcp'] }, /found "70000\/tcp"/],
   [{ 'dns-search': ['a\nnameserver 192.0.2.1'] }, /expected no line break/],
   [{ bip: '10.0.0.1' }, /ADDRESS\/PREFIX is expected/],
   [{ bip: '10.1.0.1/24', 'fixed-cidr': '10.2.0.0/25' }, /no matching subnet for range 10\.2\.0\.0\/25/],
