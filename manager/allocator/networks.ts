@@ -1,12 +1,12 @@
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import {
   containsSubnet,
-  firstFreeSubnet,
   formatAddress,
   formatSubnet,
   overlaps,
   parseCidrAddress,
   parseSubnet,
+  parseSubnets,
   type Subnet,
 } from '#proto/base/ip.ts';
 import type { NetworkId } from '#proto/types/ids.ts';
@@ -16,6 +16,7 @@ import type { Controller } from '../orchestrator/controller.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocateIpv6, checkIpv6 } from './dual-stack.ts';
+import { chooseFreeSubnet } from './pools.ts';
 import { checkVxlanIds, chooseVni, requestedVxlanId } from './vxlan-ids.ts';
 
 /** Smaller subnets have no addresses left after the gateway, a virtual IP and a task. */
@@ -106,21 +107,28 @@ function takenSubnets(view: StoreView, except?: NetworkId): Taken[] {
 function chooseSubnet(view: StoreView, spec: NetworkSpec, taken: readonly Taken[]): Subnet | undefined {
   const requested = requestedSubnet(spec);
   if (requested !== undefined) return isTaken(requested, taken) ? undefined : requested;
-  const bits = view.cluster?.subnetBits ?? 24;
-  const ranges = taken.map(({ range }) => range);
-  for (const text of view.cluster?.addressPools ?? []) {
-    const pool = parseSubnet(text);
-    const free = pool && firstFreeSubnet(pool, bits, ranges);
-    if (free !== undefined) return free;
+  const { addressPools = [], subnetBits = 24 } = view.cluster ?? {};
+  const avoided = { taken: taken.map(({ range }) => range), routes: routesOfNodes(view) };
+  return chooseFreeSubnet(parseSubnets(addressPools), subnetBits, avoided);
+}
+
+/** Returns each subnet to which a node has a route, with one such node. Nodes that are down count, because they may return. */
+export function routesOfNodes({ nodes }: StoreView): (Subnet & { readonly hostname: string })[] {
+  const hostnames = new Map<string, string>();
+  for (const { description } of nodes.all()) {
+    const { routedSubnets = [], hostname = '' } = description ?? {};
+    for (const text of routedSubnets) if (!hostnames.has(text)) hostnames.set(text, hostname);
   }
-  return undefined;
+  return [...hostnames].flatMap(([text, hostname]) =>
+    parseSubnets([text]).map((route) => ({ ...route, hostname })),
+  );
 }
 
 function isTaken(subnet: Subnet, taken: readonly Taken[]): boolean {
   return taken.some(({ range }) => overlaps(range, subnet));
 }
 
-function requestedSubnet(spec: NetworkSpec): Subnet | undefined {
+export function requestedSubnet(spec: NetworkSpec): Subnet | undefined {
   const subnet = spec.ipam?.configs?.find(isIpv4)?.subnet;
   return subnet === undefined ? undefined : parseSubnet(subnet);
 }

@@ -1,5 +1,6 @@
 import { invalid, type ShoalError } from '#proto/base/errors.ts';
 import {
+  containsSubnet,
   firstFreeSubnet,
   formatSubnet,
   overlaps,
@@ -9,7 +10,7 @@ import {
 } from '#proto/base/ip.ts';
 
 /*
- * The address ranges of a new cluster. They never change afterwards.
+ * The address ranges of a cluster, which never change, and the choice of subnets in them.
  */
 
 /**
@@ -62,11 +63,40 @@ function checkedMeshPool(text: string, routed: readonly Subnet[]): string {
   return formatSubnet(pool);
 }
 
+/** For overlay networks if routes cover the pools. Bridges take none of these, or only as their last ones. */
+const SPARE_POOLS = ['172.16.0.0/16', '192.168.128.0/17', '198.18.0.0/16'];
+
+/** Returns the routes that subnets of a pool must avoid. A pool inside a wider route is a range that the operator has set aside. */
+export function routesAgainst<Route extends Subnet>(pool: Subnet, routes: readonly Route[]): Route[] {
+  return routes.filter((route) => route.bits >= pool.bits || !containsSubnet(route, pool));
+}
+
+/**
+ * Returns a subnet for an overlay network; undefined if `taken` fills the pools. It overlaps a route only if routes cover the
+ * rest of the pools, and the spare ones too.
+ */
+export function chooseFreeSubnet(
+  pools: readonly Subnet[],
+  bits: number,
+  { taken, routes }: Readonly<Record<'taken' | 'routes', readonly Subnet[]>>,
+): Subnet | undefined {
+  const firstIn = (
+    ranges: readonly Subnet[],
+    avoided: (pool: Subnet) => readonly Subnet[],
+  ): Subnet | undefined =>
+    ranges.flatMap((pool) => firstFreeSubnet(pool, bits, [...taken, ...avoided(pool)]) ?? [])[0];
+  const clear = firstIn(pools, (pool) => routesAgainst(pool, routes));
+  if (clear !== undefined) return clear;
+  const overlapping = firstIn(pools, () => []);
+  return overlapping && (firstIn(parseSubnets(SPARE_POOLS), () => routes) ?? overlapping);
+}
+
 /** Returns the first free subnet of the pools, for `ingress`. Throws INVALID_ARGUMENT if a pool is smaller than a subnet. */
 export function chooseIngressSubnet(
   addressPools: readonly string[],
   subnetBits: number,
   meshPool: string,
+  routes: readonly string[],
 ): Subnet {
   const pools = parseSubnets(addressPools);
   const small = pools.find(({ bits }) => bits > subnetBits);
@@ -74,7 +104,10 @@ export function chooseIngressSubnet(
     throw invalid(
       `default address pool ${formatSubnet(small)} is smaller than its subnets of /${subnetBits}: set --default-addr-pool-mask-length to ${small.bits} or more`,
     );
-  const [first] = pools.flatMap((pool) => firstFreeSubnet(pool, subnetBits, parseSubnets([meshPool])) ?? []);
+  const first = chooseFreeSubnet(pools, subnetBits, {
+    taken: parseSubnets([meshPool]),
+    routes: parseSubnets(routes),
+  });
   if (first !== undefined) return first;
   throw invalid(
     `the mesh address pool ${meshPool} leaves no subnet in the default address pool ${addressPools.join(', ')}: choose ranges that do not overlap`,

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
-import type { Cluster, Task } from '#proto/types/objects.ts';
+import type { Cluster, Node, Task } from '#proto/types/objects.ts';
 import { withoutExportHeaders } from '#proto/types/settings/export.ts';
 import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
@@ -238,6 +238,10 @@ export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PAR
 function hashed(table: TableName, row: object): object {
   if (table === 'task')
     return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
+  if (table === 'node') {
+    const { description } = row as Node;
+    return { ...row, description: description && { ...description, routedSubnets: undefined } };
+  }
   if (table === 'volume') {
     const { data, operation, lastBackup, copies } = row as Volume;
     return {

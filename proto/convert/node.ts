@@ -74,6 +74,7 @@ type PlainFields = Pick<
   | 'wireguard'
   | 'bootId'
   | 'needsReboot'
+  | 'routedSubnets'
 >;
 
 const plainFields = messageConverter<PlainFields, Pick<wire.NodeDescription, keyof PlainFields>>(
@@ -95,6 +96,7 @@ const plainFields = messageConverter<PlainFields, Pick<wire.NodeDescription, key
     wireguard: optional(nodeWireguard),
     bootId: optional(text),
     needsReboot: optional(flag),
+    routedSubnets: optional(optionalTextList),
   },
 );
 

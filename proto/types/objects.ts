@@ -160,6 +160,8 @@ export interface NodeDescription {
   readonly bootId?: string;
   /** An update of the system asks for a reboot. */
   readonly needsReboot?: boolean;
+  /** The IPv4 subnets outside Shoal to which the node has a route. Absent for older releases. */
+  readonly routedSubnets?: readonly string[];
 }
 
 /** The certificate that a node uses. Roots are named by their digest, as in join tokens. */

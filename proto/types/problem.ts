@@ -6,6 +6,7 @@ export const PROBLEM_KINDS = [
   'node-condition',
   'reboot-failed',
   'clear-text',
+  'network-overlap',
   'disk-nearly-full',
   'too-few-tasks',
   'crash-loop',
@@ -41,7 +42,7 @@ export type ProblemKind = (typeof PROBLEM_KINDS)[number];
 export type ProblemLevel = 'error' | 'warning';
 
 export interface ProblemSubject {
-  readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'host' | 'receiver';
+  readonly type: 'cluster' | 'node' | 'stack' | 'service' | 'volume' | 'network' | 'host' | 'receiver';
   readonly name: string;
   /** Absent for nodes, receivers of alerts, the cluster and the hosts of its port for users. */
   readonly project?: string;

@@ -23,6 +23,9 @@ import type { NodeNetwork } from './node-network.ts';
 
 const BUILT_IN = { bridge: 'bridge', host: 'host', none: 'null' } as const;
 
+/** For a machine with routes to all private ranges, whose daemon could otherwise not start (RFC 2544). */
+const SPARE_POOLS = { addressPools: [{ base: '198.19.0.0/16', size: 22 }] };
+
 interface Modules {
   readonly table: JsonTable<unknown>;
   readonly network: Pick<NodeNetwork, 'createLocal' | 'removeLocal' | 'hasLocal'>;
@@ -281,7 +284,10 @@ export class LocalNetworks {
 
   #freeSubnet(): string {
     const used = parseSubnets([...this.#takenSubnets(), ...this.#modules.machineSubnets()]);
-    const free = freePoolSubnet(this.#modules.defaults ?? {}, used);
+    const { defaults = {} } = this.#modules;
+    const maySpare =
+      !defaults.addressPools?.length && freePoolSubnet(defaults, parseSubnets(this.#takenSubnets()));
+    const free = freePoolSubnet(defaults, used) ?? (maySpare ? freePoolSubnet(SPARE_POOLS, used) : undefined);
     if (free !== undefined) return formatSubnet(free);
     throw new ShoalError(
       'FORBIDDEN',

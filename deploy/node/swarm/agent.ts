@@ -2,6 +2,7 @@ import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
 import { PreviewImages } from '#agent/core/image/cluster/preview-images.ts';
 import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
+import { IPV4_ROUTE_NOTIFICATIONS, NetlinkListener } from '#agent/core/linux/net/netlink-listener.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
 import {
   ContainerExecutor,
@@ -96,6 +97,7 @@ export interface RunningAgent extends AsyncDisposable {
 
 /** Swarm's interval for checking whether the node's description changed. */
 const DESCRIBE_EVERY_MS = 20_000;
+const CHECK_ROUTES_EVERY_MS = 1_000;
 const SCAN_PLUGINS_EVERY_MS = 5_000;
 const MEASURE_EVERY_MS = 10_000;
 
@@ -224,8 +226,24 @@ function keepDescribing(send: () => void, modules: AgentModules): Disposable {
   stack.defer(machine.conditions.onChange(describeAgain));
   stack.defer(machine.network.wireguard?.onChange(describeAgain) ?? (() => undefined));
   stack.use(watchPlugins(modules, describeAgain));
+  stack.use(watchRoutes(modules, describeAgain));
   // Conditions may have changed while the membership was opened.
   describeAgain();
+  return stack;
+}
+
+function watchRoutes({ clock, log }: AgentModules, onChange: () => void): Disposable {
+  const stack = new DisposableStack();
+  try {
+    const listener = stack.use(new NetlinkListener(undefined, IPV4_ROUTE_NOTIFICATIONS));
+    const check = (): void => {
+      let changes = 0;
+      if (!listener.read(() => changes++) || changes > 0) onChange();
+    };
+    stack.defer(repeat(clock, CHECK_ROUTES_EVERY_MS, check));
+  } catch (err) {
+    log.warn('cannot watch the routes of this machine, so managers learn of changes late', { err });
+  }
   return stack;
 }
 

@@ -1,4 +1,5 @@
 import { availableParallelism, totalmem } from 'node:os';
+import { foreignSubnets } from '#agent/core/linux/net/routes.ts';
 import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { LOG_DRIVERS } from '#proto/logs/options.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
@@ -41,6 +42,7 @@ export function describeNode(
     peerAddr: formatHostPort(reached.peer),
     dataPathAddr: reached.dataPathAddr,
     addresses: ownAddresses(),
+    routedSubnets: foreignSubnets(),
     ...encryption,
   };
 }

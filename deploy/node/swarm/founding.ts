@@ -71,12 +71,15 @@ export async function newSwarm(
       { kind: 'putCluster', cluster },
       { kind: 'putNode', node },
       { kind: 'setNodeSpec', nodeId: node.id, spec: node.spec },
-      ...initialNetworks(modules.random, ingressAddresses(cluster)),
+      ...initialNetworks(modules.random, ingressAddresses(cluster, routes)),
     ],
   };
 }
 
-function ingressAddresses(pools: Pick<Cluster, 'addressPools' | 'subnetBits' | 'meshPool'>): IpamConfig {
-  const subnet = chooseIngressSubnet(pools.addressPools, pools.subnetBits, pools.meshPool);
+function ingressAddresses(
+  pools: Pick<Cluster, 'addressPools' | 'subnetBits' | 'meshPool'>,
+  routes: readonly string[],
+): IpamConfig {
+  const subnet = chooseIngressSubnet(pools.addressPools, pools.subnetBits, pools.meshPool, routes);
   return { subnet: formatSubnet(subnet), gateway: formatAddress(subnet.first + 1) };
 }

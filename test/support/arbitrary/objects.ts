@@ -221,6 +221,7 @@ export const anyNodeDescription = object<NodeDescription>(
     ),
     bootId: text,
     needsReboot: flag,
+    routedSubnets: texts,
   },
 );
 

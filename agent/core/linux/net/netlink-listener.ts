@@ -8,6 +8,7 @@ export const ROUTE_NOTIFICATIONS = {
   // Links, neighbours; IPv4 addresses, routes, rules; IPv6 addresses, routes; IPv4 settings of devices.
   groups: [1, 3, 5, 7, 8, 9, 11, 24],
 } as const;
+export const IPV4_ROUTE_NOTIFICATIONS = { protocol: 0, groups: [7] } as const;
 export const NFTABLES_NOTIFICATIONS = { protocol: 12, groups: [7] } as const;
 
 const SOL_SOCKET = 1;
@@ -87,7 +88,7 @@ export class NetlinkListener implements Disposable {
 }
 
 /** Returns false if the last message is incomplete. */
-function splitMessages(bytes: Buffer, hear: (message: Buffer) => void): boolean {
+export function splitMessages(bytes: Buffer, hear: (message: Buffer) => void): boolean {
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
     const length = bytes.readUInt32LE(at);
     if (length < HEADER_BYTES || at + length > bytes.length) return false;

@@ -60,7 +60,7 @@ export function clusterState(problems: readonly ProblemView[]): State {
 
 /** Returns the link to the page that tells more about a problem. */
 export function problemHref({ Type, Name }: Pick<ProblemView, 'Type' | 'Name'>): string {
-  if (Type === 'cluster') return hrefOf(['nodes']);
+  if (Type === 'cluster' || Type === 'network') return hrefOf(['nodes']);
   if (Type === 'receiver') return hrefOf(['alerts']);
   if (Type === 'stack') return objectHref(Type, Name, { tab: 'deployments' });
   return Type === 'host' ? hrefOf(['routes'], { q: Name }) : objectHref(Type, Name);

@@ -15,6 +15,7 @@ import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
 import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
+import { overlapProblems } from './networks.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
 import { pauseProblemOf } from './pauses.ts';
 import { receiverProblemOf } from './receivers.ts';
@@ -47,6 +48,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[...view.nodes.all()].flatMap((node) => nodeProblems(counted, node)),
     ...[...view.nodes.all()].flatMap((node) => rebootProblemOf(node) ?? []),
     ...[clearTextProblemOf(view) ?? []].flat(),
+    ...overlapProblems(view),
     ...restoredProblems(view),
     ...ofServices,
     ...deploymentProblems(context),
