@@ -1,7 +1,6 @@
-import { spawnSync } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import { addressNumber, isIpv4, privateRangeOf } from '#proto/base/ip.ts';
-import { sshArguments } from '../ssh/ssh.ts';
+import { sshSettings } from '../ssh/ssh.ts';
 import type { Server } from './server.ts';
 import type { SetupFacts } from './setup-plan.ts';
 
@@ -48,9 +47,8 @@ export function chooseAddresses(hosts: readonly Addresses[], nodes: readonly str
 
 /** Returns none behind a jump host, which resolves the name itself, or at another port than 22, which may be all that is forwarded. */
 async function dialedAddress({ target }: Server): Promise<string | undefined> {
-  const settings = spawnSync('ssh', sshArguments(target, [], ['-G']), { encoding: 'utf8' }).stdout ?? '';
-  const host = /^hostname (\S+)$/m.exec(settings)?.[1];
-  if (host === undefined || /^(proxyjump |proxycommand |port (?!22$))/m.test(settings)) return undefined;
+  const { hostname: host, port = '22', proxyjump, proxycommand } = sshSettings(target);
+  if (host === undefined || proxyjump || proxycommand || port !== '22') return undefined;
   const found = await lookup(host, 4).catch(() => undefined);
   return found?.family === 4 ? found.address : undefined;
 }

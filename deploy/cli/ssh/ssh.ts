@@ -67,12 +67,18 @@ export function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
 }
 
-/** Returns the host and the user with which `ssh` connects, which ssh_config may have under another name. */
-export function configuredTarget(target: SshTarget): SshTarget {
+/** Returns the settings of ssh_config for a target, by their names in lower case; none if `ssh` fails. */
+export function sshSettings(target: SshTarget): Partial<Record<string, string>> {
   const { spawnSync } = process.getBuiltinModule('node:child_process');
   const { stdout } = spawnSync('ssh', sshArguments(target, [], ['-G']), { encoding: 'utf8' });
-  const host = /^hostname (\S+)$/m.exec(stdout ?? '')?.[1] ?? target.host;
-  const user = /^user (\S+)$/m.exec(stdout ?? '')?.[1];
+  return Object.fromEntries(
+    (stdout ?? '').matchAll(/^(\w+) (.+)$/gm).map(([, name, value]) => [name, value]),
+  );
+}
+
+/** Returns the host and the user with which `ssh` connects, which ssh_config may have under another name. */
+export function configuredTarget(target: SshTarget): SshTarget {
+  const { hostname: host = target.host, user } = sshSettings(target);
   return { ...target, host: host.toLowerCase(), ...(user !== undefined && { user }) };
 }
 
