@@ -65,6 +65,8 @@ export async function rentServer(
   const server = closing.use(await DebianServer.boot(lan, number, root));
   server.followReboots(root);
   await authorize(server, await publicKeyOf(laptop));
+  // It has its packages already, and would wait 7 s for a mirror.
+  await server.write('/etc/apt/apt.conf.d/no-retries', 'Acquire::Retries "0";');
   await server.run('mkdir /etc/shoal');
   await server.write('/etc/shoal/daemon.json', JSON.stringify({ 'registry-mirrors': [registry.url] }));
   if (kind === 'uutils') await useUutils(server);

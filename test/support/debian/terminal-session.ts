@@ -5,6 +5,9 @@ import type { BareLaptop } from './bare-laptop.ts';
 const SHELL = 'stty cols 200 rows 50; while read -r line; do eval "$line"; echo "[exit status $?]"; done';
 const STATUS = /\[exit status (\d+)\]$/;
 const QUESTION = /(\(yes\/no.*|"yes".*|\[y\/n\]:?) $/i;
+const OPTIONAL = /empty for none\): $/;
+/** Shoal says at least twice a minute what it waits for. */
+const SILENCE_MS_MAX = 180_000;
 
 export interface Typed {
   readonly code: number;
@@ -13,7 +16,7 @@ export interface Typed {
   readonly screen: string;
 }
 
-/** A shell in a terminal, whose user answers each question with yes. */
+/** A shell in a terminal, whose user answers each question with yes, and sets no password. */
 export class TerminalSession implements Disposable {
   readonly #process: ChildProcessWithoutNullStreams;
   readonly #output: AsyncIterator<string>;
@@ -28,14 +31,16 @@ export class TerminalSession implements Disposable {
   async type(command: string): Promise<Typed> {
     const startMs = performance.now();
     let screen = '';
+    using silence = setTimeout(() => this[Symbol.dispose](), SILENCE_MS_MAX);
     this.#process.stdin.write(`${command}\n`);
     for await (const line of this.#lines()) {
+      silence.refresh();
       const seconds = (performance.now() - startMs) / 1_000;
       screen += `${seconds.toFixed(1).padStart(6)}  ${line}\n`;
       const code = STATUS.exec(line)?.[1];
       if (code !== undefined) return { code: Number(code), seconds, screen };
     }
-    throw new Error(`the shell has ended:\n${screen}`);
+    throw new Error(`the shell has ended, or was silent for too long:\n${screen}`);
   }
 
   async *#lines(): AsyncGenerator<string> {
@@ -45,13 +50,14 @@ export class TerminalSession implements Disposable {
         .replaceAll('\r', '')
         .split('\n');
       rest = lines.pop() ?? '';
-      if (QUESTION.test(rest)) {
-        this.#process.stdin.write('yes\n');
+      if (QUESTION.test(rest) || OPTIONAL.test(rest)) {
+        this.#process.stdin.write(OPTIONAL.test(rest) ? '\n' : 'yes\n');
         lines.push(rest);
         rest = '';
       }
       yield* lines;
     }
+    yield rest;
   }
 
   [Symbol.dispose](): void {
