@@ -45,7 +45,7 @@ test.serial(
       await server.write('/etc/systemd/system/rules.service', UNIT);
       await server.run('systemctl -q enable --now rules.service');
     }
-    const deb = await buildDeb(REPO, lan.folder, { compression: 'zstd' });
+    const deb = buildDeb(REPO, lan.folder, { compression: 'zstd' });
     t.regex(
       await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, ...hosts),
       /allow 2377\/tcp .* in iptables/,
