@@ -35,6 +35,8 @@ profile wg /usr/bin/wg flags=(attach_disconnected) {
   capability net_admin,
   network netlink, network inet, network inet6,
 }`;
+/** The system's profile names /usr/bin/crun, and so misses the path from which the daemon runs it. This one applies, the harder case. */
+const CRUN_PROFILE = 'abi <abi/4.0>, profile crun /run/shoal/engine/crun.bin flags=(unconfined) { userns, }';
 /** Each of the two needs a signal between PostgreSQL's processes. The holder keeps its lock until the other session waits for it. */
 const LOCK_AND_CHECKPOINT = `export PATH=/usr/lib/postgresql/15/bin:$PATH PGDATA=/tmp/db PGHOST=/tmp
   cat /proc/self/attr/current
@@ -57,6 +59,7 @@ function loadCommand(profile: string): string {
 test.serial(
   "Debian's kernel: its WireGuard meets that of another node, AppArmor confines containers, and limits hold",
   async (t) => {
+    t.timeout(25 * 60_000);
     const fleet = await openFleet(t, 1);
     const { lan, laptop, hosts } = fleet;
     const [address, deb] = [lan.addressOf(9), buildDeb(REPO, lan.folder, { compression: 'zstd' })];
@@ -138,8 +141,10 @@ async function checkContainers(t: ExecutionContext, laptop: Laptop, address: str
 
   await checkProfile(t, (...args) => docker('run', '--rm', ...args, image, 'sh', '-c', PROBE));
   t.is((await docker('stop', '-t', '1', task)).code, 0);
+  const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
+  await inGuest(loadCommand(CRUN_PROFILE));
   await checkPostgres(t, laptop, docker);
-  await checkRenewal(t, docker, image, (script) => laptop.output('ssh', `root@${address}`, script));
+  await checkRenewal(t, docker, image, inGuest);
 }
 
 async function checkPostgres(t: ExecutionContext, { home }: Laptop, docker: Docker): Promise<void> {

@@ -27,7 +27,7 @@ const DENIED = [
   '/sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx',
 ];
 
-/** With `no-new-privileges`, a process cannot leave the profile that the system has for crun, so crun stacks both. */
+/** If crun runs under a profile, a process with `no-new-privileges` cannot leave that, so crun stacks both. */
 const OWN_LABELS = [DEFAULT_PROFILE, `crun//&${DEFAULT_PROFILE}`];
 
 /** With a later ABI than 3.0, `network` would not include Unix sockets. */
