@@ -83,6 +83,7 @@ const MODULES: Readonly<Record<string, Module>> = {
     'manager/deployments',
   ),
   'manager/observe/status/problems': rules(
+    'manager/allocator',
     'manager/control/certificates',
     'manager/volumes',
     'manager/deployments/history',
