@@ -109,10 +109,8 @@ test.serial('a fresh clone installs with an old Node, and names the missing plug
 test.serial('the package has fixed owners and modes, and is cached', async (t) => {
   first = await packageOf(installed, 'amd64');
   const rows = execFileSync('dpkg-deb', ['--contents', first], { encoding: 'utf8', maxBuffer: 1 << 24 });
-  t.deepEqual(
-    new Set(rows.match(/^\S+ \S+/gm)),
-    new Set(['drwxr-xr-x 0/0', '-rw-r--r-- 0/0', '-rwxr-xr-x 0/0', 'lrwxrwxrwx 0/0']),
-  );
+  const kinds = [...new Set(rows.match(/^\S+ \S+/gm))].sort();
+  t.deepEqual(kinds, ['-rw-r--r-- 0/0', '-rwxr-xr-x 0/0', 'drwxr-xr-x 0/0', 'lrwxrwxrwx 0/0']);
   const { ino } = statSync(first);
   t.is(statSync(await packageOf(installed, 'amd64')).ino, ino);
 });
