@@ -7,6 +7,7 @@ import type { DaemonOpts } from './flags.ts';
 const IN_DATA_ROOT = [
   ...['containers', 'daemon.lock', 'damaged.txt', 'engine', 'image', 'mesh-slots.json', 'mount-points'],
   ...['audit', 'events', 'logs', 'reserve', 'seccomp', 'swarm', 'tmp', 'volumes'],
+  ...['backup-cache', 'sandbox-mount-points'],
 ];
 const IN_EXEC_ROOT = ['exec.lock', 'docker.sock', 'engine', 'ingress', 'net', 'netns'];
 /** Name of the folder of a daemon with `--userns-remap`. */

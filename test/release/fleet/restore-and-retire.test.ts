@@ -132,7 +132,7 @@ async function loseAndRestore(scene: Scene): Promise<void> {
   const whole = `${restore} root@10.0.0.1`;
   await scene.refuses(whole, /10\.0\.0\.1: it is a manager of a running cluster/);
   await scene.refuses(`${restore} --password-file shop/password`, /refuses the password/);
-  await scene.refuses(`${restore}-other`, /no repository/);
+  await scene.refuses(`${restore}-other`, /has no backup of managers/);
   await scene.refuses(restore, /still runs.* server1 \(10\.0\.0\.1\).*the manager of your login/);
   await scene.server(4).run('! command -v shoal');
   await scene.refuses('node retire --yes server1', /is the last manager/);

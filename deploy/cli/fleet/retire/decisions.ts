@@ -51,7 +51,7 @@ export function dataFaults(
       return discarded.includes(key) ? [] : `${text}: save what you need, then add --discard ${key}`;
     if (volume === undefined || drain === undefined) return text;
     const { Action, Reason } = drain.Volumes?.find(({ Name }) => Name === volume) ?? {};
-    if (Action === 'stay') return `volume ${volume} has its data there, and cannot move: ${Reason}`;
+    if (Action === 'stay') return `volume ${volume} would stay there. The forecast says: ${Reason}`;
     return Action === 'move' || !drain.Complete ? [] : text;
   });
 }

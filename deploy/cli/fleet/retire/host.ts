@@ -47,6 +47,7 @@ async function readHoldings(manager: EngineClient, server: Server, node: NodeJso
   const folders = (await server.run(VOLUME_FOLDERS, { args: [dataRoot] })).split('\n');
   return {
     ...{ nodeId: node.ID, name: nameOf(node), usedImages: Used, dataRoot },
+    hosts: [nameOf(node), node.Status.Addr ?? '', server.target.host],
     hiddenVolumes: folders.filter((path) => path !== '' && !path.startsWith(`${ownRoot}/volumes/`)),
     localVolumes: (await callApi(client, 'GET /volumes')).Volumes ?? [],
     containers: await callApi(client, 'GET /containers/json', { query: { all: true } }),

@@ -21,6 +21,8 @@ export interface Holdings {
   readonly nodeId: string;
   /** As the views of volumes name the node. */
   readonly name: string;
+  /** The names and addresses of its server. */
+  readonly hosts: readonly string[];
   readonly volumes: readonly VolumeView[];
   readonly services: readonly ServiceSpec[];
   readonly swarmLabels: LabelMap;
@@ -59,6 +61,7 @@ export function onlyCopiesOf(holdings: Holdings): OnlyCopy[] {
     })),
     ...containers.filter(({ Labels }) => Labels?.[TASK_LABEL] === undefined).map(ofPlainContainer),
     ...ofHostFolders(holdings),
+    ...ofRepositories(holdings),
     ...ofImages(holdings),
   ];
 }
@@ -129,14 +132,7 @@ function ofPlainContainer(container: ListedContainerJson): OnlyCopy {
   return { key, text: `container ${key} belongs to no service, so it and its files do not move` };
 }
 
-function ofHostFolders({
-  services,
-  containers,
-  localVolumes,
-  volumes,
-  swarmLabels,
-  dataRoot,
-}: Holdings): OnlyCopy[] {
+function ofHostFolders({ services, containers, localVolumes, dataRoot }: Holdings): OnlyCopy[] {
   const sources = [
     ...containers.flatMap(({ Mounts }) =>
       Mounts.filter(({ Type, RW }) => Type === 'bind' && RW).map(({ Source }) => Source),
@@ -149,14 +145,23 @@ function ofHostFolders({
   const written = [...services.flatMap(hostFoldersOf), ...hostFoldersIn(mounts)].filter(
     ({ path, writes }) => writes && !isWithin(path, dataRoot),
   );
-  const repositories = [swarmLabels, ...volumes.map(({ Settings }) => Settings)]
-    .flatMap((labels) => labels[INHERITED_SETTINGS.backupRepository.label] ?? [])
-    .filter((location) => location.startsWith('/'));
-  const texts = new Map([
-    ...written.map(({ path }) => [path, `the bind mount ${path} has files`] as const),
-    ...repositories.map((path) => [path, `the repository ${path} has backups`] as const),
-  ]);
-  return [...texts].map(([path, text]) => ({ key: path, path, text }));
+  return [...new Set(written.map(({ path }) => path))].map((path) => ({
+    key: path,
+    path,
+    text: `the bind mount ${path} has files`,
+  }));
+}
+
+function ofRepositories({ swarmLabels, volumes, hosts }: Holdings): OnlyCopy[] {
+  const locations = [swarmLabels, ...volumes.map(({ Settings }) => Settings)].flatMap(
+    (labels) => labels[INHERITED_SETTINGS.backupRepository.label] ?? [],
+  );
+  return [...new Set(locations)].flatMap((key): OnlyCopy[] => {
+    const text = `the backups of the repository ${key} are there`;
+    if (key.startsWith('/')) return [{ key, path: key, text }];
+    const host = /^\w+:(?:https?:)?(?:\/\/)?(?:[^@/]*@)?([^:/]+)/.exec(key)?.[1];
+    return host !== undefined && hosts.includes(host) ? [{ key, text }] : [];
+  });
 }
 
 /** The leader copies the images in use. One with a digest in its names was pulled or pushed. */

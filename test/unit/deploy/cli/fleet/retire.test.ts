@@ -12,6 +12,7 @@ import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 
 const NOTHING: Holdings = {
+  hosts: ['s1'],
   ...{
     nodeId: 'n1',
     name: 's1',
@@ -68,6 +69,11 @@ const KINDS: Record<string, [object, ...string[]]> = {
   'a bind mount of the system': [taskWith('/etc/localtime')],
   'a tied service': [{ services: [TIED] }, '!', '/srv/wiki'],
   'a repository in a directory': [{ swarmLabels: { 'shoal.backup.repository': '/mnt/b' } }, '/mnt/b'],
+  'a repository that its server offers': [
+    { swarmLabels: { 'shoal.backup.repository': 'sftp:ann@s1:b' } },
+    'sftp:ann@s1:b',
+  ],
+  'a repository on another server': [{ swarmLabels: { 'shoal.backup.repository': 's3:https://s2/s1' } }],
   'a built image that no service uses': [{ images: [{ RepoTags: ['web:next'] }] }, 'images'],
   'a built image in use': [{ images: [{ RepoTags: ['web:latest', 'web:1'] }] }],
   'a pulled image': [{ images: [{ RepoTags: ['redis:7'], RepoDigests: ['redis@sha256:2'] }] }],
@@ -107,7 +113,7 @@ test('retire: before the drain, a volume or task is an obstacle only if it will 
   t.deepEqual(dataFaults(copies, [], drain({ Volumes: [{ Name: 'db', Action: 'move' }] })), []);
   t.regex(
     dataFaults(copies, [], drain({ Volumes: [{ Name: 'db', Action: 'stay', Reason: 'no room' }] })).join(),
-    /cannot move: no room/,
+    /would stay there.*no room/,
   );
   t.is(dataFaults(copies, [], drain({})).length, 1);
   const Tasks = [
