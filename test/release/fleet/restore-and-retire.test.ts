@@ -152,6 +152,7 @@ async function loseAndRestore(scene: Scene): Promise<void> {
   t.deepEqual(await scene.nodes(), managers(1, 3, 4));
   t.deepEqual(await scene.nodesOf('shop_web'), ['server1', 'server3', 'server4']);
   t.deepEqual(await scene.nodesOf('shop_db'), ['server3']);
+  t.deepEqual(JSON.parse(await scene.shoal('access status --json')).Hosts, ['10.0.0.3']);
 }
 
 /** Server 3 is the manager of the login, has restored the images, and has the database. */

@@ -10,6 +10,7 @@ import { askToConfirm } from '../../confirm.ts';
 import { parseKeyValues } from '../../context.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import { withProgress } from '../../progress/waiting.ts';
+import { configuredTarget } from '../../ssh/ssh.ts';
 import { changeNode, removeNode } from '../change-node.ts';
 import { type CreateOpts, maybeAcceptTerms } from '../create.ts';
 import { openAccess } from '../first-login.ts';
@@ -86,7 +87,7 @@ export async function restoreCluster(
     if (setup.nodes.length === 0) await restoreManagers(hosts[0] as Host, start, given);
     await maybeAcceptTerms(first.client, opts);
     await replaceNodes(first.client, hosts, restoration);
-    if (!restoration.IsDone) await forgetFormerHosts(first.client, restoration, opts);
+    if (!restoration.IsDone) await forgetFormerHosts(first, restoration, opts);
     // The login comes before the data, because the remedies for what follows need it.
     const isLoggedIn = await openAccess(
       first.client,
@@ -234,15 +235,17 @@ async function removeSilent(client: EngineClient, ids: readonly string[]): Promi
 
 /** Clients try each host of the port for users. Those of a trial must never end up at the original. */
 async function forgetFormerHosts(
-  client: EngineClient,
+  { client, target }: Server,
   restoration: Restoration,
   { trial }: RestoreOpts,
 ): Promise<void> {
   const { Hosts: before = [] } = await callApi(client, 'GET /shoal/access/port');
   const kept = trial ? [] : before.filter((host) => !isAddressOfFormer(host, restoration));
   if (kept.length === before.length) return;
+  // An empty list would change nothing.
+  const Hosts = kept.length > 0 ? kept : [configuredTarget(target).host];
   await callApi(client, 'POST /shoal/access/port/enable', {
-    body: { Hosts: kept, ...(trial && { Source: 'authority' }) },
+    body: { Hosts, ...(trial && { Source: 'authority' }) },
   });
 }
 
