@@ -1,4 +1,4 @@
-import { constants, zstdCompressSync } from 'node:zlib';
+import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { nameOf, type TarEntry } from '#proto/image/tar-entry.ts';
 import { EMPTY_FILE_ENTRY, gnuHeaderOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { type Content, FOLDER_MODE, foldersOf, modeOf, type Tree } from './tree.ts';
@@ -8,9 +8,9 @@ import { type Content, FOLDER_MODE, foldersOf, modeOf, type Tree } from './tree.
 /** The time of all files. It is fixed, so that the same files give the same package on every machine. */
 export const PACKAGE_DATE = new Date('2026-01-01T00:00:00Z');
 const MTIME = PACKAGE_DATE.getTime() / 1_000;
-const ZSTD_LEVELS = { zstd: 3, 'zstd-small': 12 } as const;
 
-export type Compression = keyof typeof ZSTD_LEVELS | 'none';
+/** zstd is several times faster, and dpkg reads it, but Debian's policy and its tools for repositories do not allow it. */
+export type Compression = 'gzip' | 'zstd' | 'none';
 
 export function encodeDeb(control: Tree, data: Tree, compression: Compression): Buffer {
   return Buffer.concat([
@@ -39,10 +39,8 @@ function tarMember(name: string, tree: Tree, compression: Compression): Buffer[]
   const files = [...tree].sort(([a], [b]) => (a < b ? -1 : 1)).flatMap(blocksOf);
   const tar = Buffer.concat([...folders, ...files, TAR_END]);
   if (compression === 'none') return member(`${name}.tar`, tar);
-  const params = {
-    [constants.ZSTD_c_compressionLevel]: ZSTD_LEVELS[compression],
-    [constants.ZSTD_c_checksumFlag]: 1,
-  };
+  if (compression === 'gzip') return member(`${name}.tar.gz`, gzipSync(tar));
+  const params = { [constants.ZSTD_c_checksumFlag]: 1 };
   return member(`${name}.tar.zst`, zstdCompressSync(tar, { params }));
 }
 

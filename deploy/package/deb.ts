@@ -18,7 +18,7 @@ export interface DebOpts {
 
 /** Makes `shoal_VERSION_ARCH.deb` in `folder`, and returns its path. */
 export function buildDeb(repo: string, folder: string, opts: DebOpts = {}): string {
-  const { architecture = architectureOf(), compression = 'zstd-small' } = opts;
+  const { architecture = architectureOf(), compression = 'gzip' } = opts;
   const program = compileProgram(repo);
   const path = join(folder, `shoal_${versionOf(program)}_${architecture.debian}.deb`);
   mkdirSync(folder, { recursive: true });

@@ -26,7 +26,7 @@ try {
   process.exitCode = 1;
 }
 
-/** Returns the path of the package. `fastIn` is a folder for a Debian package that is larger, but made in a fraction of the time. */
+/** Returns the path of the package. `fastIn` is a folder for a Debian package that is made in a fraction of the time. */
 async function make(kind: string, arch: string | undefined, fastIn: string | undefined): Promise<string> {
   const opts = { architecture: architectureOf(arch) };
   if (kind === 'deb')
