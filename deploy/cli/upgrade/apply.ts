@@ -196,8 +196,10 @@ function refuseFor(faults: readonly string[]): void {
 async function checkByNewVersion(steps: readonly Step[], packages: Packages): Promise<string[]> {
   const check = async (server: Server, show: (step: string) => void): Promise<string> => {
     const { facts } = steps.find((step) => step.server === server) as Step;
+    show('getting the package');
+    const file = await packages.fileFor(facts.architecture);
     show('uploading the package');
-    const path = await upload(server, await packages.fileFor(facts.architecture));
+    const path = await upload(server, file);
     show(`checking settings and machine with ${packages.version}`);
     const errors = (JSON.parse(await checkWith(server, path)) as Finding[]).filter(
       ({ level }) => level === 'error',

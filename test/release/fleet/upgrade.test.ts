@@ -1,3 +1,4 @@
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import test from 'ava';
@@ -111,14 +112,12 @@ TimeoutStartSec=infinity
 ExecStartPre=/bin/sh -c 'touch /run/waiting; until [ -e /run/open ]; do sleep 1; done'
 END
 systemctl daemon-reload`;
-const APPLY = ['shoal', 'upgrade', 'apply', '--yes'];
 
 async function killUpgradeWhen(
-  { laptop }: Fleet,
+  client: ChildProcess,
   what: string,
   check: () => Promise<unknown>,
 ): Promise<void> {
-  const client = laptop.start(...APPLY);
   let errors = '';
   client.stderr?.on('data', (chunk) => (errors += chunk));
   const ended = once(client, 'exit');
@@ -144,8 +143,12 @@ test.serial(
     const other = servers.find((server) => server !== keeper) as DebianServer;
     const { NodeID, Generation, Settings } = await volumeOf(fleet);
 
+    const deb = buildDeb(REPO, fleet.lan.folder, { compression: 'none' });
+    const apply = ['shoal', 'upgrade', 'apply', '--yes', '--package', deb];
     await keeper.run(GATE);
-    await killUpgradeWhen(fleet, "the database's daemon has stopped", () => keeper.run('ls /run/waiting'));
+    await killUpgradeWhen(laptop.start(...apply), "the database's daemon has stopped", () =>
+      keeper.run('ls /run/waiting'),
+    );
     const decision = await waitFor(
       'the leader has decided about the volume',
       async () => {
@@ -156,7 +159,7 @@ test.serial(
     );
     t.regex(decision, /the node may still return/);
     await keeper.run('touch /run/open');
-    t.log(await laptop.output(...APPLY));
+    t.log(await laptop.output(...apply));
 
     t.deepEqual(await versionsOf(servers), [SHOAL_VERSION, SHOAL_VERSION, SHOAL_VERSION]);
     await protectedServer(fleet, rows);
