@@ -79,12 +79,7 @@ export async function loadStack(
   const translation = translate(readable);
   if (all.includes(project.stack)) await checkNamedLikeService(project, opts, stateOf);
   await checkSpelling(project, opts, stateOf);
-  if (
-    uploads.some(({ entries }) =>
-      entries.some(({ stats, form }) => stats.isFile() && form.mode & ~stats.mode & 0o004),
-    )
-  )
-    findings.reportFor().warn('volumes', UMASK_NOTE, 'note');
+  if (uploads.some(opensPrivateFile)) findings.reportFor().warn('volumes', UMASK_NOTE, 'note');
   const Inactive = all
     .filter((name) => entryOf(model.services, name) === undefined)
     .map((name) => serviceNameOf(project, name));
@@ -111,6 +106,10 @@ export async function loadStack(
       ...translation.warnings,
     ].map(decrypted.hideInProblem),
   };
+}
+
+function opensPrivateFile({ entries }: Upload): boolean {
+  return entries.some(({ stats, form }) => stats.isFile() && form.mode & ~stats.mode & 0o004);
 }
 
 /** `docker compose up web` means one service. Here it would start a second copy of a project that is deployed already. */

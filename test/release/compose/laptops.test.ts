@@ -7,7 +7,7 @@ import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { cloneAs, commitAll, LAPTOPS } from '#test/support/systems/clones.ts';
 import { AS_MAC } from '#test/support/systems/system.ts';
-import { checkout } from '#test/unit/deploy/cli/compose/checkout.ts';
+import { checkout } from '../../unit/deploy/cli/compose/checkout.ts';
 
 /* One project, deployed from the checkouts of different machines. */
 
@@ -83,8 +83,9 @@ test.serial("laptops: the image's user writes to the folder of a Mac, also to wh
   withSharedPair(t, async (cluster) => {
     const { clone, deploy, run } = await open(t, cluster, 'owners');
     const [mac, ci] = [clone('umask 077'), clone('CI')];
-    execFileSync('chown', ['-R', '501:20', join(mac, 'up')]);
-    await deploy(mac, MAC);
+    execFileSync('chown', ['-R', '501:20', mac]);
+    // With this variable, Git lets root read the checkout of that user.
+    await deploy(mac, { ...MAC, SUDO_UID: '501' });
     t.is(
       await run('touch /up/new; echo more >>/up/é; /app/bin/run | xargs'),
       'env secret config image volume more volume 1500000',

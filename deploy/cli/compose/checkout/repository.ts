@@ -40,7 +40,7 @@ export class Repository {
     return this.#converted.has(name);
   }
 
-  /** A file that Git has written and nobody changes, so it has the owner and the umask of the checkout. */
+  /** A file that only Git writes, so it has the owner and the umask of the checkout. */
   get sample(): Stats | undefined {
     const path = decodeFileName(this.#git('rev-parse', '--git-path', 'HEAD')).trim();
     return path === '' ? undefined : statSync(resolve(this.#top, path), { throwIfNoEntry: false });
