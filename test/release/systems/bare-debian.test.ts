@@ -2,9 +2,9 @@ import { copyFileSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { runCommand } from '#deploy/local/lan.ts';
-import { REPO } from '#test/run/files.ts';
 import { bootstrap } from '#test/support/debian/root-folder.ts';
 import { ENTER, runToEnd } from '#test/support/systems/system.ts';
+import { REPO } from '../../run/files.ts';
 
 const AUTHORITIES = '/etc/ssl/certs/ca-certificates.crt';
 

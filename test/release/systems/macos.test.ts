@@ -1,6 +1,6 @@
 import test from 'ava';
-import { REPO } from '#test/run/files.ts';
 import { AS_MAC, runToEnd } from '#test/support/systems/system.ts';
+import { REPO } from '../../run/files.ts';
 
 const ON_MAC = { cwd: REPO, env: { PATH: process.env.PATH, NODE_OPTIONS: AS_MAC } };
 

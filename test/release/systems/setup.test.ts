@@ -2,8 +2,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { REPO } from '#test/run/files.ts';
 import { type Ended, runToEnd } from '#test/support/systems/system.ts';
+import { REPO } from '../../run/files.ts';
 
 /* deploy/setup on imitations of other systems: each has only the programs that it names, and no network. */
 

@@ -21,7 +21,7 @@ export function ownerRuleOf(uses: readonly FolderUse[], isPersonal: (uid: number
   const userOf = ({ user = '' }: FolderUse): string => user.replace(/:.*/, '');
   const writers = new Set(uses.filter(({ mount }) => !mount.read_only).map(userOf));
   const hasOneWriter = writers.size === 1 && writers.isDisjointFrom(new Set(['', '0', 'root']));
-  // Docker Desktop lets every user write, and root may change to a user that nobody knows in advance.
+  // Docker Desktop lets every user write, and root may change to a user that is not known in advance.
   if (process.platform !== 'linux')
     return ({ mode }, isData) => ({
       ...UNCLAIMED,
