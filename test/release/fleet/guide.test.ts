@@ -35,14 +35,14 @@ class Reader {
     this.#terminal = terminal;
   }
 
-  /** Types the next block of a section, whose last line must end with `lastCode`. Returns all output. */
-  async follow(title: string, lastCode = 0): Promise<string> {
+  /** Types the next block of a section, whose last line must end with one of `lastCodes`. Returns all output. */
+  async follow(title: string, lastCodes = [0]): Promise<string> {
     const block = BLOCKS.get(title)?.find((one) => this.unread.delete(one));
     if (block === undefined) throw new Error(`the page has no further commands below ${title}`);
     const lines = block.replaceAll('server2', this.lost).trim().split('\n');
     let output = '';
     for (const [at, line] of lines.entries())
-      output += await this.#type(line, at === lines.length - 1 ? lastCode : 0);
+      output += await this.#type(line, at === lines.length - 1 ? lastCodes : [0]);
     return output;
   }
 
@@ -56,11 +56,12 @@ class Reader {
     this.#t.log([`${title}: ${times.length} lines, ${sum.toFixed(0)} s`, ...rows].join('\n'));
   }
 
-  async #type(line: string, expected: number): Promise<string> {
+  async #type(line: string, expected: readonly number[]): Promise<string> {
     const { code, seconds, screen } = await this.#terminal.type(line);
     this.#t.log(screen);
     this.#times.push({ line, seconds, load: loadavg()[0] ?? 0 });
-    if (code !== expected) throw new Error(`${line}: expected exit status ${expected}, found ${code}`);
+    if (!expected.includes(code))
+      throw new Error(`${line}: expected exit status ${expected.join(' or ')}, found ${code}`);
     return screen;
   }
 }
@@ -116,7 +117,7 @@ async function change(t: ExecutionContext, scene: Scene): Promise<void> {
   const requests = requestThroughBalancer(t, scene, SITE);
   t.regex(await reader.follow('A change'), /<h1>Our guestbook<\/h1>.*<p>Hello/s);
   t.is(await sql(laptop, 'select count(written) from entries'), '1');
-  t.regex(await reader.follow('A failed change', 1), /No module named 'no_such_module'/);
+  t.regex(await reader.follow('A failed change', [1]), /No module named 'no_such_module'/);
   t.regex(await reader.follow('A failed change'), /rolled-back.*<h1>Our guestbook/s);
   const { answered, failures } = await requests.stop();
   t.true(answered > 0);
@@ -134,10 +135,14 @@ async function loseServer(
   });
   await reader.follow('A lost server');
   await servers[Number(reader.lost.at(-1)) - 1]?.switchOff('power cut');
-  const afterLoss = await reader.follow('A lost server', 1);
+  const afterLoss = await reader.follow('A lost server', [1, 2]);
   t.regex(afterLoss, new RegExp(`<p>Hello</p>.*manager ${reader.lost} is down`, 's'));
   t.regex(afterLoss, /shoal volume acknowledge guestbook_data/);
   t.notRegex(afterLoss, /is split/);
+  await waitFor(
+    'status has only warnings',
+    async () => (await laptop.output('shoal status >/dev/null || echo $?')) === '1',
+  );
 }
 
 async function replaceServer(t: ExecutionContext, { reader, laptop }: Scene): Promise<void> {
