@@ -7,6 +7,7 @@ import {
   parseSubnet,
   parseSubnets,
   type Subnet,
+  specialRangeIn,
 } from '#proto/base/ip.ts';
 
 /*
@@ -24,8 +25,6 @@ const MESH_BITS = 10;
 /** A /8 has room for 4,095 nodes, the most that packet marks can identify; a /18 has room for 3. */
 const MESH_BITS_MIN = 8;
 const MESH_BITS_MAX = 18;
-/** Special-purpose ranges: "this network", loopback, link-local, multicast and broadcast. */
-const UNUSABLE = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/4', '255.255.255.255/32'];
 /** Routes with a shorter prefix are ignored as default routes, such as the two /1 routes that a VPN installs. */
 const ROUTE_BITS_MIN = 8;
 
@@ -56,7 +55,7 @@ function checkedMeshPool(text: string, routed: readonly Subnet[]): string {
     throw refusal(
       `expected an IPv4 subnet from /${MESH_BITS_MIN} to /${MESH_BITS_MAX}; each node takes a /20`,
     );
-  const unusable = parseSubnets(UNUSABLE).find((range) => overlaps(range, pool));
+  const unusable = specialRangeIn(pool);
   if (unusable) throw refusal(`containers cannot have the addresses ${formatSubnet(unusable)}`);
   const route = routed.find((range) => overlaps(range, pool));
   if (route) throw refusal(`this machine has a route to ${formatSubnet(route)}: choose another range`);

@@ -157,6 +157,20 @@ const NOT_PUBLIC = parseSubnets([
   '198.18.0.0/15',
 ]);
 
+/** "This network", loopback, link-local, multicast and broadcast. */
+const SPECIAL = parseSubnets([
+  '0.0.0.0/8',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '224.0.0.0/4',
+  '255.255.255.255/32',
+]);
+
+/** Returns a range in a subnet whose addresses no container can have. */
+export function specialRangeIn(subnet: Subnet): Subnet | undefined {
+  return SPECIAL.find((range) => overlaps(range, subnet));
+}
+
 /** Returns the range of an IPv4 address that is not public. */
 export function privateRangeOf(address: number): Subnet | undefined {
   return NOT_PUBLIC.find((subnet) => containsAddress(subnet, address));

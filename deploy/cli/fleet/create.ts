@@ -22,7 +22,7 @@ import {
   resumable,
   type SetupOpts,
 } from './setup.ts';
-import { type AddressPool, loginCommand, managersAmong, poolFault } from './setup-plan.ts';
+import { type AddressPool, loginCommand, managersAmong, poolFault, poolOverlap } from './setup-plan.ts';
 import { awaitTunnels } from './tunnels.ts';
 
 export interface CreateOpts extends SetupOpts {
@@ -51,6 +51,7 @@ export async function createCluster(names: readonly string[], opts: CreateOpts):
   const facts = await readHosts(servers, opts);
   const existing = await findCluster(servers, facts);
   checkPool(pool, existing?.pool);
+  if (existing === undefined) refuseFor([poolOverlap(pool, facts) ?? []].flat());
   const { client, nodes } = existing ?? { client: (servers[0] as Server).client, nodes: [] };
   const earlier = nodes.length > 0 ? await callApi(client, 'GET /shoal/wireguard') : undefined;
   const tunnelPort = opts.encrypt ? (opts.tunnelPort ?? earlier?.Port ?? WIREGUARD_PORT) : earlier?.Port;

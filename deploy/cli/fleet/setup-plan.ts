@@ -1,5 +1,5 @@
 import type { NodeJson } from '#proto/api/docker.ts';
-import { parseSubnet } from '#proto/base/ip.ts';
+import { firstFreeSubnet, formatSubnet, parseSubnet, parseSubnets, specialRangeIn } from '#proto/base/ip.ts';
 import { isOlder } from '#proto/types/version.ts';
 import type { HostFacts } from './host-facts.ts';
 
@@ -90,11 +90,27 @@ export function poolFault(
   const wrong = pools?.find((pool) => (parseSubnet(pool)?.bits ?? Number.POSITIVE_INFINITY) > bits);
   if (wrong !== undefined)
     return `invalid --default-addr-pool ${wrong}: expected an IPv4 subnet with room for networks of /${bits}, such as 172.24.0.0/14`;
+  const [special] = parseSubnets(pools ?? []).flatMap((pool) => specialRangeIn(pool) ?? []);
+  if (special !== undefined)
+    return `invalid --default-addr-pool: containers cannot have the addresses ${formatSubnet(special)}`;
   if (existing === undefined) return undefined;
   const { DefaultAddrPool: had, SubnetSize } = existing;
   return String(pools ?? had) === String(had) && bits === SubnetSize
     ? undefined
     : `the cluster exists with the address pool ${had} in networks of /${SubnetSize}, which cannot change: omit the pool's options`;
+}
+
+/** Returns why a new cluster's pool has no subnet for networks apart from those of its hosts. */
+export function poolOverlap(
+  { DefaultAddrPool, SubnetSize = SUBNET_BITS.usual }: AddressPool,
+  hosts: readonly Pick<HostFacts, 'address'>[],
+): string | undefined {
+  const taken = parseSubnets(hosts.map(({ address }) => `${address}/32`));
+  const full = parseSubnets(DefaultAddrPool ?? []).find((pool) => !firstFreeSubnet(pool, SubnetSize, taken));
+  return (
+    full &&
+    `--default-addr-pool ${formatSubnet(full)} is the network of the servers: choose a range that they do not use, such as 172.24.0.0/14`
+  );
 }
 
 /** Returns how many hosts of a new cluster become managers. Two would fail twice as often as one. */
@@ -183,7 +199,13 @@ export function planHosts({
       facts,
       role: node?.Spec.Role ?? (at < managers ? 'manager' : 'worker'),
       action: node ? 'stay' : at === 0 && nodes.length === 0 ? beginning : 'join',
-      packages: ['haproxy', 'rsync', 'restic', ...tunnel, ...(facts.hasAppArmor ? ['apparmor'] : [])],
+      packages: [
+        'haproxy',
+        'rsync',
+        'restic',
+        ...(tunnelPort === undefined ? [] : tunnel),
+        ...(facts.hasAppArmor ? ['apparmor'] : []),
+      ],
       ...(!('default-apparmor' in settings) && {
         settings: JSON.stringify({ ...settings, 'default-apparmor': true }),
       }),

@@ -5,6 +5,7 @@ import {
   findObstacles,
   planHosts,
   poolFault,
+  poolOverlap,
   type SetupFacts,
   stepsText,
 } from '#deploy/cli/fleet/setup-plan.ts';
@@ -128,6 +129,13 @@ test('setup: an address pool must be valid, and that of an existing cluster cann
   for (const pool of ['', '10.0.0.0', 'fd00::/48', '10.0.0.0/25'])
     t.regex(poolFault({ DefaultAddrPool: [pool] }) ?? '', /^invalid --default-addr-pool /);
   t.regex(poolFault({ SubnetSize: 30 }) ?? '', /expected 8 to 29/);
+  t.regex(poolFault({ DefaultAddrPool: ['127.0.0.0/8'] }) ?? '', /containers cannot have/);
+});
+
+test('setup: an address pool needs a subnet that no host is in', (t) => {
+  t.regex(poolOverlap({ DefaultAddrPool: ['10.0.0.0/24'] }, [host(1)]) ?? '', /the network of the servers/);
+  t.is(poolOverlap({ DefaultAddrPool: ['10.0.0.0/23'] }, [host(1)]), undefined);
+  t.is(poolOverlap({}, [host(1)]), undefined);
 });
 
 test('packages: a name without a version, a missing file and an address without protection are refused', (t) => {
@@ -172,4 +180,10 @@ test('doctor: names a second device with the subnet of the bridge, and a firewal
     ],
     [],
   );
+});
+
+test('setup: a cluster without encryption needs no package of WireGuard', (t) => {
+  const facts = setup([host(1, { hasKernelWireguard: false })]);
+  t.true(planHosts(facts)[0]?.packages.includes('wireguard-go'));
+  t.notRegex(String(planHosts({ ...facts, tunnelPort: undefined })[0]?.packages), /wireguard/);
 });
