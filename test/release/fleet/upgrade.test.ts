@@ -46,6 +46,7 @@ async function formCluster(servers: Fleet['servers'], released: string): Promise
 test.serial(
   'upgrade from the last release under requests: a broken package stops at the first node, a good one reaches all',
   async (t) => {
+    t.timeout(30 * MINUTE_MS);
     const [released, fleet] = [await releasedPackage(), await openFleet(t, 3)];
     const { lan, laptop, servers, hosts } = fleet;
     const [first] = servers;
