@@ -64,16 +64,18 @@ export function errorText(error: unknown): string {
   };
   if (code === 'ECONNRESET') return 'The Shoal daemon ended the connection before it answered: see its log.';
   // Test the system call, not the code: ENOENT can mean a missing socket, but also any other missing file.
-  if (syscall === 'connect') {
-    const logins = address === USUAL_SOCKET ? storedLogins() : [];
-    const stored = logins.length > 0 ? ` or SHOAL_HOST, such as your login ${logins.join(' or ')}` : '';
-    const login =
-      port === undefined
-        ? stored
-        : ', or log in to another manager with "shoal login HOST" or "shoal login ssh://USER@HOST"';
-    return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host${login}.`;
-  }
-  return message;
+  if (syscall !== 'connect') return message;
+  return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host${loginAdvice(address, port)}.`;
+}
+
+function loginAdvice(address: string | undefined, port: number | undefined): string {
+  if (port !== undefined)
+    return ', or log in to another manager with "shoal login HOST" or "shoal login ssh://USER@HOST"';
+  if (address !== USUAL_SOCKET) return '';
+  const logins = storedLogins();
+  return logins.length > 0
+    ? ` or SHOAL_HOST, such as your login ${logins.join(' or ')}`
+    : ', or log in to a cluster with "shoal login ssh://USER@HOST"';
 }
 
 /** Parser for options that can be repeated. */

@@ -39,6 +39,14 @@ export function isRenewalDue(
   );
 }
 
+/** Returns where to log in again. If another manager than the login's first responds, that first one may be lost. */
+export function sshAddressFor(known: readonly string[], responding: string, first: string): string {
+  const host = responding.replace(/:\d+$/, '');
+  const urls = known.flatMap((address) => URL.parse(address.replace(/^(ssh:\/\/)?/, 'ssh://')) ?? []);
+  const url = responding === first ? urls[0] : urls.find(({ hostname }) => hostname === host);
+  return url?.href ?? `ssh://${urls[0]?.username || 'root'}@${host}`;
+}
+
 class CheckedLogin implements KeptLogin {
   readonly #context: string;
   #endpoint: Endpoint;
@@ -169,7 +177,7 @@ class CheckedLogin implements KeptLogin {
   #sshCommand(): string {
     const { ShoalSsh = [], ShoalUser = 'admin', ShoalManagers = [] } = this.#stored;
     const [first = this.#address] = ShoalManagers;
-    const [address = `ssh://root@${this.#address.replace(/:\d+$/, '')}`] = ShoalSsh;
+    const address = sshAddressFor(ShoalSsh, this.#address, first);
     const user = ShoalUser === 'admin' ? '' : ` --user ${ShoalUser}`;
     const isUsual = first === this.#address && contextNameOf(first) === this.#context;
     return `"shoal login ${shellQuoted(address)}${user}${isUsual ? '' : ` --context ${this.#context}`}"`;

@@ -175,6 +175,6 @@ export async function mapSuccesses<T, R>(items: readonly T[], work: (item: T) =>
 
 function restoredText({ Name, Node, Generation = 1, NotLoaded }: VolumeView): string {
   const replaced =
-    Generation > 1 ? ' The replaced files are set aside on their node: see "shoal volume ls".' : '';
+    Generation > 1 ? ' If a node has the replaced files, it sets them aside: see "shoal volume ls".' : '';
   return `Volume ${Name} is restored on ${Node}${NotLoaded ? `; ${NotLoaded}` : ''}.${replaced}`;
 }

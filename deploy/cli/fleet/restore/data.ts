@@ -47,27 +47,26 @@ async function awaitRestores(client: EngineClient, orStep?: 'load'): Promise<voi
       await waitForEnd(client, { Volume: Name, OperationID: Operation.ID, Together: [] }, orStep);
 }
 
-/** Names the data that backups never have. Throws for services that wait for the folder of a former node. */
-export async function reportUnsaved(client: EngineClient): Promise<void> {
+/** Returns the data that backups never have. Throws for services that wait for the folder of a former node. */
+export async function unsavedData(client: EngineClient): Promise<string[]> {
   const [volumes, services, nodes] = await Promise.all([
     readVolumes(client),
     callApi(client, 'GET /services'),
     callApi(client, 'GET /nodes'),
   ]);
-  for (const { Name, Followed, Users } of volumes)
-    if (!Followed && Users.length > 0)
-      console.error(`Warning: volume ${Name} is not restored: each node has its own, without backups`);
+  const unsaved = volumes
+    .filter(({ Followed, Users }) => !Followed && Users.length > 0)
+    .map(({ Name }) => `volume ${Name} is not restored: each node has its own, without backups`);
   const faults: string[] = [];
   for (const spec of services.map(({ Spec }) => decodeBody(serviceSpec, Spec))) {
-    const [tied, text] = [
-      tiedNodeOf(spec),
-      `the ${hostFoldersText(spec)} of service ${spec.name} is in no backup`,
-    ];
+    const tied = tiedNodeOf(spec);
+    const text = `the ${hostFoldersText(spec)} of service ${spec.name} is in no backup`;
     if (tied !== undefined && !nodes.some(({ ID }) => ID === tied))
       faults.push(`${text}: put its files on a node, and deploy with a constraint for that node`);
-    else if (hostFoldersOf(spec).some(({ writes }) => writes)) console.error(`Warning: ${text}`);
+    else if (hostFoldersOf(spec).some(({ writes }) => writes)) unsaved.push(text);
   }
-  if (faults.length > 0) throw refused(faults.join('\n'));
+  if (faults.length > 0) throw refused([...faults, ...unsaved].join('\n'));
+  return unsaved;
 }
 
 /** Waits until all services run, and spreads their replicas: a host may have joined after they had started. */

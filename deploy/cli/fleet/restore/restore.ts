@@ -30,7 +30,7 @@ import {
 } from '../setup.ts';
 import { findObstacles, type HostPlan, managersAmong, planHosts, type SetupFacts } from '../setup-plan.ts';
 import { awaitTunnels } from '../tunnels.ts';
-import { reportUnsaved, restoreVolumes, startServices } from './data.ts';
+import { restoreVolumes, startServices, unsavedData } from './data.ts';
 import {
   inheritedLabels,
   isAddressOfFormer,
@@ -96,9 +96,10 @@ export async function restoreCluster(
     );
     await restoreVolumes(first.client, restoration);
     await writeRecord(first, { ...restoration, IsDone: true });
-    await reportUnsaved(first.client);
+    const unsaved = await unsavedData(first.client);
     await startServices(first.client);
     await printResult(first.client, hosts);
+    for (const text of unsaved) console.error(`Warning: ${text}`);
     if (!isLoggedIn)
       throw refused(`this machine has no login, because it reaches no manager at port ${ports.accessPort}`);
   });

@@ -72,7 +72,7 @@ export async function retireNode(address: string, name: string, opts: RetireOpts
   console.log(
     `${nameOf(node)} is retired: it is no node any more, and ${server.name} has neither Shoal nor its data.`,
   );
-  await warnOfStandbys(retiring);
+  await warnOfStandbys(retiring, nodes.length - 1);
 }
 
 async function reach(
@@ -212,10 +212,13 @@ async function checkNothingIsLeft({ client, node, server, opts }: Retiring): Pro
   });
 }
 
-async function warnOfStandbys({ client, node }: Retiring): Promise<void> {
+/** The volume's own error is of no use here: it dates from when the node was still in the cluster. */
+async function warnOfStandbys({ client, node }: Retiring, nodesLeft: number): Promise<void> {
+  const next =
+    nodesLeft < 2
+      ? '"shoal node add HOST" gives it a node'
+      : '"shoal volume ls" shows when the next one is complete';
   for (const { Name, Standby } of await readVolumes(patient(client)))
     if (Standby && (Standby.Node ?? node.ID) === node.ID)
-      console.error(
-        `Warning: volume ${Name} has no standby copy now: ${Standby.Error ?? '"shoal volume ls" shows when the next one is complete'}`,
-      );
+      console.error(`Warning: volume ${Name} has no standby copy now: ${next}`);
 }

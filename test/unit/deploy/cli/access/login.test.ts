@@ -13,7 +13,7 @@ import {
   writeContext,
 } from '#deploy/cli/access/docker-context.ts';
 import { parseFingerprint, parseLoginAddress } from '#deploy/cli/access/first-contact.ts';
-import { isRenewalDue } from '#deploy/cli/access/kept-login.ts';
+import { isRenewalDue, sshAddressFor } from '#deploy/cli/access/kept-login.ts';
 import { usualUser } from '#deploy/cli/access/ssh/login.ts';
 import { renewalTargets } from '#deploy/cli/access/ssh/renewal.ts';
 import { contextFolders, endpointOf } from '#deploy/cli/endpoint.ts';
@@ -154,4 +154,12 @@ test('a login by SSH does not guess among administrators', (t) => {
 
 test('an IPv6 host without brackets is shown with them', (t) => {
   t.throws(() => parseSshTarget('root@fd77::4'), { message: /needs brackets: 'root@\[fd77::4\]'$/ });
+});
+
+test('a refused login: the advice names the manager that responds', (t) => {
+  const known = ['ssh://dev@first:2222', 'ops@10.0.0.2'];
+  t.is(sshAddressFor(known, '10.0.0.1:2443', '10.0.0.1:2443'), 'ssh://dev@first:2222');
+  t.is(sshAddressFor(known, '10.0.0.2:2443', '10.0.0.1:2443'), 'ssh://ops@10.0.0.2');
+  t.is(sshAddressFor(known, '10.0.0.3:2443', '10.0.0.1:2443'), 'ssh://dev@10.0.0.3');
+  t.is(sshAddressFor([], '10.0.0.1:2443', '10.0.0.1:2443'), 'ssh://root@10.0.0.1');
 });
