@@ -57,7 +57,6 @@ test.serial(
     t.is(await visit(laptop, first.address), 1);
     const containers = (): Promise<string[]> =>
       Promise.all(servers.map((server) => server.run('shoal ps -q | sort')));
-    const running = await containers();
     const requests = requestThroughBalancer(t, fleet, COUNTER_HOST);
 
     const good = buildDeb(REPO, lan.folder, { compression: 'zstd' });
@@ -80,6 +79,8 @@ test.serial(
     );
     t.deepEqual(await versionsOf(servers), ['0.5.0', '0.5.0', '0.5.0']);
 
+    // A daemon that does not start leaves its node down, so tasks may have moved until now.
+    const running = await containers();
     const upgraded = await applying(good);
     t.log(upgraded.out, upgraded.err);
     t.is(upgraded.code, 0);
