@@ -227,7 +227,7 @@ export function stepsText({ facts, role, action, settings, ports }: HostPlan, ve
     ...(settings !== undefined && facts.hasAppArmor ? ['turn AppArmor on for containers'] : []),
     ...(facts.firewall ? [`allow ${ports.join(' ')} in ${facts.firewall}`] : []),
     ...(facts.user === 'root' ? [] : [`add ${facts.user} to the group shoal`]),
-    action === 'join' ? `join as a ${role}` : `${action} the cluster`,
+    action === 'join' ? `join as a ${role}` : `${action === 'found' ? 'create' : action} the cluster`,
   ].join(', ');
 }
 

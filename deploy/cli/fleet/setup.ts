@@ -208,7 +208,7 @@ async function join(
     await systemClock.sleep(POLL_MS);
   if ((await stateOf()) === 'active') return;
   throw refused(
-    `cannot join: ${failure}\nIt must reach ${body.RemoteAddrs.join(' or ')}, and managers each other on TCP 2377 and 2378.`,
+    `cannot join: ${failure}\nIt must reach ${body.RemoteAddrs.join(' or ')}, and managers each other on TCP 2377 and 2378. If it does, its daemon may have ended: see "journalctl -u shoal" there.`,
   );
 }
 
