@@ -4,7 +4,7 @@ import { findByNames } from '#proto/types/stacks.ts';
 import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-facts.ts';
 import type { Demand } from './demand.ts';
 import { Demands } from './demands.ts';
-import { explain, fits } from './filters.ts';
+import { attemptsFor, explain, fits } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import { NodeLoad } from './node-load.ts';
 import { type CountedNodes, NodeLoads } from './node-loads.ts';
@@ -13,7 +13,8 @@ import { Spreader } from './spread.ts';
 /** A task that is to be placed. It need not be stored yet. */
 type Member = Pick<Task, 'serviceId' | 'specVersion'>;
 
-export type NodeChoice = { readonly nodeId: NodeId } | { readonly reason: string };
+/** `lacksRoom`: no candidate has the memory that the tasks are expected to need. */
+export type NodeChoice = { readonly nodeId: NodeId; readonly lacksRoom?: true } | { readonly reason: string };
 
 /**
  * Returns the best candidate that can run all these tasks together, or why none can. Does not consider where the
@@ -41,13 +42,15 @@ export function chooseNode(
     for (const load of fitting) load.reserve(demand);
     demands.push(demand);
   }
+  const wantedRoomBytes = demands.reduce((sum, demand) => sum + (demand.wantedRoomBytes ?? 0), 0);
   return bestOf(
     facts,
     new NodeLoads(
       fitting.map(({ node }) => node),
       usage,
+      facts.memoryEstimates,
     ),
-    demands[0] ?? NO_DEMAND,
+    { ...(demands[0] ?? NO_DEMAND), ...(wantedRoomBytes > 0 && { wantedRoomBytes }) },
   );
 }
 
@@ -65,12 +68,13 @@ const NO_DEMAND = {
   clusterVolumes: false,
 } satisfies Demand;
 
-/** Ranks nodes as for a single task: nodes with a condition come last. */
+/** Ranks nodes as for a single task: nodes with a condition or too little memory come last. */
 function bestOf(facts: ClusterFacts, loads: NodeLoads, demand: Demand): NodeChoice {
   loads.beginService(placedTasks(facts, demand.serviceId).map(({ nodeId }) => nodeId));
-  for (const avoidsConditions of [true, false]) {
-    const [best] = new Spreader(loads).bestNodes({ ...demand, avoidsConditions }, undefined);
-    if (best !== undefined) return { nodeId: best.node.id };
+  for (const attempt of attemptsFor(demand, true)) {
+    const [best] = new Spreader(loads).bestNodes(attempt, undefined);
+    if (best !== undefined)
+      return { nodeId: best.node.id, ...(!best.hasRoomFor(demand) && { lacksRoom: true }) };
   }
   return { reason: explain(loads.all, demand, () => []) };
 }

@@ -37,6 +37,12 @@ export interface Demand {
   readonly binpack: boolean;
   /** Among equally good nodes, the one whose tasks use the least processor time comes first. */
   readonly idleFirst?: boolean;
+  /** The memory that the task is expected to need without a reservation. It counts against the room of its node. */
+  readonly estimateBytes?: number;
+  /** Nodes with less free memory come last. Absent if the task is not placed by memory. */
+  readonly wantedRoomBytes?: number | undefined;
+  /** Leaves out the nodes that lack `wantedRoomBytes`. Set for the first attempts to place a task. */
+  readonly needsRoom?: boolean;
   /** Affinity and anti-affinity: the services that the task must run near or apart from. */
   readonly relations?: readonly Relation[] | undefined;
   /** Node requirements in this placement, from `relations` and from other services' anti-affinity to this service. */

@@ -6,10 +6,12 @@ import type { Network, Revision, Task } from '#proto/types/objects.ts';
 import { isPerNode, networkIdsOf, PER_NODE_NETWORKS } from '#proto/types/specs.ts';
 import { type Need, newestNeed } from '#proto/types/version.ts';
 import { type Demand, demandOf } from './demand.ts';
+import { expectedBytesOf, isPlacedByMemory, type MemoryEstimates } from './memory.ts';
 import type { Services } from './neighbours.ts';
 
 export interface DemandFacts extends ProjectFacts {
   readonly services: Services;
+  readonly memoryEstimates?: MemoryEstimates;
   readonly networks: { get(id: NetworkId): Network | undefined };
   revision(serviceId: ServiceId, specVersion: number): Revision | undefined;
   /** Returns the features of a revision that older releases do not know, and the release that they need. */
@@ -43,18 +45,31 @@ export class Demands {
   }
 }
 
-/** Like `demandOf`, with the requirements that follow from the revision's networks, its project and older releases. */
+/** Like `demandOf`, with the requirements that follow from the revision's networks, its project, its measured memory and older releases. */
 export function demandInCluster(facts: DemandFacts, revision: Revision): Demand {
   const networks = networkIdsOf(revision.task).flatMap((id) => facts.networks.get(id) ?? []);
   const hasIngress = revision.ports?.some(({ publishMode }) => publishMode === 'ingress') === true;
   const hasPerNode = networks.some(({ spec }) => isPerNode(spec));
   return {
     ...demandOf(revision),
+    ...memoryDemandOf(revision, facts.memoryEstimates),
     offManagersIn: projectOffManagers(facts, facts.services.get(revision.serviceId)),
     encrypted: networks.flatMap(({ encryption, spec }) =>
       encryption ? { name: spec.name, mode: encryption.mode } : [],
     ),
     usesMesh: hasIngress || networks.some(({ spec }) => (spec.driver ?? 'overlay') === 'overlay'),
     need: newestNeed([facts.needOf(revision), hasPerNode ? PER_NODE_NETWORKS : undefined]),
+  };
+}
+
+function memoryDemandOf(
+  revision: Revision,
+  estimates: MemoryEstimates | undefined,
+): Pick<Demand, 'estimateBytes' | 'wantedRoomBytes'> {
+  const bytes = expectedBytesOf(revision, estimates);
+  if (bytes === 0) return {};
+  return {
+    ...(!revision.task.resources?.reservations?.memoryBytes && { estimateBytes: bytes }),
+    ...(isPlacedByMemory(revision) && { wantedRoomBytes: bytes }),
   };
 }

@@ -2,6 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-facts.ts';
 import { avoidedConditions } from './conditions.ts';
+import type { Demand } from './demand.ts';
 import { demandInCluster } from './demands.ts';
 import { conditionDetails } from './explain.ts';
 import { type FilterName, firstRejections, fits, type Refusal, refusalsOf } from './filters.ts';
@@ -13,6 +14,7 @@ import { type CountedNodes, NodeLoads } from './node-loads.ts';
 export interface NodeFilterResult {
   /** All nodes, with the load of their present tasks. */
   readonly loads: ReadonlyMap<NodeId, NodeLoad>;
+  readonly demand: Demand;
   readonly fitting: readonly NodeLoad[];
   readonly refusals: readonly Refusal[];
   readonly rejectedBy: ReadonlySet<FilterName>;
@@ -28,7 +30,7 @@ export function filterNodes(
   revision: Revision,
   isGlobal: boolean,
 ): NodeFilterResult {
-  const nodes = new NodeLoads(facts.nodes.all(), usage);
+  const nodes = new NodeLoads(facts.nodes.all(), usage, facts.memoryEstimates);
   nodes.beginService(placedTasks(facts, revision.serviceId).map(({ nodeId }) => nodeId));
   const loads = nodes.all;
   const byNode = new Map(loads.map((load) => [load.node.id, load]));
@@ -45,7 +47,13 @@ export function filterNodes(
   const { avoided, healthy } = Object.groupBy(fitting, ({ node }) =>
     avoidedConditions(node).length > 0 ? 'avoided' : 'healthy',
   );
-  const result = { loads: byNode, fitting, refusals, rejectedBy: firstRejections(candidates, demand) };
+  const result = {
+    loads: byNode,
+    demand,
+    fitting,
+    refusals,
+    rejectedBy: firstRejections(candidates, demand),
+  };
   if (isGlobal || avoided === undefined || healthy === undefined) return result;
   return { ...result, fitting: healthy, refusals: [...refusals, avoidance(avoided)] };
 }

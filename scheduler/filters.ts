@@ -84,8 +84,26 @@ export function fits(load: NodeLoad, demand: Demand): boolean {
   return FILTERS.every((filter) => filter.meetsRequirements(load, demand));
 }
 
+/**
+ * Returns the attempts to place a task, of which each leaves out fewer nodes. A lack of memory is worse than a condition,
+ * because it also harms the node's other tasks. Nodes that have rejected the task come last.
+ */
+export function attemptsFor(
+  demand: Demand,
+  hasConditions: boolean,
+  avoidedNodes?: Demand['avoidedNodes'],
+): Demand[] {
+  const base = avoidedNodes === undefined ? demand : { ...demand, avoidedNodes };
+  const anywhere = hasConditions ? [{ ...base, avoidsConditions: true }, base] : [base];
+  const withRoom = demand.wantedRoomBytes ? anywhere.map((each) => ({ ...each, needsRoom: true })) : [];
+  return [...withRoom, ...anywhere, ...(base === demand ? [] : [demand])];
+}
+
 /** Whether this attempt to place a task leaves a node out, although it may fit. */
-export function isAvoided({ node }: NodeLoad, { avoidedNodes, avoidsConditions = false }: Demand): boolean {
+export function isAvoided(load: NodeLoad, demand: Demand): boolean {
+  const { node } = load;
+  const { avoidedNodes, avoidsConditions = false, needsRoom = false } = demand;
+  if (needsRoom && !load.hasRoomFor(demand)) return true;
   return avoidedNodes?.has(node.id) === true || (avoidsConditions && avoidedConditions(node).length > 0);
 }
 

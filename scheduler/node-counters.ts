@@ -2,7 +2,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Revision } from '#proto/types/objects.ts';
 import { type DesiredState, isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { type Demand, demandOf, hasAntiAffinity } from './demand.ts';
+import { type Demand, demandOf, hasAntiAffinity, MEMORY_BYTES } from './demand.ts';
 
 /** The fields of a task that determine its use of node resources. */
 export interface CountedTask {
@@ -19,6 +19,8 @@ export interface NodeUsage {
   readonly tasks: number;
   /** Reserved resources, by the names of `Amounts`. */
   readonly reserved: ReadonlyMap<string, number>;
+  /** For each service, the number of tasks that reserve no memory. Those that are asked to stop still use it. */
+  readonly unreserved: ReadonlyMap<string, number>;
   /** For each host port, such as `tcp/80`, the number of tasks that publish it. */
   readonly hostPorts: ReadonlyMap<string, number>;
 }
@@ -28,6 +30,7 @@ export type FindRevision = (serviceId: ServiceId, specVersion: number) => Revisi
 interface MutableUsage {
   tasks: number;
   readonly reserved: Map<string, number>;
+  readonly unreserved: Map<string, number>;
   readonly hostPorts: Map<string, number>;
 }
 
@@ -72,14 +75,21 @@ export class NodeCounters {
 
   #add(task: CountedTask, kind: Kind, by: 1 | -1): void {
     const id = task.nodeId as NodeId;
-    const usage = this.#nodes.get(id) ?? { tasks: 0, reserved: new Map(), hostPorts: new Map() };
+    const usage = this.#nodes.get(id) ?? {
+      tasks: 0,
+      reserved: new Map(),
+      unreserved: new Map(),
+      hostPorts: new Map(),
+    };
     this.#nodes.set(id, usage);
     if (kind === 'active') usage.tasks += by;
     const demand = this.#demandOf(task, by);
     for (const [name, amount] of demand?.amounts ?? []) addTo(usage.reserved, name, by * amount);
+    if (!demand?.amounts.has(MEMORY_BYTES)) addTo(usage.unreserved, task.serviceId, by);
     for (const port of demand?.hostPorts ?? []) addTo(usage.hostPorts, port, by);
     // Delete the entry only at exactly zero: a count can be negative until a later update balances it.
-    if (usage.tasks === 0 && usage.reserved.size === 0 && usage.hostPorts.size === 0) this.#nodes.delete(id);
+    const entries = usage.reserved.size + usage.unreserved.size + usage.hostPorts.size;
+    if (usage.tasks === 0 && entries === 0) this.#nodes.delete(id);
   }
 
   #demandOf({ serviceId, specVersion }: CountedTask, by: 1 | -1): Demand | undefined {

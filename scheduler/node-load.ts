@@ -1,5 +1,6 @@
 import type { Node } from '#proto/types/objects.ts';
-import { type Amounts, amountsOf, type Demand } from './demand.ts';
+import { type Amounts, amountsOf, type Demand, MEMORY_BYTES } from './demand.ts';
+import { type MemoryEstimates, unreservedBytesOf } from './memory.ts';
 import type { NodeUsage } from './node-counters.ts';
 
 /** The smallest memory limit that the Engine accepts, which is also about what a container with its supervisor takes. */
@@ -18,8 +19,13 @@ export class NodeLoad {
   /** Computed at the first use: a placement of a few tasks tests only a few nodes. */
   #remaining: Map<string, number> | undefined;
   #addedPorts: readonly string[] = [];
+  readonly #estimates: MemoryEstimates | undefined;
+  /** Of the counted tasks and the node itself. Computed at the first use. */
+  #unreservedBytes: number | undefined;
+  #addedBytes = 0;
 
-  constructor(node: Node, usage: NodeUsage | undefined) {
+  constructor(node: Node, usage: NodeUsage | undefined, estimates?: MemoryEstimates) {
+    this.#estimates = estimates;
     this.node = node;
     this.tasks = usage?.tasks ?? 0;
     this.#usage = usage;
@@ -36,6 +42,22 @@ export class NodeLoad {
     return (this.#remainingAmounts().get(name) ?? 0) - (this.#usage?.reserved.get(name) ?? 0);
   }
 
+  /** The memory that is expected to stay free; negative if the node is overfull, and Infinity if its size is unknown. */
+  get roomBytes(): number {
+    if (!this.node.description?.resources.memoryBytes) return Number.POSITIVE_INFINITY;
+    this.#unreservedBytes ??= unreservedBytesOf(this.node, this.#usage, this.#estimates);
+    return this.freeOf(MEMORY_BYTES) - this.#unreservedBytes - this.#addedBytes;
+  }
+
+  hasRoomFor({ wantedRoomBytes }: Demand): boolean {
+    return wantedRoomBytes === undefined || this.roomBytes >= wantedRoomBytes;
+  }
+
+  /** Gives back the estimate of a task that stops before its successor starts. */
+  release({ estimateBytes = 0 }: Demand): void {
+    this.#addedBytes -= estimateBytes;
+  }
+
   hasFree(amounts: Amounts): boolean {
     for (const [name, amount] of amounts) if (this.freeOf(name) < amount) return false;
     return true;
@@ -45,8 +67,9 @@ export class NodeLoad {
     return ports.every((port) => !this.#usage?.hostPorts.has(port) && !this.#addedPorts.includes(port));
   }
 
-  /** Reserves the resources and host ports of one task. */
-  reserve({ amounts, hostPorts }: Demand): void {
+  /** Reserves the resources and host ports of one task, and counts its estimate. */
+  reserve({ amounts, hostPorts, estimateBytes = 0 }: Demand): void {
+    this.#addedBytes += estimateBytes;
     for (const [name, amount] of amounts)
       this.#remainingAmounts().set(name, (this.#remainingAmounts().get(name) ?? 0) - amount);
     if (hostPorts.length > 0) this.#addedPorts = [...this.#addedPorts, ...hostPorts];

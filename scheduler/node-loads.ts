@@ -1,6 +1,7 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Node } from '#proto/types/objects.ts';
 import type { Demand } from './demand.ts';
+import type { MemoryEstimates } from './memory.ts';
 import type { NodeUsage } from './node-counters.ts';
 import { NodeLoad } from './node-load.ts';
 
@@ -24,9 +25,9 @@ export class NodeLoads {
   readonly #byId = new Map<NodeId | undefined, NodeLoad>();
   #withServiceTasks: NodeLoad[] = [];
 
-  constructor(nodes: Iterable<Node>, usage: CountedNodes) {
+  constructor(nodes: Iterable<Node>, usage: CountedNodes, estimates?: MemoryEstimates) {
     this.usage = usage;
-    for (const node of nodes) this.#byId.set(node.id, new NodeLoad(node, usage.nodes.of(node.id)));
+    for (const node of nodes) this.#byId.set(node.id, new NodeLoad(node, usage.nodes.of(node.id), estimates));
     this.all = [...this.#byId.values()];
   }
 

@@ -7,7 +7,7 @@ import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-fa
 import { avoidedConditions } from './conditions.ts';
 import { type Demand, hasAntiAffinity } from './demand.ts';
 import { Demands } from './demands.ts';
-import { explain, fits } from './filters.ts';
+import { attemptsFor, explain, fits } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
 import type { NodeLoads } from './node-loads.ts';
@@ -83,6 +83,7 @@ class PlacementPass {
     for (const { nodes } of services)
       for (const load of nodes.replaced.map((id) => this.#loads.get(id)))
         if (load !== undefined) load.tasks--;
+    for (const { nodes } of services) for (const task of nodes.stoppingFirst) this.#release(task);
     for (const { tasks } of services) this.#checkGivenNodes(tasks);
     for (const { tasks, nodes } of services.sort((a, b) => a.turn - b.turn)) this.#placeService(tasks, nodes);
     return { placed: this.#placed, waiting: this.#waiting };
@@ -96,6 +97,11 @@ class PlacementPass {
     if (typeof demand === 'string') return;
     load?.reserve(demand);
     this.#noteAntiAffinity(demand);
+  }
+
+  #release(task: LazyTask): void {
+    const demand = this.#demands.of(task);
+    if (typeof demand === 'object') this.#loads.get(task.nodeId)?.release(demand);
   }
 
   #checkGivenNodes(tasks: readonly Task[]): void {
@@ -142,16 +148,13 @@ class PlacementPass {
     return true;
   }
 
-  /** Tries nodes with conditions, and nodes that have rejected a task of the revision, only after all others are full. */
+  /** Tries nodes with conditions or too little memory, and nodes that have rejected a task of the revision, only after all others are full. */
   #placeRevision(tasks: readonly Task[], failed: readonly LazyTask[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
     const avoidedNodes = countFailuresByNode(failed.filter(({ state }) => state === TaskState.Rejected));
-    const attempts = [demand];
-    if (avoidedNodes !== undefined) attempts.unshift({ ...demand, avoidedNodes });
-    if (this.#hasAvoidedNodes) attempts.unshift({ ...demand, avoidedNodes, avoidsConditions: true });
     let next = 0;
-    for (const attempt of attempts)
+    for (const attempt of attemptsFor(demand, this.#hasAvoidedNodes, avoidedNodes))
       for (const load of this.#spreader.bestNodes(attempt, countFailuresByNode(failed))) {
         this.#assign(tasks[next++] as Task, load, demand);
         if (next === tasks.length) return;
@@ -213,6 +216,8 @@ interface ServiceNodes {
   readonly current: readonly NodeId[];
   /** The nodes of the older active tasks of each slot, if assigned. These tasks are being replaced and stop soon. */
   readonly replaced: readonly NodeId[];
+  /** Those of these older tasks whose successor is held until they have stopped. */
+  readonly stoppingFirst: readonly LazyTask[];
   /** The tasks that have recently failed or were rejected. */
   readonly failed: readonly LazyTask[];
 }
@@ -228,7 +233,10 @@ function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): ServiceNodes
     if (other !== undefined) older.push(isNewest ? other : task);
   }
   const failed = tasks.filter((task) => failedRecently(task, nowMs));
-  return { current: assignedNodes(newest.values()), replaced: assignedNodes(older), failed };
+  const stoppingFirst = older.filter(
+    (task) => task.state >= TaskState.Assigned && newest.get(slotKeyOf(task))?.desired === TaskState.Ready,
+  );
+  return { current: assignedNodes(newest.values()), replaced: assignedNodes(older), stoppingFirst, failed };
 }
 
 /** Counts the failed tasks of each node; undefined if there are none. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { labelOf } from './comparisons.ts';
 import type { NodeFilterResult } from './filter-nodes.ts';
 
@@ -16,7 +16,7 @@ export interface Share {
 
 /** Returns the share of each node. `avoided` are nodes that get no more tasks. Preferences that name no label are ignored. */
 export function taskSharesPerNode(
-  { loads, fitting }: NodeFilterResult,
+  { loads, fitting, demand }: NodeFilterResult,
   preferences: readonly string[],
   avoided: ReadonlySet<NodeId>,
 ): Share[] {
@@ -25,7 +25,7 @@ export function taskSharesPerNode(
     nodeId: load.node.id,
     places: preferences.flatMap((label) => labelOf(load.node, label) ?? []),
     tasks: load.serviceTasks,
-    hasRoom: fits.has(load) && !avoided.has(load.node.id),
+    hasRoom: fits.has(load) && load.hasRoomFor(demand) && !avoided.has(load.node.id),
   }));
 }
 
@@ -93,4 +93,12 @@ export function rebalancingRefusal({ spec }: Pick<Service, 'spec'>): string | un
 export function isRebalanced(service: Service): boolean {
   const isAsked = service.rebalancing === true || settingsOf(service.spec).rebalance === 'auto';
   return isAsked && rebalancingRefusal(service) === undefined;
+}
+
+/** Whether one replica moves by itself if all share a node. */
+export function isKeptApart(service: Service): boolean {
+  const { spec } = service;
+  return (
+    followsCompose(spec) && settingsOf(spec).rebalance !== 'off' && rebalancingRefusal(service) === undefined
+  );
 }

@@ -15,6 +15,7 @@ import { afterTrial } from '../leader/after-trial.ts';
 import { ClockSteps } from '../leader/clock-steps.ts';
 import { runDuty } from '../leader/duty.ts';
 import { type LeaderInput, LeaderLoop } from '../leader/loop.ts';
+import { MemoryEstimator } from '../leader/memory-estimator.ts';
 import { rotateNetworkKeys } from '../leader/network-keys.ts';
 import { keepNodes } from '../leader/node-keeper.ts';
 import { syncRaftMembership } from '../leader/role-keeper.ts';
@@ -106,6 +107,11 @@ function dutiesOfTerm(
     await Promise.all([
       loop.run(signal),
       runDuty(scaling, { ...modules, store }, signal),
+      runDuty(
+        new MemoryEstimator({ ...modules, store, loads: dispatcher.loads }),
+        { ...modules, store },
+        signal,
+      ),
       machines.run(signal),
       keeper?.run(signal),
       syncRaftMembership({ ...modules, store, consensus, membership }, signal),

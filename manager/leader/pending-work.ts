@@ -5,7 +5,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import { isOlderEngine, SHOAL_VERSION } from '#proto/types/version.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { isRebalanced } from '#scheduler/rebalance.ts';
+import { isKeptApart, isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
 import { neighboursOf } from '../orchestrator/dependencies/partners.ts';
 import { isUpdateHeld } from '../orchestrator/dependencies/waiting.ts';
@@ -253,7 +253,7 @@ function changesManagersReleases({ row, previous }: RowEvent<'node'>): boolean {
 
 function usesNewNodes(service: Service): boolean {
   const { kind } = service.spec.mode;
-  return kind === 'global' || kind === 'global-job' || isRebalanced(service);
+  return kind === 'global' || kind === 'global-job' || isRebalanced(service) || isKeptApart(service);
 }
 
 /**
@@ -262,6 +262,8 @@ function usesNewNodes(service: Service): boolean {
  */
 function isRelevant(event: StoreEvent): boolean {
   if (event.table === 'volume') return !sameValue(withoutSizes(event.row), withoutSizes(event.previous));
+  // Only more room lets a replica move.
+  if (event.table === 'memoryEstimate') return (event.row?.bytes ?? 0) < (event.previous?.bytes ?? 0);
   if (event.table !== 'task') return !IGNORED_TABLES.has(event.table);
   const { row, previous } = event;
   return !(

@@ -1,16 +1,9 @@
-import { NS_PER_MS } from '#proto/base/duration.ts';
-import type { NodeId } from '#proto/types/ids.ts';
-import { TaskState } from '#proto/types/states.ts';
-import { filterNodes } from '#scheduler/filter-nodes.ts';
-import type { CountedNodes } from '#scheduler/node-loads.ts';
-import { crowdedNodes, isRebalanced, taskSharesPerNode } from '#scheduler/rebalance.ts';
-import { runningSinceMs } from '#scheduler/slots.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
-import { partnersOf } from './dependencies/partners.ts';
 import { waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { type ServiceState, updateConfigOf, updateOrderOf } from './service-state.ts';
+import { planRebalancing } from './rebalancing.ts';
+import { type ServiceState, updateConfigOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { finishesUntilMs } from './steps.ts';
 import { decideRestart, successorTask } from './succession.ts';
@@ -25,7 +18,6 @@ import {
   replaceableSlots,
   taskToKeep,
 } from './update-progress.ts';
-import { boundVolumesOf } from './volumes/bindings.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
 /**
@@ -40,12 +32,12 @@ export const rollingController: Controller = {
 };
 
 function planService(state: ServiceState, context: ReconcileContext): Plan {
-  const { nowMs, usage } = context;
+  const { nowMs } = context;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs };
   const moves = planMoves(progress);
   // If a move is planned, the update continues in the next round, which counts the moving slot as busy.
   if (moves.changes.length > 0) return moves;
-  return joinPlans([moves, planUpdate(progress, context), planRebalancing(progress, usage)]);
+  return joinPlans([moves, planUpdate(progress, context), planRebalancing(progress, context)]);
 }
 
 function planMoves(progress: Progress): Plan {
@@ -60,26 +52,6 @@ function planMoves(progress: Progress): Plan {
     replaceSlots(progress, inOrder(due), false, (slot) => inMoveUntilMs(progress, slot)),
     ...later.map((slot) => waitUntil(dueAtMs(slot))),
   ]);
-}
-
-/** Interval at which the task spread of an automatically rebalanced service is checked. */
-const REBALANCE_EVERY_MS = 60_000;
-
-/**
- * Moves tasks off nodes that have too many tasks of the service, but only while all its tasks are running and up to date.
- */
-function planRebalancing(progress: Progress, usage: CountedNodes): Plan {
-  const { state } = progress;
-  if (!isRebalanced(state.service)) return EMPTY_PLAN;
-  const fromMs = mayRebalanceAtMs(progress);
-  if (fromMs > progress.nowMs) return waitUntil(fromMs);
-  const slots = slotsToMove(progress, usage);
-  if (slots.length === 0 && state.service.rebalancing)
-    return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
-  // Poll, because this service is not queued when tasks of other services end and free resources.
-  if (slots.length === 0) return waitUntil(progress.nowMs + REBALANCE_EVERY_MS);
-  const startFirst = updateOrderOf(state.service) === 'start-first';
-  return { changes: slots.map((slot) => successorTask(state, slot, { startFirst })) };
 }
 
 /** Whether a slot has a task that must leave its node, and no successor for it yet. */
@@ -167,60 +139,4 @@ function replaceSlot({ state, nowMs }: Progress, slot: Slot, isUpdate: boolean):
   if (again.kind === 'wait') return waitUntil(again.untilMs);
   const { kind: _, ...when } = again;
   return { changes: [successorTask(state, slot, { startFirst, isUpdate, ...when })] };
-}
-
-/* Decides when and from where tasks move so that a service is spread evenly over its nodes again. */
-
-/** Tasks moved at a time if the update parallelism of the service is unlimited. */
-const MOVES_MAX = 10;
-
-/**
- * Returns when rebalancing may begin: once every slot has had exactly one running, up-to-date task for the monitor period.
- * Returns Infinity while a slot has no such task.
- */
-function mayRebalanceAtMs({ state, config }: Progress): number {
-  const { mode } = state.service.spec;
-  if (mode.kind !== 'replicated' || state.slots.length !== mode.replicas) return Number.POSITIVE_INFINITY;
-  const sinceMs = (slot: Slot): number => {
-    const [task, ...others] = activeOf(slot);
-    if (task?.status.state !== TaskState.Running || others.length > 0) return Number.POSITIVE_INFINITY;
-    if (state.misfitOf(task) !== undefined) return Number.POSITIVE_INFINITY;
-    return runningSinceMs(task) ?? Number.POSITIVE_INFINITY;
-  };
-  return Math.max(...state.slots.map(sinceMs)) + config.monitorNs / NS_PER_MS;
-}
-
-/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
-function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
-  const { slots, view } = progress.state;
-  const moving = new Set<Slot>();
-  for (const nodeId of nodesToMoveFrom(progress, usage)) {
-    const mayMove = (slot: Slot): boolean =>
-      newestOf(slot).nodeId === nodeId &&
-      boundVolumesOf(view, newestOf(slot)).length === 0 &&
-      partnersOf(view, newestOf(slot)).length === 0;
-    const slot = slots.findLast((each) => !moving.has(each) && mayMove(each));
-    if (slot !== undefined) moving.add(slot);
-  }
-  return [...moving];
-}
-
-/** The nodes from which one task each should move now. */
-function nodesToMoveFrom({ state, config }: Progress, usage: CountedNodes): NodeId[] {
-  const { view, service, slots } = state;
-  const { preferences = [] } = service.spec.task.placement ?? {};
-  const used = slots.map((slot) => newestOf(slot).nodeId);
-  // The usual case, without reading all nodes: no two tasks on one node.
-  if (preferences.length === 0 && new Set(used).size === used.length) return [];
-  const revision = view.revision(service.id, service.specVersion);
-  if (revision === undefined) return [];
-  const found = filterNodes(view, usage, revision, false);
-  const shares = taskSharesPerNode(found, preferences, nodesWithFailures(slots));
-  return crowdedNodes(shares, config.parallelism || MOVES_MAX);
-}
-
-/** Returns the nodes with a failed task in the task history. They do not count as targets: a task could fail there again. */
-function nodesWithFailures(slots: readonly Slot[]): Set<NodeId> {
-  const failed = slots.flatMap(({ tasks }) => tasks.filter(endedByItself));
-  return new Set(failed.flatMap(({ nodeId }) => nodeId ?? []));
 }

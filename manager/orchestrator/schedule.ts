@@ -29,7 +29,8 @@ export const scheduleController: Controller = {
     const pending = pendingTasks(view, scope.services).filter((task) => !awaitsRecords(view, task, nowMs));
     if (pending.length === 0) return EMPTY_PLAN;
     const { free, pins, held } = applyPins(view, pending);
-    const { placed, waiting } = place(view, free, new NodeLoads(view.nodes.all(), usage), nowMs, pins);
+    const loads = new NodeLoads(view.nodes.all(), usage, view.memoryEstimates);
+    const { placed, waiting } = place(view, free, loads, nowMs, pins);
     const changes = [...held, ...waiting]
       .filter(({ task, reason }) => task.status.error !== reason)
       .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs));

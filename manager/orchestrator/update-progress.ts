@@ -4,7 +4,7 @@ import type { UpdateConfig } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
-import { isRebalanced } from '#scheduler/rebalance.ts';
+import { isKeptApart, isRebalanced } from '#scheduler/rebalance.ts';
 import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { isUnhealthy } from './lifecycle.ts';
 import { openCanaryOf, type ServiceState, updateConfigOf } from './service-state.ts';
@@ -39,8 +39,16 @@ export interface Progress {
  */
 export function taskToKeep(state: ServiceState, slot: Slot): Task | undefined {
   const fit = activeOf(slot).filter((task) => state.misfitOf(task) === undefined);
-  const running = isRebalanced(state.service) ? undefined : fit.findLast(isRunning);
-  return running ?? fit.findLast(isStarting) ?? fit.at(-1);
+  const running = fit.findLast(isRunning);
+  if (running !== undefined && !isBeingMoved(state, running, fit.at(-1) as Task)) return running;
+  return fit.findLast(isStarting) ?? fit.at(-1);
+}
+
+/** The successor for a node that was lost or drained is older than that node's return. */
+function isBeingMoved({ view, service }: ServiceState, task: Task, newest: Task): boolean {
+  if (isRebalanced(service)) return true;
+  const node = task !== newest && isKeptApart(service) && task.nodeId && view.nodes.get(task.nodeId);
+  return node ? newest.createdAtMs > node.updatedAtMs : false;
 }
 
 /**

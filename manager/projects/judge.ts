@@ -61,6 +61,7 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   trustRule: refuse,
   spentToken: refuse,
   hostname: refuse,
+  memoryEstimate: refuse,
   accessPort: refuse,
   user: refuse,
   credential: refuse,

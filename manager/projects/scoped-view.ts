@@ -115,6 +115,8 @@ function otherTables(
     trustRules: rowsOf(view.trustRules, hidden),
     restoreTests: rowsOf(view.restoreTests, scope.restoreTest),
     hostnames: rowsOf(view.hostnames, hidden),
+    // No route lists these. A node's free memory, like its free reservations, depends on the tasks of all projects.
+    memoryEstimates: view.memoryEstimates,
     spentTokens: rowsOf(view.spentTokens, hidden),
     accessPorts: rowsOf(view.accessPorts, hidden),
     users: rowsOf(view.users, hidden),

@@ -7,6 +7,7 @@ import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
 import { deployment, EXPIRING_STACKS, stack } from '#proto/convert/deployment.ts';
+import { memoryEstimate } from '#proto/convert/load.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
 import { restoreTest } from '#proto/convert/restore-test.ts';
@@ -23,6 +24,7 @@ import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
 import type { Stack } from '#proto/types/deployment.ts';
 import type { KeptHostname } from '#proto/types/hostnames.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
+import type { MemoryEstimate } from '#proto/types/memory-estimate.ts';
 import type { Cluster, Network, SecretOrConfig } from '#proto/types/objects.ts';
 import type { Need } from '#proto/types/version.ts';
 import { RESTORE_TESTS, type RestoreTest } from '#proto/types/volumes/restore-test.ts';
@@ -215,6 +217,13 @@ export const SCHEMA = {
     converter: restoreTest,
     rows: RowTable<RestoreTest>,
     since: RESTORE_TESTS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  memoryEstimate: {
+    converter: memoryEstimate,
+    rows: RowTable<MemoryEstimate>,
+    since: { release: '0.6.0', what: 'the measured memory of services' },
     waitsFor: 'managers',
     notifies: [],
   },

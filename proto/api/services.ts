@@ -69,6 +69,8 @@ export interface ServiceExplanation {
   readonly Refusals: readonly RefusalView[];
   /** The named volumes of the service; absent if it has none. */
   readonly Volumes?: readonly VolumeExplanation[];
+  /** Present if its tasks are placed by memory, and their need is known. */
+  readonly Memory?: MemoryExplanation;
   /** Whether running tasks are being moved because a user requested a rebalance. */
   readonly Rebalancing?: boolean;
   /** The ids of the tasks with the new spec; present while an update waits for its canaries. */
@@ -77,6 +79,19 @@ export interface ServiceExplanation {
   readonly Scaling?: ScalingView;
   /** The deployment of its stack whose settings each task has, by the task's id, as far as that is kept. */
   readonly Deployments?: Readonly<Record<string, number>>;
+}
+
+export interface MemoryExplanation {
+  /** What one task is expected to need. */
+  readonly TaskBytes: number;
+  /** That is its reservation, and no measurement. */
+  readonly IsReserved?: true;
+  /** The nodes that could run one more task. `FreeBytes` is negative if a node's tasks are expected to need more than it has. */
+  readonly Nodes: readonly {
+    readonly Name: string;
+    readonly FreeBytes: number;
+    readonly TotalBytes: number;
+  }[];
 }
 
 export interface TaskExplanation {

@@ -2,7 +2,9 @@ import type * as wire from '../gen/shoal.ts';
 import { decode, encode } from '../rpc/codec.ts';
 import type { TaskId } from '../types/ids.ts';
 import type { ConnectionCounts, MachineLoad, TaskLoad, Traffic } from '../types/load.ts';
-import { fraction, id, list, messageConverter, optional, uint64 } from './shape.ts';
+import type { MemoryEstimate } from '../types/memory-estimate.ts';
+import { rowConverter } from './common.ts';
+import { fraction, id, list, messageConverter, optional, text, uint64 } from './shape.ts';
 
 /** Maximum number of tasks in one load report (about 100 KB); the rest are left out. Nodes usually run a few hundred. */
 const TASKS_MAX = 2_500;
@@ -26,6 +28,11 @@ export const machineLoad = messageConverter<MachineLoad, wire.MachineLoad>('mach
   diskBytes: uint64,
   diskTotalBytes: uint64,
   traffic: optional(traffic),
+});
+
+export const memoryEstimate = rowConverter<MemoryEstimate, wire.MemoryEstimate>('estimate of memory', {
+  id: text,
+  bytes: uint64,
 });
 
 const taskLoads = list(

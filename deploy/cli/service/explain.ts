@@ -1,6 +1,11 @@
 import type { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
-import type { RefusalView, ServiceExplanation, VolumeExplanation } from '#proto/api/services.ts';
+import type {
+  MemoryExplanation,
+  RefusalView,
+  ServiceExplanation,
+  VolumeExplanation,
+} from '#proto/api/services.ts';
 import { clientFor } from '../context.ts';
 import { humanSize, printJson } from '../output.ts';
 import { scalingLines } from './load.ts';
@@ -20,7 +25,7 @@ export function addExplain(service: Command): void {
 
 /** Returns the explanation as text: a line for each task and volume, then the reasons why nodes cannot take another task. */
 export function explanationLines(explanation: ServiceExplanation): string[] {
-  const { Name, Tasks, Refusals, Volumes = [], Scaling } = explanation;
+  const { Name, Tasks, Refusals, Volumes = [], Scaling, Memory } = explanation;
   const tasks = Tasks.map(
     (task) =>
       `${task.Name} ${task.Node === undefined ? 'has no node' : `on ${task.Node}`} (${task.State}): ${task.Reason}`,
@@ -31,7 +36,18 @@ export function explanationLines(explanation: ServiceExplanation): string[] {
     '',
     `One more task of ${Name}: ${roomFor(explanation)}`,
     ...Refusals.map(refusalLine),
+    ...(Memory ? ['', ...memoryLines(Memory)] : []),
     ...(Scaling ? ['', ...scalingLines(Name, Scaling)] : []),
+  ];
+}
+
+function memoryLines({ TaskBytes, IsReserved, Nodes }: MemoryExplanation): string[] {
+  return [
+    `Memory: a task ${IsReserved ? 'reserves' : 'has lately used'} ${humanSize(TaskBytes)}`,
+    ...Nodes.map(
+      ({ Name, FreeBytes, TotalBytes }) =>
+        `  ${Name}: ${humanSize(Math.max(0, FreeBytes))} of ${humanSize(TotalBytes)} free${FreeBytes < TaskBytes ? ', so it comes last' : ''}`,
+    ),
   ];
 }
 

@@ -43,9 +43,25 @@ export function explainService(
     FittingNodes: typeof found === 'string' ? [] : namesOf(found.fitting),
     Refusals: typeof found === 'string' ? [invalidSpec(found)] : found.refusals.map(refusalView),
     ...(volumes.length > 0 && { Volumes: volumes }),
+    ...(typeof found !== 'string' && memoryView(found)),
     ...(service.rebalancing && { Rebalancing: true }),
     ...(openCanaryOf(service) && { Canaries: canariesOf(state) }),
     ...scalingView(service),
+  };
+}
+
+function memoryView({ demand, fitting }: NodeFilterResult): Pick<ServiceExplanation, 'Memory'> {
+  if (demand.wantedRoomBytes === undefined) return {};
+  const Nodes = fitting
+    .filter(({ roomBytes }) => Number.isFinite(roomBytes))
+    .map(({ node: { id, description }, roomBytes }) => ({
+      Name: description?.hostname || id,
+      FreeBytes: roomBytes,
+      TotalBytes: description?.resources.memoryBytes ?? 0,
+    }))
+    .sort((a, b) => b.FreeBytes - a.FreeBytes);
+  return {
+    Memory: { TaskBytes: demand.wantedRoomBytes, ...(!demand.estimateBytes && { IsReserved: true }), Nodes },
   };
 }
 

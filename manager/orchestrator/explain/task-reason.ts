@@ -98,7 +98,14 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
   if (status.passesTraffic === false) return status.message;
   if (task.joinedTaskId !== undefined) return `it shares the namespaces of task ${task.joinedTaskId}`;
   if (state.isGlobal) return 'a global service has a task on each node that fits';
-  return pin ?? placementReason(state.service, load, found.fitting);
+  return (
+    pin ??
+    placementReason(
+      state.service,
+      load,
+      found.fitting.filter((other) => other.hasRoomFor(found.demand)),
+    )
+  );
 }
 
 /** Why a running task is to be replaced. */

@@ -74,14 +74,14 @@ export const SERVICE_SETTINGS = {
   },
   rebalance: {
     label: 'shoal.placement.rebalance',
-    type: types.oneOf('auto'),
-    help: 'Running tasks move to nodes with fewer of them, for example when nodes join.',
+    type: types.oneOf('auto', 'off'),
+    help: '`auto`: running tasks move to nodes with fewer of them, for example when nodes join. `off`: not even replicas of `shoal deploy` that all share one node move.',
     since: '0.3.0',
   },
   placementLoad: {
     label: 'shoal.placement.load',
-    type: types.oneOf('measured'),
-    help: 'Among equally good nodes, a new task goes to the one whose tasks use the least processor time.',
+    type: types.oneOf('measured', 'memory', 'off'),
+    help: '`memory`, the default of `shoal deploy`: nodes without room for what the service has lately used come last. `measured`: also, among equally good nodes, that with the least CPU use comes first.',
     since: '0.3.0',
   },
   updateDeadlineMs: {

@@ -133,6 +133,9 @@ const puts: fc.Arbitrary<Change>[] = [
   fc
     .record({ id: fc.constantFrom('a.1', 'b.1'), name: text })
     .map((row) => ({ kind: 'putHostname', hostname: { ...row } })),
+  fc
+    .record({ id: fc.constantFrom('a', 'b'), bytes: fc.nat() })
+    .map((row) => ({ kind: 'putMemoryEstimate', memoryEstimate: { ...row } })),
   anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
   anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
   anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),

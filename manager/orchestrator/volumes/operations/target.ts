@@ -16,7 +16,7 @@ interface TargetOpts {
   readonly excluded?: readonly NodeId[];
   /** Chosen only if no other node fits, and then in this order. */
   readonly avoided?: readonly NodeId[];
-  /** Chosen if it fits and is not avoided. */
+  /** Chosen if it fits and is not avoided, unless it lacks memory that another node has. */
   readonly preferred?: NodeId | undefined;
   /** A node whose release ignores volumes may be chosen if no other node fits. */
   readonly allowsOldRelease?: boolean;
@@ -36,7 +36,10 @@ export function chooseTarget(
     chooseNode(view, usage, tasks, (id) => !barred.has(id) && isCandidate(id));
   const isCurrent = (id: NodeId): boolean => upgradeNeededBy(view, id) === undefined;
   const first = preferred && !avoided.includes(preferred) ? chooseAmong((id) => id === preferred) : undefined;
-  if (first && 'nodeId' in first) return first;
+  if (first && 'nodeId' in first) {
+    const other = first.lacksRoom && chooseAmong((id) => isCurrent(id) && !avoided.includes(id));
+    return other && 'nodeId' in other && !other.lacksRoom ? other : first;
+  }
   for (let from = 0; from <= avoided.length; from++) {
     const choice = chooseAmong((id) => isCurrent(id) && !avoided.includes(id, from));
     if ('nodeId' in choice) return choice;

@@ -26,6 +26,7 @@ function sumOf(a: NodeUsage | undefined, b: NodeUsage | undefined): NodeUsage | 
   return {
     tasks: a.tasks + b.tasks,
     reserved: added(a.reserved, b.reserved),
+    unreserved: added(a.unreserved, b.unreserved),
     hostPorts: added(a.hostPorts, b.hostPorts),
   };
 }

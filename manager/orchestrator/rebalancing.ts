@@ -1,0 +1,140 @@
+import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { placedTasks } from '#scheduler/cluster-facts.ts';
+import { filterNodes } from '#scheduler/filter-nodes.ts';
+import type { CountedNodes } from '#scheduler/node-loads.ts';
+import { crowdedNodes, isKeptApart, isRebalanced, taskSharesPerNode } from '#scheduler/rebalance.ts';
+import { runningSinceMs } from '#scheduler/slots.ts';
+import type { Plan, ReconcileContext } from './controller.ts';
+import { partnersOf } from './dependencies/partners.ts';
+import { writtenDataOf } from './lifecycle.ts';
+import { EMPTY_PLAN, waitUntil } from './plans.ts';
+import { type ServiceState, updateOrderOf } from './service-state.ts';
+import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
+import { stackOf } from './stacks.ts';
+import { stepMsMaxOf } from './steps.ts';
+import { successorTask } from './succession.ts';
+import type { Progress } from './update-progress.ts';
+import { boundVolumesOf } from './volumes/bindings.ts';
+import { pinOf } from './volumes/pins.ts';
+import { groupPinOf } from './volumes/spec-groups.ts';
+
+/* Decides when and from where tasks move so that a service is spread over its nodes again. */
+
+/** A move that no user has asked for waits until its nodes have not changed for this time. */
+const STEADY_MS = MINUTE_MS;
+
+/** Interval at which the task spread of an automatically rebalanced service is checked. */
+const REBALANCE_EVERY_MS = 60_000;
+
+/**
+ * Moves tasks off nodes that have too many tasks of the service, but only while all its tasks are running and up to date.
+ */
+export function planRebalancing(progress: Progress, { usage, isForecast }: ReconcileContext): Plan {
+  const { state } = progress;
+  // In a forecast, such a move is no effect of the change.
+  if (!isRebalanced(state.service) && (isForecast || !sharesOneNode(state))) return EMPTY_PLAN;
+  const fromMs = mayRebalanceAtMs(progress);
+  if (fromMs > progress.nowMs) return waitUntil(fromMs);
+  const slots = slotsToMove(progress, usage);
+  if (slots.length === 0 && state.service.rebalancing)
+    return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
+  // Poll, because this service is not queued when tasks of other services end and free resources.
+  if (slots.length === 0) return waitUntil(nextCheckMs(progress));
+  const startFirst = updateOrderOf(state.service) === 'start-first';
+  return { changes: slots.map((slot) => successorTask(state, slot, { startFirst })) };
+}
+
+/** Whether all replicas are on one node, although they should be apart and could leave it. Decodes no task in the usual case. */
+function sharesOneNode({ view, service }: ServiceState): boolean {
+  if (view.nodes.size < 2 || !isKeptApart(service) || writtenDataOf(service.spec).length > 0) return false;
+  const [first, ...others] = placedTasks(view, service.id);
+  if (first === undefined || others.length === 0 || others.some(({ nodeId }) => nodeId !== first.nodeId))
+    return false;
+  return (pinOf(view, first.task) ?? groupPinOf(view, first.task)) === undefined;
+}
+
+function nextCheckMs({ state, nowMs }: Progress): number {
+  return [...state.view.nodes.all()]
+    .map(({ updatedAtMs }) => updatedAtMs + STEADY_MS)
+    .reduce((first, atMs) => (atMs > nowMs ? Math.min(first, atMs) : first), nowMs + REBALANCE_EVERY_MS);
+}
+
+/** Tasks moved at a time if the update parallelism of the service is unlimited. */
+const MOVES_MAX = 10;
+
+/**
+ * Returns when rebalancing may begin: once every slot has had exactly one running, up-to-date task for the monitor period.
+ * Returns Infinity while a slot has no such task.
+ */
+function mayRebalanceAtMs({ state, config }: Progress): number {
+  const { mode } = state.service.spec;
+  if (mode.kind !== 'replicated' || state.slots.length !== mode.replicas) return Number.POSITIVE_INFINITY;
+  const sinceMs = (slot: Slot): number => {
+    const [task, ...others] = activeOf(slot);
+    if (task?.status.state !== TaskState.Running || others.length > 0) return Number.POSITIVE_INFINITY;
+    if (state.misfitOf(task) !== undefined) return Number.POSITIVE_INFINITY;
+    return runningSinceMs(task) ?? Number.POSITIVE_INFINITY;
+  };
+  return Math.max(...state.slots.map(sinceMs)) + config.monitorNs / NS_PER_MS;
+}
+
+/** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
+function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
+  const { slots, view } = progress.state;
+  const moving = new Set<Slot>();
+  for (const nodeId of nodesToMoveFrom(progress, usage)) {
+    const mayMove = (slot: Slot): boolean =>
+      newestOf(slot).nodeId === nodeId &&
+      boundVolumesOf(view, newestOf(slot)).length === 0 &&
+      partnersOf(view, newestOf(slot)).length === 0;
+    const slot = slots.findLast((each) => !moving.has(each) && mayMove(each));
+    if (slot !== undefined) moving.add(slot);
+  }
+  return [...moving];
+}
+
+/** The nodes from which one task each should move now. */
+function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes): NodeId[] {
+  const { view, service, slots } = state;
+  const { preferences = [] } = service.spec.task.placement ?? {};
+  const used = slots.map((slot) => newestOf(slot).nodeId);
+  // The usual case, without reading all nodes: no two tasks on one node.
+  if (preferences.length === 0 && new Set(used).size === used.length) return [];
+  const revision = view.revision(service.id, service.specVersion);
+  if (revision === undefined) return [];
+  const found = filterNodes(view, usage, revision, false);
+  const failing = nodesWithFailures(state);
+  if (isRebalanced(service))
+    return crowdedNodes(taskSharesPerNode(found, preferences, failing), config.parallelism || MOVES_MAX);
+  const unsteady = new Set(
+    [...view.nodes.all()].filter(({ updatedAtMs }) => nowMs - updatedAtMs < STEADY_MS).map(({ id }) => id),
+  );
+  if (isBusy(state, nowMs)) return [];
+  return crowdedNodes(taskSharesPerNode(found, [], failing.union(unsteady)), 1).filter(
+    (id) => !unsteady.has(id),
+  );
+}
+
+/** Whether a move could fail a deployment, or cut a step short. */
+function isBusy({ view, service, slots }: ServiceState, nowMs: number): boolean {
+  const stack = stackOf(service);
+  if (stack !== undefined && view.deployments.unfinishedOf(stack).length > 0) return true;
+  return slots
+    .map(newestOf)
+    .some((task) => (runningSinceMs(task) ?? nowMs) + stepMsMaxOf(view, service, task) > nowMs);
+}
+
+/**
+ * Returns the nodes on which a task has failed, and could again. Tasks from before a node's last change do not count: a
+ * reboot lets all of them fail.
+ */
+function nodesWithFailures({ view, slots }: ServiceState): Set<NodeId> {
+  const failed = slots.flatMap(({ tasks }) => tasks.filter(endedByItself));
+  return new Set(
+    failed.flatMap(({ nodeId, createdAtMs }) =>
+      nodeId && createdAtMs >= (view.nodes.get(nodeId)?.updatedAtMs ?? 0) ? nodeId : [],
+    ),
+  );
+}
