@@ -63,7 +63,7 @@ test('memory: a standby copy and a moved volume go to the node with room for the
   cluster.uses.set(db, 400);
   await cluster.measure(MINUTE_MS);
   const first = cluster.volume('data').standby?.nodeId as NodeId;
-  const other = first === 'b' ? 'c' : 'b';
+  const other = (first === 'b' ? 'c' : 'b') as NodeId;
   cluster.app('big', 400, { on: first });
   await cluster.measure(3 * MINUTE_MS);
   t.is(cluster.volume('data').standby?.nodeId, other);
