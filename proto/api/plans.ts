@@ -15,6 +15,23 @@ export interface PlanView {
   readonly Complete: boolean;
   /** Warnings about the managers, such as the loss of their quorum. */
   readonly Warnings?: readonly string[];
+  /** Present if the request has `NodesDown`. */
+  readonly Loss?: FailureCostView;
+}
+
+/** What the failure of nodes would cost. */
+export interface FailureCostView {
+  readonly HasQuorum: boolean;
+  /** The nodes that would lack memory for the tasks that they get. */
+  readonly Overfull: readonly string[];
+  /** The volumes in use that would wait for their node. */
+  readonly VolumesUnavailable: readonly string[];
+  /** Those that would continue from a standby copy or a backup, or empty. */
+  readonly VolumesReplaced: readonly string[];
+  /** The services whose routes would have no task or no ingress node. Services that they need are not considered. */
+  readonly RoutesDown: readonly string[];
+  /** Those whose routes would have no task until a successor runs. */
+  readonly RoutesInterrupted: readonly string[];
 }
 
 /** What changes for one service, in the reply of POST /shoal/plan. */

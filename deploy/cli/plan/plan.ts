@@ -5,6 +5,7 @@ import type { PlanView } from '#proto/api/plans.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
+import { showAnyNodeLoss } from './any-node.ts';
 import { planOfCommand } from './recorder.ts';
 
 interface Opts {
@@ -44,6 +45,11 @@ export async function planStackDeploy(
 /** `shoal what-if …`. */
 export function whatIfCommand(): Command {
   const whatIf = new Command('what-if');
+  whatIf
+    .command('any-node', { isDefault: true })
+    .description('Show for each node what its failure would cost: quorum, tasks, memory, data and routes')
+    .option('--json', 'print JSON', false)
+    .action((opts: Opts, command: Command) => showAnyNodeLoss(clientFor(command), opts.json));
   whatIf
     .command('node-down <node...>')
     .description('Show which tasks would move if these nodes failed, and which would find no node')

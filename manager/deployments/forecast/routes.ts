@@ -30,6 +30,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import { forecast } from './forecast.ts';
 import { watchInterruptions } from './interruptions.ts';
+import { lossOf, overfullNodes, overfullWarning } from './loss.ts';
 import { promiseWarnings } from './promises.ts';
 import { newObstacles } from './volumes.ts';
 
@@ -122,7 +123,11 @@ async function plan<Manager extends ManagerApiModules>(
   const quorumIn = await quorumWithout(lost, manager);
   if (!hasQuorum(quorumIn(before))) {
     fail();
-    return json(planWithoutQuorum(before, viewOfCopy(), quorumIn(before)));
+    const Loss = { ...lossOf(before, viewOfCopy(), lost), HasQuorum: false, Overfull: [] };
+    return json({
+      ...planWithoutQuorum(before, viewOfCopy(), quorumIn(before)),
+      ...(lost.length > 0 && { Loss }),
+    });
   }
   const apply = async (): Promise<void> => {
     fail();
@@ -137,6 +142,8 @@ async function plan<Manager extends ManagerApiModules>(
   const Interrupted = interruptions();
   const after = viewOfCopy();
   const volumes = volumeDifferences(before, after, await newObstacles(before, after, copy.nowMs), copy.nowMs);
+  const overfull = await overfullNodes(before, after);
+  const Overfull = overfull.map(({ name }) => name);
   return json({
     Replies: replies,
     Objects: objectDifferences(before, after),
@@ -148,7 +155,9 @@ async function plan<Manager extends ManagerApiModules>(
       ...toleranceWarnings((await quorumWithout([], manager))(before), quorumIn(after)),
       ...drainWarnings(before, after),
       ...(await promiseWarnings(before, after, copy.nowMs)),
+      ...overfull.map(overfullWarning),
     ],
+    ...(lost.length > 0 && { Loss: { ...lossOf(before, after, lost), HasQuorum: true, Overfull } }),
   });
 }
 

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { lossRow, nodeLossOf } from '#deploy/cli/plan/any-node.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { TaskState } from '#proto/types/states.ts';
@@ -118,4 +119,16 @@ test('plan: a demotion warns of the managers that remain, and is refused if it l
   t.regex(await demote(healthy), /^2 of 2 managers .* no further one may fail/);
   await using reduced = await threeManagers(false);
   t.regex(await demote(reduced), /loss of quorum/);
+});
+
+async function rowOf(lab: ApiLab, name: string): Promise<string[]> {
+  const { body } = await lab.call('POST', '/shoal/plan', { NodesDown: [name] });
+  return lossRow(nodeLossOf(name, body as PlanView));
+}
+
+test('what-if: the table tells a node that may fail from one that takes the quorum along', async (t) => {
+  await using healthy = await threeManagers();
+  t.deepEqual(await rowOf(healthy, 'm2'), ['m2', 'ok', 'ok', 'ok', 'ok', 'ok']);
+  await using reduced = await threeManagers(false);
+  t.deepEqual(await rowOf(reduced, 'm2'), ['m2', 'LOST', '1 not replaced', 'ok', 'ok', 'ok']);
 });
