@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
-import { freemem, totalmem } from 'node:os';
 import type { MachineLoad } from '#proto/types/load.ts';
+import type { NodeMemory } from './cgroups/cgroup-memory.ts';
 import { machineBusy, readInterfaceStats, trafficOf } from './net/net-stats.ts';
 
 /** Like `MachineLoad`, with counts since the boot in place of rates. */
@@ -13,7 +13,11 @@ export interface MachineUsage extends Omit<MachineLoad, 'nanoCpus'> {
  * Returns what the whole machine uses. The disk is that of `folder`. Traffic is that of `devices` and of those with a default
  * route: bridges and tunnels would count packets again.
  */
-export async function readMachineUsage(folder: string, devices: readonly string[]): Promise<MachineUsage> {
+export async function readMachineUsage(
+  folder: string,
+  devices: readonly string[],
+  memory: NodeMemory,
+): Promise<MachineUsage> {
   const { blocks, bfree, bavail, bsize } = await statfs(folder);
   const defaults = readFileSync('/proc/self/net/route', 'latin1').matchAll(
     /^(\S+)\t0{8}\t(?:\S+\t){5}0{8}\t/gm,
@@ -23,8 +27,7 @@ export async function readMachineUsage(folder: string, devices: readonly string[
   const { busyNs, cpus } = machineBusy();
   return {
     ...{ cpuNs: busyNs, cpus },
-    // `freemem` is MemAvailable, which includes the caches that the kernel can drop.
-    ...{ memoryBytes: Math.max(0, totalmem() - freemem()), memoryTotalBytes: totalmem() },
+    ...{ memoryBytes: memory.usedBytes, memoryTotalBytes: memory.totalBytes },
     // As in the percentage of `df`, the blocks that are reserved for root do not count.
     ...{ diskBytes: (blocks - bfree) * bsize, diskTotalBytes: (blocks - bfree + bavail) * bsize },
     ...(interfaces.length > 0 && { traffic: trafficOf(interfaces.map(([, stats]) => stats)) }),

@@ -1,6 +1,8 @@
+import { engineGroup } from '#agent/core/defaults.ts';
 import { FolderFills } from '#agent/core/files/folders/folder-fills.ts';
 import { nodeImagesService } from '#agent/core/image/cluster/node-images-service.ts';
 import { PreviewImages } from '#agent/core/image/cluster/preview-images.ts';
+import { readNodeMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
 import { readMachineUsage } from '#agent/core/linux/machine-usage.ts';
 import { IPV4_ROUTE_NOTIFICATIONS, NetlinkListener } from '#agent/core/linux/net/netlink-listener.ts';
 import { NodeInstances } from '#agent/core/networks/node-instances.ts';
@@ -263,8 +265,10 @@ function reportLoads(
   const meter = new LoadMeter();
   const measure = async (): Promise<void> => {
     const tasks = meter.loads(await executor.measure(), clock.monotonicMs());
+    const { cgroups, opts } = machine.engine.modules;
+    const memory = readNodeMemory(cgroups, engineGroup(opts));
     // Scaling needs the loads of tasks, also while the disk gives errors.
-    const usage = await readMachineUsage(machine.engine.modules.opts.dataRoot, devices).catch(
+    const usage = await readMachineUsage(opts.dataRoot, devices, memory).catch(
       (err: unknown) => void log.debug('cannot measure the load of the machine', { err }),
     );
     session.reportLoads(tasks, usage && meter.machineLoad(usage, clock.monotonicMs()));

@@ -1,4 +1,7 @@
-import { availableParallelism, totalmem } from 'node:os';
+import { availableParallelism } from 'node:os';
+import type { CoreModules } from '#agent/core/core-modules.ts';
+import { engineGroup } from '#agent/core/defaults.ts';
+import { readNodeMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
 import { foreignSubnets } from '#agent/core/linux/net/routes.ts';
 import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { LOG_DRIVERS } from '#proto/logs/options.ts';
@@ -20,6 +23,7 @@ const PLUGINS = [
 /** Returns the description of this node for the managers: platform, resources, drivers, addresses. */
 export function describeNode(
   opts: Pick<DaemonOpts, 'hostname' | 'labels' | 'genericResources' | 'release'>,
+  engine: Pick<CoreModules, 'cgroups' | 'opts'>,
   reached: { readonly peer: HostPort; readonly dataPathAddr: string },
   encryption: Pick<NodeDescription, 'encryptionModes' | 'espSession' | 'wireguard'>,
   volumePlugins: readonly string[] = [],
@@ -31,7 +35,7 @@ export function describeNode(
     platform: NODE_PLATFORM,
     resources: {
       nanoCpus: availableParallelism() * CPU_NANOS,
-      memoryBytes: totalmem(),
+      memoryBytes: readNodeMemory(engine.cgroups, engineGroup(engine.opts)).totalBytes,
       ...(generic.length === 0 ? {} : { generic }),
     },
     engine: {

@@ -187,7 +187,7 @@ async function describer(
     const host = (listensEverywhere && network.wireguard?.address()) || settings.advertiseHost;
     const reached = { peer: { host, port: peerPort }, dataPathAddr: settings.dataPathAddr };
     return {
-      ...describeNode(daemon, reached, encryptionOf(modes, network), plugins.names()),
+      ...describeNode(daemon, engine.modules, reached, encryptionOf(modes, network), plugins.names()),
       ...describeBoot(),
     };
   };

@@ -83,7 +83,8 @@ function statsV1(group: Cgroup): CgroupStats {
 /** Version 1 reports "no limit" as a very large number. */
 const UNLIMITED_V1 = 2 ** 62;
 
-function limited(value: string | undefined): number {
+/** Parses a limit in bytes; returns 0 for no limit. */
+export function limited(value: string | undefined): number {
   const bytes = Number(value ?? 'max');
   return bytes > 0 && bytes < UNLIMITED_V1 ? bytes : 0;
 }
@@ -96,7 +97,8 @@ function pidsOf(group: Cgroup): CgroupStats['pids'] {
   };
 }
 
-function keyed(text: string | undefined): Record<string, number> {
+/** Parses lines such as `oom_kill 3`. */
+export function keyed(text: string | undefined): Record<string, number> {
   const pairs = (text ?? '').split('\n').map((line) => line.split(' '));
   return Object.fromEntries(
     pairs.filter((pair) => pair.length === 2).map(([key, value]) => [key, Number(value)]),

@@ -79,6 +79,7 @@ async function stopAndClear(membership: SwarmMembership, { agent, manager }: Swa
 async function clearStoppedNode({ opts, modules, state, stopping }: SwarmMembership): Promise<void> {
   // The addresses matter only to other nodes, so tasks can be removed without the settings.
   const { advertiseHost: host = '', peerPort: port = PEER_PORT, dataPathAddr = '' } = settingsOf(state) ?? {};
-  const describe = () => describeNode(opts, { peer: { host, port }, dataPathAddr }, {});
+  const engine = modules.machine.engine.modules;
+  const describe = () => describeNode(opts, engine, { peer: { host, port }, dataPathAddr }, {});
   await clearTasks(executorOf(opts, { ...modules, describe }), modules, stopping);
 }
