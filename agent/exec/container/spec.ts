@@ -20,6 +20,7 @@ import type { ClusterAttachment, TaskExtras } from '../../core/engine.ts';
 import { resourceVariables } from '../../task/generic-resources.ts';
 import type { TaskContext } from '../executor.ts';
 import { mountOf } from './mounts.ts';
+import { taskOomScoreAdjOf } from './oom-score.ts';
 
 type Device = NonNullable<HostConfig['Devices']>[number];
 
@@ -122,6 +123,7 @@ function healthOf(check: Healthcheck): HealthConfig {
 
 function hostConfigOf(spec: ContainerSpec, context: TaskContext): HostConfig {
   const task = context.revision.task;
+  const oomScoreAdj = taskOomScoreAdjOf(context.revision);
   return {
     NetworkMode: networkModeOf(context),
     PortBindings: hostPortsOf(context.revision.ports ?? []),
@@ -139,7 +141,7 @@ function hostConfigOf(spec: ContainerSpec, context: TaskContext): HostConfig {
     Ulimits: (spec.ulimits ?? []).map(({ name, hard, soft }) => ({ Name: name, Hard: hard, Soft: soft })),
     SecurityOpt: securityOf(spec),
     ...givenHostConfig(spec),
-    ...(spec.oomScoreAdj === undefined ? {} : { OomScoreAdj: spec.oomScoreAdj }),
+    ...(oomScoreAdj === undefined ? {} : { OomScoreAdj: oomScoreAdj }),
     ...(task.logDriver === undefined
       ? {}
       : { LogConfig: { Type: task.logDriver.name, Config: task.logDriver.options ?? {} } }),
