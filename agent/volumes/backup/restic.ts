@@ -7,6 +7,7 @@ import { findProgram } from '#proto/base/find-program.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { SSH_FILES } from '#proto/types/volumes/keys.ts';
+import { oomScoreAdjOf } from '../../core/containers/oom-order.ts';
 import {
   type ConfinedMount,
   type ConfinedSpec,
@@ -55,6 +56,8 @@ export const PATIENT: Patience = { silenceMsMax: 5 * MINUTE_MS, failingMsMax: 5 
 
 /** `restic backup` has written a snapshot that lacks files. */
 const INCOMPLETE = 3;
+/** No service waits for these commands, as it does for a restore. */
+const BACKGROUND_COMMANDS = ['backup', 'check', 'forget', 'prune'];
 const REPOSITORY_PATH = '/repository';
 const CACHE_PATH = '/cache';
 /** The limits let an ssh end whose restic was killed while the server does not answer. */
@@ -173,6 +176,9 @@ export class Restic {
       hasNetwork: !isFolder(access),
       hostname: lockHost,
       isSingleProcess: true,
+      ...(BACKGROUND_COMMANDS.includes(args[0] ?? '') && {
+        background: { oomScoreAdj: oomScoreAdjOf('backup') },
+      }),
     };
   }
 

@@ -1,6 +1,7 @@
 import { readSync, realpathSync, writeSync } from 'node:fs';
 import { messageOf } from '#proto/base/errors.ts';
 import { endWithDaemon } from '../helper-process.ts';
+import { lowerProcessPriority } from '../priority.ts';
 import { CLONE, execute, unshare, useHostname } from './calls.ts';
 import { enterRoot } from './root.ts';
 import { CHANNEL_FD, CONTROL_FD, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
@@ -26,6 +27,7 @@ export function launch(prepare: (input: unknown) => readonly string[] = () => []
     const { spec, input, daemonPid } = readRequest();
     // The kernel sends no signal for a daemon that ended before `endWithDaemon`, and its request can still be read.
     if (process.ppid !== daemonPid) process.exit(LAUNCH_FAILED);
+    if (spec.background) lowerProcessPriority(spec.background.oomScoreAdj);
     const program = realpathSync(spec.program);
     unshare(CLONE.NEWNS | CLONE.NEWIPC | (spec.hasNetwork ? 0 : CLONE.NEWNET));
     if (spec.hostname !== undefined) useHostname(spec.hostname);
