@@ -1,5 +1,6 @@
 import { chmodSync, rmdirSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
+import { humanSize } from '#proto/base/bytes.ts';
 import { codeOf, messageOf, refused, ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { BuildStyle } from '#proto/dockerfile/style.ts';
 import { canRunOn, configPlatform, formatPlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
@@ -105,7 +106,7 @@ async function run(
     signal,
     output: (stream, data) => report.output(stream, decoders[stream].decode(data, { stream: true })),
   });
-  const { exitCode } = await (style === 'classic'
+  const { exitCode, outOfMemory } = await (style === 'classic'
     ? running
     : running.catch((error: unknown) => startFailure(error, line, report)));
   signal.throwIfAborted();
@@ -114,7 +115,14 @@ async function run(
     style === 'classic'
       ? `The command '${line}' returned a non-zero code: ${exitCode}`
       : `${notCompleted(line)}: exit code: ${exitCode}`;
-  throw new StepFailed(message, exitCode);
+  throw new StepFailed(outOfMemory ? `${message}: ${outOfMemoryText(outOfMemory)}` : message, exitCode);
+}
+
+function outOfMemoryText({ limitBytes, isRequested }: NonNullable<StepResult['outOfMemory']>): string {
+  const had = `out of memory: the step could use at most ${humanSize(limitBytes)}`;
+  return isRequested
+    ? `${had}, the limit of this build. Raise --memory, or run fewer jobs in parallel`
+    : `${had}, which is what this node can spare for all its builds. Run fewer jobs in parallel, add memory or swap, or build the image on another machine`;
 }
 
 /** In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. */

@@ -48,6 +48,8 @@ export interface RunStep {
 
 export interface StepResult {
   readonly exitCode: number;
+  /** Set if the kernel has killed a process of the step for lack of memory. `isRequested`: the build has set the limit. */
+  readonly outOfMemory?: { readonly limitBytes: number; readonly isRequested: boolean };
 }
 
 /**

@@ -4,9 +4,11 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { RunStep, StepResult, StepRunner } from '../../build/steps/step-runner.ts';
 import type { CoreModules } from '../../core-modules.ts';
+import { engineGroup } from '../../defaults.ts';
 import { EventBus } from '../../events.ts';
 import { ContainerIo } from '../../execs/io.ts';
 import { accountsIn } from '../../files/accounts.ts';
+import { readNodeMemory, readUsedMemory } from '../../linux/cgroups/cgroup-memory.ts';
 import { mappedLayers, mountOverlayAsync } from '../../linux/files/overlay.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import { readExit } from '../../linux/processes/exit-watch.ts';
@@ -25,6 +27,7 @@ import type { ContainerRun } from '../record.ts';
 import { type ContainerSpec, NEW_RUN, timestamp } from '../record.ts';
 import { completedHostConfig } from '../settings.ts';
 import { Starter } from '../starter.ts';
+import { spareBytesOf, withStepLimits } from './step-limits.ts';
 
 const SIGKILL = 9;
 /**
@@ -42,6 +45,8 @@ const FORGETFUL: ContainerStorage = {
 export class StepRuns implements StepRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
+  /** The cgroup paths of the running steps. */
+  readonly #groups = new Set<string>();
   #sandboxMountPoints: string | undefined;
 
   constructor(core: CoreModules, modules: { creator: Pick<Creator, 'restore'> }) {
@@ -51,10 +56,19 @@ export class StepRuns implements StepRunner {
 
   async run(step: RunStep): Promise<StepResult> {
     step.signal.throwIfAborted();
-    const container = this.#container(step);
+    const { hostConfig } = this.#spec(step);
+    const container = this.#container({ ...step, host: withStepLimits(step.host, this.#spareBytes(step)) });
     const result = await this.#run(step, container);
-    await keepStep(container, step, result.exitCode, { core: this.#core, creator: this.#creator });
+    // A kept container may be started much later, so it has only the requested limits.
+    const kept = { spec: { ...container.spec, hostConfig }, run: container.run };
+    await keepStep(kept, step, result.exitCode, { core: this.#core, creator: this.#creator });
     return result;
+  }
+
+  #spareBytes({ host }: RunStep): number {
+    const { cgroups, opts } = this.#core;
+    const stepsBytes = [...this.#groups].reduce((sum, path) => sum + readUsedMemory(cgroups, path), 0);
+    return spareBytesOf(readNodeMemory(cgroups, host.CgroupParent || engineGroup(opts)), stepsBytes);
   }
 
   async #run(step: RunStep, container: Container): Promise<StepResult> {
@@ -66,14 +80,21 @@ export class StepRuns implements StepRunner {
     };
     for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
     await starter.start(container, { files: step.files });
+    const group = starter.cgroup(container.spec);
+    group.maybeLowerIoWeight();
+    this.#groups.add(group.path);
     step.signal.addEventListener('abort', kill, { once: true });
     try {
       if (step.signal.aborted) kill();
       for await (const { stream, data } of attachment.output) await step.output(stream, data);
       const exitCode = await this.#exitCode(container.id);
       step.signal.throwIfAborted();
-      return { exitCode };
+      const { Memory: limitBytes } = container.spec.hostConfig;
+      const wasKilled = group.oomKills() > 0 || this.#core.runtime.hasOomKill(container.id);
+      if (!wasKilled || !limitBytes) return { exitCode };
+      return { exitCode, outOfMemory: { limitBytes, isRequested: Boolean(step.host.Memory) } };
     } finally {
+      this.#groups.delete(group.path);
       step.signal.removeEventListener('abort', kill);
       kill();
       await starter.releaseResources(container);
@@ -164,7 +185,7 @@ type Modules = Pick<CoreModules, 'clock' | 'containers' | 'log' | 'random' | 'ro
  * `--rm=false`. If keeping it fails, the step still has its own result.
  */
 async function keepStep(
-  { spec, run }: Container,
+  { spec, run }: Pick<Container, 'spec' | 'run'>,
   { image, args, upper, copyChanges }: RunStep,
   exitCode: number,
   { core, creator }: { readonly core: Modules; readonly creator: Pick<Creator, 'restore'> },

@@ -89,3 +89,22 @@ test('build step: a failed start is reported with its reason', async (t) => {
     message: /unable to find user nosuch/,
   });
 });
+
+test('build step: the kernel kills it first when memory runs out, with both builders', async (t) => {
+  for (const style of ['classic', 'buildkit'] as const) {
+    const { step, said } = stepOf('cat /proc/self/oom_score_adj', { style });
+    await lab.engine.steps.run(step);
+    t.deepEqual(said, ['stdout: 1000\n']);
+  }
+});
+
+test('build step: a step that is killed for memory reports its limit', async (t) => {
+  const limitBytes = 16 * 1024 ** 2;
+  const { step } = stepOf('dd if=/dev/zero of=/dev/null bs=64M count=1', {
+    host: { Memory: limitBytes, MemorySwap: limitBytes },
+  });
+  t.deepEqual(await lab.engine.steps.run(step), {
+    exitCode: 137,
+    outOfMemory: { limitBytes, isRequested: true },
+  });
+});

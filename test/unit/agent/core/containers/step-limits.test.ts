@@ -1,0 +1,26 @@
+import test from 'ava';
+import { spareBytesOf, withStepLimits } from '#agent/core/containers/steps/step-limits.ts';
+
+const MIB = 1024 ** 2;
+
+function spareMib(total: number, available: number, steps = 0): number {
+  return spareBytesOf({ totalBytes: total * MIB, availableBytes: available * MIB }, steps * MIB) / MIB;
+}
+
+test('step limits: the reserve is a tenth of the node, from 64 MiB to 1 GiB', (t) => {
+  t.deepEqual([spareMib(500, 400), spareMib(2_000, 1_000), spareMib(64_000, 11_024)], [336, 800, 10_000]);
+});
+
+test('step limits: a step on a full node gets 128 MiB', (t) => {
+  t.is(spareMib(2_000, 0), 128);
+});
+
+test('step limits: the memory of other steps does not lower the limit', (t) => {
+  t.is(spareMib(2_000, 300, 700), spareMib(2_000, 1_000));
+});
+
+test('step limits: the limits of the request win, and the score stays', (t) => {
+  t.deepEqual(withStepLimits({}, 5), { OomScoreAdj: 1_000, CpuShares: 128, Memory: 5, MemorySwap: -1 });
+  const requested = { Memory: 9, CpuShares: 512 };
+  t.deepEqual(withStepLimits(requested, 5), { OomScoreAdj: 1_000, ...requested });
+});
