@@ -134,3 +134,12 @@ test('prune: images that a running build uses are kept', async (t) => {
   t.is(fileIn(bench, image, '1'), '1\n');
   t.is(fileIn(bench, image, '3'), '3\n');
 });
+
+test('build: the error of a step that is killed for memory names its limit and a remedy', async (t) => {
+  const bench = await openBench(t);
+  const outOfMemory = { limitBytes: 400_000_000, isRequested: false };
+  bench.runner.run = () => Promise.resolve({ exitCode: 137, outOfMemory });
+  await t.throwsAsync(buildOf(bench, contextOf('FROM busybox\nRUN make\n')), {
+    message: /code: 137: out of memory: the step could use at most 400MB, .* can spare .* Run fewer jobs/,
+  });
+});

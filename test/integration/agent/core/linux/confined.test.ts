@@ -1,4 +1,5 @@
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
@@ -8,7 +9,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { getPriority, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
@@ -87,3 +88,12 @@ for (const [what, commands, isSingleProcess, processes] of [
     daemon.kill('SIGKILL');
     await t.notThrowsAsync(waitFor('no process is left', () => shells() === 0));
   });
+
+test('confined program: one in the background has a low priority and its own OOM score', async (t) => {
+  using confined = new ConfinedProcess();
+  const spec = { program: '/bin/sh', args: ['-c', 'echo; read _'], mounts: [], isSingleProcess: true };
+  confined.run({ ...spec, background: { oomScoreAdj: 900 } });
+  await once(confined.stdout, 'data');
+  t.is(readFileSync(`/proc/${confined.pid}/oom_score_adj`, 'utf8'), '900\n');
+  t.is(getPriority(confined.pid), Math.max(10, getPriority()));
+});
