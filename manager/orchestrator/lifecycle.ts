@@ -1,7 +1,7 @@
 import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf, volumeSettingsOf } from '#proto/types/settings/read.ts';
-import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
+import { isJob, isWrittenVolume, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { compareAge, endedAtMs, isActive } from '#scheduler/slots.ts';
@@ -24,9 +24,9 @@ const TASKS_MAX = 1_000;
 
 /** Returns the named volumes and the host's directories to which the tasks of a spec can write. */
 export function writtenDataOf(spec: Pick<ServiceSpec, 'task'>): string[] {
-  const volumes = (spec.task.container.mounts ?? []).flatMap(({ type, source, readOnly, volume }) =>
-    type === 'volume' && source && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs' ? source : [],
-  );
+  const volumes = (spec.task.container.mounts ?? [])
+    .filter(isWrittenVolume)
+    .flatMap(({ source }) => source ?? []);
   return [...volumes, ...hostFoldersOf(spec).flatMap(({ path, writes }) => (writes ? path : []))];
 }
 

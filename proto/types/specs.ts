@@ -427,3 +427,8 @@ export function withoutRegistryAuth<Row extends { readonly task: TaskSpec }>(row
 
 /** Label of a container that contains the id of its task. */
 export const TASK_LABEL = 'com.docker.swarm.task.id';
+
+/** Whether a mount is a named volume that keeps what the task writes. */
+export function isWrittenVolume({ type, source, readOnly, volume }: Mount): boolean {
+  return type === 'volume' && Boolean(source) && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs';
+}

@@ -1,6 +1,6 @@
 import type { Revision } from '#proto/types/objects.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
-import type { Mount } from '#proto/types/specs.ts';
+import { isWrittenVolume } from '#proto/types/specs.ts';
 import { hostFoldersIn } from '#proto/types/volumes/host-folders.ts';
 import { oomScoreAdjOf } from '../../core/containers/oom-order.ts';
 
@@ -13,8 +13,4 @@ export function taskOomScoreAdjOf({
   if (oomScoreAdj !== undefined || !followsCompose({ labels: serviceLabels })) return oomScoreAdj;
   const writesData = mounts.some(isWrittenVolume) || hostFoldersIn(mounts).some(({ writes }) => writes);
   return oomScoreAdjOf(writesData ? 'task with data' : 'stateless task');
-}
-
-function isWrittenVolume({ type, source, readOnly, volume }: Mount): boolean {
-  return type === 'volume' && Boolean(source) && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs';
 }
