@@ -20,7 +20,7 @@ export class NodeLoad {
   #remaining: Map<string, number> | undefined;
   #addedPorts: readonly string[] = [];
   readonly #estimates: MemoryEstimates | undefined;
-  /** Of the counted tasks and the node itself. Computed at the first use. */
+  /** The estimates of the counted tasks and of the node itself. Computed at the first use. */
   #unreservedBytes: number | undefined;
   #addedBytes = 0;
 

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { taskOomScoreAdjOf } from '#agent/exec/container/oom-score.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
-import type { ContainerSpec, Mount, TaskSpec } from '#proto/types/specs.ts';
+import type { ContainerSpec, LabelMap, Mount, TaskSpec } from '#proto/types/specs.ts';
 
-const COMPOSE = { [SERVICE_SETTINGS.nameRules.label]: 'compose' };
+const COMPOSE: LabelMap = { [SERVICE_SETTINGS.nameRules.label]: 'compose' };
 const VOLUME: Mount = { type: 'volume', source: 'data', target: '/data' };
 
 function scoreOf(container: Partial<ContainerSpec>, serviceLabels = COMPOSE): number | undefined {
