@@ -149,6 +149,8 @@ export interface TaskExtras {
   readonly routedService?: string;
   /** See `AssignedTask.replacesHealthy`. Until its health check passes, that also runs each second. */
   readonly replacesHealthy?: boolean;
+  /** Other containers go first on a busy disk. */
+  readonly hasLowIoWeight?: boolean;
   /** Generic resources of the node that are assigned exclusively to this task. */
   readonly resources?: readonly GenericResource[];
 }

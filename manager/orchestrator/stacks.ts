@@ -1,6 +1,7 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
-import type { LabelMap } from '#proto/types/specs.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { isJob, type LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ReadonlyTables } from '../store/view.ts';
 
@@ -15,6 +16,20 @@ export function stackOf({ spec }: { readonly spec: { readonly labels?: LabelMap 
 /** Returns the services of a stack that are not being removed, in order of name. */
 export function servicesOfStack({ services }: Pick<ReadonlyTables, 'services'>, stack: string): Service[] {
   return services.byPrefix(`${stack}_`).filter((service) => stackOf(service) === stack);
+}
+
+/**
+ * Whether `shoal deploy` has written a service. A job has no label that tells. Its neighbours lose theirs if `docker stack deploy`
+ * takes the stack over.
+ */
+export function isOfShoalDeploy(view: ReadonlyTables, service: Service): boolean {
+  if (!isJob(service.spec.mode) || settingsOf(service.spec).lifecycle) return followsCompose(service.spec);
+  const stack = stackOf(service) ?? '';
+  const others = servicesOfStack(view, stack).filter(({ spec }) => !isJob(spec.mode));
+  if (others.length > 0 && !others.some(({ spec }) => followsCompose(spec))) return false;
+  return view.deployments
+    .byStack(stack)
+    .some(({ spec }) => spec.services.some(({ name }) => name === service.spec.name));
 }
 
 /** Returns the services of a stack that a deployment removes, because it does not name them. */

@@ -10,6 +10,7 @@ import type {
   NetworkPeer,
   NodeSelf,
   ProxyVersion,
+  QosClass,
   RevisionKey,
   RoutePort,
   RouteTarget,
@@ -89,6 +90,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   preStop: optional(text),
   replacesHealthy: optional(flag),
   hostname: optional(text),
+  qosClass: optional(word<QosClass>('class of a task', { stateless: true, expiring: true })),
   released: flag,
   lifecycle: optional(
     messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {

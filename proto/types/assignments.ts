@@ -56,11 +56,16 @@ export interface AssignedTask {
   readonly replacesHealthy?: boolean;
   /** The host name of the task's slot. Counts only when its container is created. */
   readonly hostname?: string;
+  /** Absent for Docker's priority. Counts only when the task's container is created. */
+  readonly qosClass?: QosClass;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
   /** Absent for Swarm's rules. */
   readonly lifecycle?: TaskLifecycle;
 }
+
+/** The classes of tasks that yield to others: those without data, and those of a stack that expires. */
+export type QosClass = 'stateless' | 'expiring';
 
 /** The addresses of another node, for overlay traffic and for fetching images. */
 export interface NetworkPeer {

@@ -99,6 +99,8 @@ export const PARTS: readonly Part[] = [
   { name: 'guide-busybox', files: ['release/fleet/guide'], titles: ['BusyBox: *'], isOnline: true },
   { name: 'fleet-upgrade', files: ['release/fleet/upgrade'], isOnline: true },
   { name: 'guest', files: ['release/fleet/guest'], isOnline: true },
+  { name: 'small-server', files: ['release/capacity/small-server'], isOnline: true },
+  { name: 'priorities', files: ['release/capacity/priorities'] },
   { name: 'builds-1', ...BUILDS, titles: ['* to 500: *', '* to 1000: *', 'classic *'] },
   { name: 'builds-2', ...BUILDS, titles: ['* to 1500: *', '* to 2000: *'] },
   { name: 'builds-3', ...BUILDS, titles: ['* to 2500: *', '* to 3000: *'] },

@@ -9,6 +9,7 @@ import type { ClusterAttachment, MemoryInputs } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
+import { maybeLowerIoWeight } from '../linux/cgroups/low-weights.ts';
 import { pathsIn, unmountIfMountedAsync } from '../linux/files/mounts.ts';
 import { refuseConnections } from '../linux/net/fence.ts';
 import { isAlive, setOomScore, signalPid } from '../linux/processes/process.ts';
@@ -136,6 +137,7 @@ export class Starter implements AsyncDisposable {
     const supervised = await runtime.create(this.#supervision(spec));
     const { OomScoreAdj = 0 } = spec.hostConfig;
     if (users && OomScoreAdj < 0) setOomScore(supervised.init.pid, OomScoreAdj);
+    if (spec.extras?.hasLowIoWeight) maybeLowerIoWeight(this.cgroup(spec));
     if (container.io.hasClients) container.io.connect(runtime.attachPath(spec.id));
     await settleBoth(this.#storeRunning(container, supervised, sandbox), this.#startProcess(container));
   }

@@ -108,3 +108,9 @@ function ownHardLimits(): Record<string, number> {
   }
   return limits;
 }
+
+/** Returns the bytes of swap that are not in use. */
+export function readFreeSwap(): number {
+  const [, kibibytes = 0] = /^SwapFree: +(\d+) kB$/m.exec(readFileSync('/proc/meminfo', 'latin1')) ?? [];
+  return Number(kibibytes) * 1024;
+}

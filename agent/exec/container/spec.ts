@@ -16,11 +16,11 @@ import { TASK_LABEL } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import type { ContainerConfig, CreateRequest, HostConfig } from '../../core/containers/container-types.ts';
+import { PRIORITIES } from '../../core/containers/priorities.ts';
 import type { ClusterAttachment, TaskExtras } from '../../core/engine.ts';
 import { resourceVariables } from '../../task/generic-resources.ts';
 import type { TaskContext } from '../executor.ts';
 import { mountOf } from './mounts.ts';
-import { taskOomScoreAdjOf } from './oom-score.ts';
 
 type Device = NonNullable<HostConfig['Devices']>[number];
 
@@ -123,7 +123,7 @@ function healthOf(check: Healthcheck): HealthConfig {
 
 function hostConfigOf(spec: ContainerSpec, context: TaskContext): HostConfig {
   const task = context.revision.task;
-  const oomScoreAdj = taskOomScoreAdjOf(context.revision);
+  const { qosClass } = context.task;
   return {
     NetworkMode: networkModeOf(context),
     PortBindings: hostPortsOf(context.revision.ports ?? []),
@@ -140,8 +140,8 @@ function hostConfigOf(spec: ContainerSpec, context: TaskContext): HostConfig {
     Sysctls: spec.sysctls ?? null,
     Ulimits: (spec.ulimits ?? []).map(({ name, hard, soft }) => ({ Name: name, Hard: hard, Soft: soft })),
     SecurityOpt: securityOf(spec),
+    ...(qosClass && PRIORITIES[qosClass]),
     ...givenHostConfig(spec),
-    ...(oomScoreAdj === undefined ? {} : { OomScoreAdj: oomScoreAdj }),
     ...(task.logDriver === undefined
       ? {}
       : { LogConfig: { Type: task.logDriver.name, Config: task.logDriver.options ?? {} } }),
@@ -155,6 +155,7 @@ function givenHostConfig(spec: ContainerSpec): HostConfig {
     ...(spec.privileged === undefined ? {} : { Privileged: spec.privileged }),
     ...(spec.devices?.length ? { Devices: spec.devices.map(deviceOf) } : {}),
     ...(spec.deviceCgroupRules === undefined ? {} : { DeviceCgroupRules: spec.deviceCgroupRules }),
+    ...(spec.oomScoreAdj === undefined ? {} : { OomScoreAdj: spec.oomScoreAdj }),
     ...(spec.shmSize === undefined ? {} : { ShmSize: spec.shmSize }),
     ...(spec.pidMode === undefined ? {} : { PidMode: spec.pidMode }),
     ...(spec.ipcMode === undefined ? {} : { IpcMode: spec.ipcMode }),
@@ -237,6 +238,7 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
   return {
     ...(task.replacesHealthy && { replacesHealthy: true }),
+    ...(task.qosClass === 'expiring' && { hasLowIoWeight: true }),
     attachments: task.networks.flatMap((attachment) =>
       attachmentOf(attachment, byId.get(attachment.networkId), revision.task),
     ),

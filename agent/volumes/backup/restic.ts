@@ -7,7 +7,7 @@ import { findProgram } from '#proto/base/find-program.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { SSH_FILES } from '#proto/types/volumes/keys.ts';
-import { oomScoreAdjOf } from '../../core/containers/oom-order.ts';
+import { PRIORITIES } from '../../core/containers/priorities.ts';
 import {
   type ConfinedMount,
   type ConfinedSpec,
@@ -28,6 +28,8 @@ export interface ResticOpts {
   /** Keeps the encrypted indexes of repositories between runs. */
   readonly cacheDir?: string;
   readonly proxies?: ProxyOpts;
+  /** The cgroup, beside those of the containers, for the commands that yield to tasks. */
+  readonly cgroup?: string;
 }
 
 export interface ResticModules {
@@ -153,7 +155,7 @@ export class Restic {
     access: Credentials,
     { args, mounts = [], isReadOnly = false, avoidsCache }: Call,
   ): Promise<ConfinedSpec> {
-    const { lockHost, cacheDir, proxies } = this.#opts;
+    const { lockHost, cacheDir, proxies, cgroup } = this.#opts;
     const program = this.#program();
     const folder = { source: access.repository, target: REPOSITORY_PATH, isWritable: !isReadOnly };
     // A repository in a folder is read as fast as a cache.
@@ -177,7 +179,7 @@ export class Restic {
       hostname: lockHost,
       isSingleProcess: true,
       ...(BACKGROUND_COMMANDS.includes(args[0] ?? '') && {
-        background: { oomScoreAdj: oomScoreAdjOf('backup') },
+        background: { oomScoreAdj: PRIORITIES.backup.OomScoreAdj, cgroup },
       }),
     };
   }

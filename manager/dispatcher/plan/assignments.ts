@@ -21,6 +21,7 @@ import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { lifecycleOf, predecessorOf } from './lifecycle.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
+import { qosClassOf } from './qos.ts';
 import {
   assignedHostnameOf,
   assignedSecretOrConfig,
@@ -159,6 +160,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...preStopOf(view, task),
         ...predecessorOf(view, task),
         ...assignedHostnameOf(view, task),
+        ...qosClassOf(view, task),
       }
     : undefined;
 }

@@ -14,7 +14,7 @@ import { resultOfRun } from '../jobs.ts';
 import type { ServiceState } from '../service-state.ts';
 import type { Slot } from '../slots.ts';
 import { hasSucceeded, newestOf } from '../slots.ts';
-import { servicesOfStack, stackOf } from '../stacks.ts';
+import { isOfShoalDeploy, stackOf } from '../stacks.ts';
 import { mayEnd } from '../steps.ts';
 import { dataOfSlots, sourcesOf } from './sources.ts';
 
@@ -62,19 +62,9 @@ export function hasFinished(state: ServiceState): boolean {
   const { spec, pendingDelete } = service;
   if (pendingDelete || isScheduled(spec) || isOneOff(spec)) return false;
   if (!state.tasks.some((task) => task.state === TaskState.Complete)) return false;
-  if (isJob(spec.mode)) return isOfShoalDeploy(state) && resultOfRun(state, 0) === 'completed';
+  if (isJob(spec.mode))
+    return isOfShoalDeploy(state.view, state.service) && resultOfRun(state, 0) === 'completed';
   return followsCompose(spec) && state.slots.every((slot) => hasSucceeded(service, newestOf(slot)));
-}
-
-/** A job has no label that tells. Its neighbours lose theirs if `docker stack deploy` takes the stack over. */
-function isOfShoalDeploy({ view, service }: ServiceState): boolean {
-  const { lifecycle } = settingsOf(service.spec);
-  if (lifecycle !== undefined) return lifecycle === 'compose';
-  const stack = stackOf(service) ?? '';
-  const others = servicesOfStack(view, stack).filter(({ spec }) => !isJob(spec.mode));
-  if (others.length > 0 && !others.some(({ spec }) => followsCompose(spec))) return false;
-  const deployed = view.deployments.byStack(stack).flatMap(({ spec }) => spec.services);
-  return deployed.some(({ name }) => name === service.spec.name);
 }
 
 /** A run that a user has undone stays undone, whatever failovers follow. */

@@ -82,6 +82,7 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   hostFolderNode: allowed,
   lifecycle: allowed,
   unhealthyMsMax: allowed,
+  qos: allowed,
   runsOnce: allowed,
   testSchedule: allowed,
   testCheck: allowed,

@@ -16,6 +16,13 @@ export const LIFECYCLE_SETTINGS = {
     help: 'A task is replaced when it has been unhealthy this long. The default is 5m if a service of `shoal deploy` writes to a volume, and otherwise 0s.',
     since: '0.6.0',
   },
+  qos: {
+    label: 'shoal.qos',
+    type: oneOf('auto', 'off'),
+    fallback: 'auto',
+    help: "With `off`, new tasks have Docker's OOM score and weights.",
+    since: '0.6.0',
+  },
   runsOnce: {
     label: 'shoal.run-once',
     type: BOOLEAN,

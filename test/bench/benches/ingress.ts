@@ -1,3 +1,4 @@
+import { latencyBesideBuild } from '../ingress/beside-build.ts';
 import { IngressLab } from '../ingress/ingress-lab.ts';
 import { PEERS, type ProxyName, TOOLS } from '../ingress/proxies.ts';
 import { amongManyRoutes, labelToCertificate } from '../ingress/route-changes.ts';
@@ -77,6 +78,7 @@ const OTHER_SLICES = {
   canary: besideGoals(canaryReturn),
   zero: besideGoals(zeroToAnswer),
   update: updateWithKeptConnections,
+  build: latencyBesideBuild,
 };
 
 export const bench: Bench = {
@@ -98,6 +100,13 @@ export const bench: Bench = {
       peer: 'published port',
       meaning: 'failed requests of the same',
     },
+    {
+      name: 'build-p50',
+      unit: 'us',
+      peer: 'no build',
+      meaning: 'the median response time during a build that uses all CPUs',
+    },
+    { name: 'build-p99', unit: 'us', peer: 'no build', goal: 1.5, meaning: 'its 99th percentile' },
   ],
   slices: ['requests', 'requests-no-log', ...Object.keys(OTHER_SLICES)],
   warmUp: 'none',

@@ -42,7 +42,7 @@ class SteadyClients implements Disposable {
   }
 }
 
-async function createWeb(cluster: E2eCluster, options: readonly string[]): Promise<Site> {
+export async function createWeb(cluster: E2eCluster, options: readonly string[]): Promise<Site> {
   const common = ['--name=web', `--replicas=${REPLICAS}`, `--label=shoal.http.host=${HOST}`];
   await cluster.docker('m1', 'service', 'create', '-d', ...common, ...options, ...loadedServer());
   await waitFor('all tasks run', async () => (await runningTasks(cluster, 'web')).length === REPLICAS);

@@ -55,6 +55,7 @@ const assignedTask = object<AssignedTask>(
     joinedTaskId: anyId<'task'>(),
     preStop: fc.string(),
     hostname: text,
+    qosClass: fc.constantFrom('stateless', 'expiring'),
     replacesHealthy: fc.boolean(),
     drainMs: uint32,
     lifecycle: fc.constantFrom(

@@ -26,6 +26,7 @@ export async function startGuest(
   { lan, laptop }: Fleet,
   address: string,
   deb: string,
+  { memory = '2G' } = {},
 ): Promise<AsyncDisposable> {
   const [root, disk] = [join(lan.folder, 'guest'), join(lan.folder, 'guest.disk')];
   await runCommand(['cp', '-a', await guestRoot(), root]);
@@ -41,9 +42,8 @@ export async function startGuest(
   const kernel = readdirSync(join(root, 'boot')).find((name) => name.startsWith('vmlinuz')) ?? '';
   const [program, ...args] = [
     ...[...lan.enter, 'setpriv', '--pdeathsig', 'KILL', 'qemu-system-x86_64'],
-    ...'-M q35 -accel tcg -cpu qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt -m 2G -nodefaults -display none'.split(
-      ' ',
-    ),
+    ...'-M q35 -accel tcg -cpu qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt -nodefaults -display none'.split(' '),
+    ...['-m', memory],
     ...['-kernel', join(root, 'boot', kernel), '-initrd', join(root, 'boot/first-root')],
     ...[
       '-append',

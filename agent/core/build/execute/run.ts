@@ -118,11 +118,16 @@ async function run(
   throw new StepFailed(outOfMemory ? `${message}: ${outOfMemoryText(outOfMemory)}` : message, exitCode);
 }
 
-function outOfMemoryText({ limitBytes, isRequested }: NonNullable<StepResult['outOfMemory']>): string {
+function outOfMemoryText({
+  limitBytes,
+  swapBytes,
+  isRequested,
+}: NonNullable<StepResult['outOfMemory']>): string {
   const had = `out of memory: the step could use at most ${humanSize(limitBytes)}`;
+  const swap = swapBytes > 0 ? ` and ${humanSize(swapBytes)} of swap` : '';
   return isRequested
     ? `${had}, the limit of this build. Raise --memory, or run fewer jobs in parallel`
-    : `${had}, which is what this node can spare for all its builds. Run fewer jobs in parallel, add memory or swap, or build the image on another machine`;
+    : `${had}${swap}, which is what this node can spare for all its builds. Run fewer jobs in parallel, add memory or swap, or build on another machine with "shoal deploy --build-on CONTEXT"`;
 }
 
 /** In BuildKit, a program that cannot be started ends with exit code 1, and the reason is its output. */

@@ -49,7 +49,11 @@ export interface RunStep {
 export interface StepResult {
   readonly exitCode: number;
   /** Set if the kernel has killed a process of the step for lack of memory. `isRequested`: the build has set the limit. */
-  readonly outOfMemory?: { readonly limitBytes: number; readonly isRequested: boolean };
+  readonly outOfMemory?: {
+    readonly limitBytes: number;
+    readonly swapBytes: number;
+    readonly isRequested: boolean;
+  };
 }
 
 /**

@@ -1,14 +1,14 @@
 import type { NodeMemory } from '../../linux/cgroups/cgroup-memory.ts';
 import type { HostConfig } from '../container-types.ts';
-import { oomScoreAdjOf } from '../oom-order.ts';
+import { PRIORITIES } from '../priorities.ts';
 
 const MIB = 1024 ** 2;
 /** The reserve lets tasks grow and keep some page cache during a build. */
 const RESERVE = { share: 0.1, bytesMin: 64 * MIB, bytesMax: 1024 * MIB };
 /** Small steps also run on a full node. Their score protects the tasks. */
 const STEP_BYTES_MIN = 128 * MIB;
-/** An eighth of a container's default. */
-const CPU_SHARES = 128;
+/** Small servers rely on swap for builds. The rest stays for tasks. */
+const SWAP_SHARE = 0.5;
 
 /**
  * Returns the memory that a node can spare for a build step. `stepsBytes` is what other steps use now. It counts as available,
@@ -25,12 +25,15 @@ export function spareBytesOf(
 }
 
 /** Returns the settings of a step's container that yields to tasks. The limits of the request win. */
-export function withStepLimits(requested: Partial<HostConfig>, spareBytes: number): Partial<HostConfig> {
+export function withStepLimits(
+  requested: Partial<HostConfig>,
+  spareBytes: number,
+  freeSwapBytes: number,
+): Partial<HostConfig> {
+  const swapBytes = Math.floor((freeSwapBytes * SWAP_SHARE) / MIB) * MIB;
   return {
-    OomScoreAdj: oomScoreAdjOf('build'),
-    CpuShares: CPU_SHARES,
+    ...PRIORITIES.build,
     ...requested,
-    // Swap stays unlimited: small servers rely on it for builds.
-    ...(!requested.Memory && { Memory: spareBytes, MemorySwap: -1 }),
+    ...(!requested.Memory && { Memory: spareBytes, MemorySwap: spareBytes + swapBytes }),
   };
 }

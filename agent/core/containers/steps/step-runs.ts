@@ -9,8 +9,10 @@ import { EventBus } from '../../events.ts';
 import { ContainerIo } from '../../execs/io.ts';
 import { accountsIn } from '../../files/accounts.ts';
 import { readNodeMemory, readUsedMemory } from '../../linux/cgroups/cgroup-memory.ts';
+import { maybeLowerIoWeight } from '../../linux/cgroups/low-weights.ts';
 import { mappedLayers, mountOverlayAsync } from '../../linux/files/overlay.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
+import { readFreeSwap } from '../../linux/machine.ts';
 import { readExit } from '../../linux/processes/exit-watch.ts';
 import { signalProcess } from '../../linux/processes/process.ts';
 import type { UserNamespace } from '../../linux/security/user-namespace.ts';
@@ -57,7 +59,8 @@ export class StepRuns implements StepRunner {
   async run(step: RunStep): Promise<StepResult> {
     step.signal.throwIfAborted();
     const { hostConfig } = this.#spec(step);
-    const container = this.#container({ ...step, host: withStepLimits(step.host, this.#spareBytes(step)) });
+    const host = withStepLimits(step.host, this.#spareBytes(step), readFreeSwap());
+    const container = this.#container({ ...step, host });
     const result = await this.#run(step, container);
     // A kept container may be started much later, so it has only the requested limits.
     const kept = { spec: { ...container.spec, hostConfig }, run: container.run };
@@ -81,7 +84,7 @@ export class StepRuns implements StepRunner {
     for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
     await starter.start(container, { files: step.files });
     const group = starter.cgroup(container.spec);
-    group.maybeLowerIoWeight();
+    maybeLowerIoWeight(group);
     this.#groups.add(group.path);
     step.signal.addEventListener('abort', kill, { once: true });
     try {
@@ -89,10 +92,11 @@ export class StepRuns implements StepRunner {
       for await (const { stream, data } of attachment.output) await step.output(stream, data);
       const exitCode = await this.#exitCode(container.id);
       step.signal.throwIfAborted();
-      const { Memory: limitBytes } = container.spec.hostConfig;
+      const { Memory: limitBytes, MemorySwap = 0 } = container.spec.hostConfig;
       const wasKilled = group.oomKills() > 0 || this.#core.runtime.hasOomKill(container.id);
       if (!wasKilled || !limitBytes) return { exitCode };
-      return { exitCode, outOfMemory: { limitBytes, isRequested: Boolean(step.host.Memory) } };
+      const swapBytes = Math.max(0, MemorySwap - limitBytes);
+      return { exitCode, outOfMemory: { limitBytes, swapBytes, isRequested: Boolean(step.host.Memory) } };
     } finally {
       this.#groups.delete(group.path);
       step.signal.removeEventListener('abort', kill);

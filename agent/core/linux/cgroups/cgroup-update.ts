@@ -98,6 +98,6 @@ function limitNow(group: Cgroup): number {
 }
 
 /** Converts CPU shares (2 … 262,144) to weights (1 … 10,000) by the OCI runtime's formula. */
-function weightOf(shares: number): number {
+export function weightOf(shares: number): number {
   return Math.floor(1 + ((shares - 2) * 9999) / 262_142);
 }

@@ -7,9 +7,6 @@ import { type CgroupLayout, currentRoots } from './cgroup-layout.ts';
 const FREEZE_WAIT_MS_MAX = 10_000;
 const REMOVE_TRIES_MAX = 200;
 const TRY_AGAIN_MS = 5;
-/** Which of these exist depends on the kernel and its I/O schedulers. Their defaults are 100 or more. */
-const IO_WEIGHT_FILES = { 1: ['blkio.weight', 'blkio.bfq.weight'], 2: ['io.weight', 'io.bfq.weight'] };
-const LOW_IO_WEIGHT = '10';
 /** Errors of the kernel for a group that was removed before the file was opened, or while it was open. */
 const GROUP_GONE: ReadonlySet<string> = new Set(['ENOENT', 'ENODEV']);
 
@@ -44,17 +41,6 @@ export class Cgroup {
 
   write(controller: string, file: string, value: string): void {
     writeFileSync(this.file(controller, file), value);
-  }
-
-  /** Lets other groups go first on a busy disk, if the kernel has I/O weights. */
-  maybeLowerIoWeight(): void {
-    for (const name of IO_WEIGHT_FILES[this.layout.version]) {
-      try {
-        writeFileSync(this.file('blkio', name), LOW_IO_WEIGHT, { flag: 'r+' });
-      } catch {
-        // The kernel has no such weight, or the group's processes have ended.
-      }
-    }
   }
 
   /** Returns the pids of all processes in the group and its subgroups. */

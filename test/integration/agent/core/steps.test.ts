@@ -105,6 +105,6 @@ test('build step: a step that is killed for memory reports its limit', async (t)
   });
   t.deepEqual(await lab.engine.steps.run(step), {
     exitCode: 137,
-    outOfMemory: { limitBytes, isRequested: true },
+    outOfMemory: { limitBytes, swapBytes: 0, isRequested: true },
   });
 });

@@ -2,6 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { Duplex, Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { ShoalError } from '#proto/base/errors.ts';
+import { joinBackgroundGroup } from '../../cgroups/low-weights.ts';
 import { spawnHelper } from '../helper-process.ts';
 import { signalPid } from '../process.ts';
 import { CHANNEL_FD, CONTROL_FD, type ConfinedSpec, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
@@ -54,6 +55,11 @@ export class ConfinedProcess implements Disposable {
 
   /** Starts the program. Call it once. */
   run(spec: ConfinedSpec, input?: unknown): void {
+    const [pid, cgroup] = [this.pid, spec.background?.cgroup];
+    if (pid !== undefined && cgroup !== undefined) {
+      const membership = joinBackgroundGroup(pid, cgroup);
+      this.#child.once('exit', () => membership[Symbol.dispose]());
+    }
     const request: LaunchRequest = { spec, input, daemonPid: process.pid };
     this.#control.write(`${JSON.stringify(request)}\n`);
   }

@@ -14,8 +14,8 @@ export interface ConfinedSpec {
   readonly hostname?: string;
   /** The program starts no others, or only such as end with it. It then gets no PID namespace, and keeps the pid of its launcher. */
   readonly isSingleProcess?: boolean;
-  /** Runs the program with a low CPU and I/O priority. */
-  readonly background?: { readonly oomScoreAdj: number };
+  /** Runs the program with a low CPU and I/O priority; with `cgroup`, also beside the cgroups that have the same parent. */
+  readonly background?: { readonly oomScoreAdj: number; readonly cgroup?: string | undefined };
 }
 
 /** A folder or file of the machine. The kernel follows no symbolic link in it, and opens no device. */

@@ -137,9 +137,10 @@ test('prune: images that a running build uses are kept', async (t) => {
 
 test('build: the error of a step that is killed for memory names its limit and a remedy', async (t) => {
   const bench = await openBench(t);
-  const outOfMemory = { limitBytes: 400_000_000, isRequested: false };
+  const outOfMemory = { limitBytes: 400_000_000, swapBytes: 1e9, isRequested: false };
   bench.runner.run = () => Promise.resolve({ exitCode: 137, outOfMemory });
   await t.throwsAsync(buildOf(bench, contextOf('FROM busybox\nRUN make\n')), {
-    message: /code: 137: out of memory: the step could use at most 400MB, .* can spare .* Run fewer jobs/,
+    message:
+      /code: 137: out of memory: the step could use at most 400MB and 1GB of swap, .* can spare .* Run fewer jobs/,
   });
 });

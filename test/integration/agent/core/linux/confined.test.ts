@@ -13,10 +13,14 @@ import { getPriority, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
+import { groupsUnder } from '#agent/core/linux/cgroups/cgroup.ts';
+import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { ConfinedProcess } from '#agent/core/linux/processes/confined/confined-process.ts';
 import { LAUNCH_FAILED } from '#agent/core/linux/processes/confined/spec.ts';
 import { processRef, signalPid } from '#agent/core/linux/processes/process.ts';
+import { hasLowCpuWeight } from '#test/support/cpu-weight.ts';
 import { runningProcesses } from '#test/support/processes.ts';
+import { uniqueName } from '#test/support/unique-name.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const MODULE = import.meta.resolve('#agent/core/linux/processes/confined/confined-process.ts');
@@ -96,4 +100,16 @@ test('confined program: one in the background has a low priority and its own OOM
   await once(confined.stdout, 'data');
   t.is(readFileSync(`/proc/${confined.pid}/oom_score_adj`, 'utf8'), '900\n');
   t.is(getPriority(confined.pid), Math.max(10, getPriority()));
+});
+
+test('confined program: its cgroup in the background has a low CPU weight, and ends with it', async (t) => {
+  using confined = new ConfinedProcess();
+  const name = uniqueName('shoal-background');
+  const spec = { program: '/bin/sh', args: ['-c', 'echo; read _'], mounts: [], isSingleProcess: true };
+  confined.run({ ...spec, background: { oomScoreAdj: 900, cgroup: `/${name}` } });
+  await once(confined.stdout, 'data');
+  t.true(hasLowCpuWeight(confined.pid as number));
+  confined.kill();
+  await confined.ended;
+  t.false(groupsUnder(readCgroupLayout(), '/').includes(name));
 });

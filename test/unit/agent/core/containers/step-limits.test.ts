@@ -20,7 +20,11 @@ test('step limits: the memory of other steps does not lower the limit', (t) => {
 });
 
 test('step limits: the limits of the request win, and the score stays', (t) => {
-  t.deepEqual(withStepLimits({}, 5), { OomScoreAdj: 1_000, CpuShares: 128, Memory: 5, MemorySwap: -1 });
+  t.deepEqual(withStepLimits({}, 5, 0), { OomScoreAdj: 1_000, CpuShares: 128, Memory: 5, MemorySwap: 5 });
   const requested = { Memory: 9, CpuShares: 512 };
-  t.deepEqual(withStepLimits(requested, 5), { OomScoreAdj: 1_000, ...requested });
+  t.deepEqual(withStepLimits(requested, 5, 0), { OomScoreAdj: 1_000, ...requested });
+});
+
+test('step limits: a step may use half of the free swap', (t) => {
+  t.like(withStepLimits({}, 300 * MIB, 2_000 * MIB), { Memory: 300 * MIB, MemorySwap: 1_300 * MIB });
 });

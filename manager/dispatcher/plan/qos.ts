@@ -1,0 +1,17 @@
+import type { AssignedTask } from '#proto/types/assignments.ts';
+import type { Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { writtenDataOf } from '../../orchestrator/lifecycle.ts';
+import { isOfShoalDeploy, stackOf } from '../../orchestrator/stacks.ts';
+import type { StoreView } from '../../store/view.ts';
+
+/** Tells a node whether a starting task yields memory, CPU and disk to others. Tasks with data keep Docker's priority. */
+export function qosClassOf(view: StoreView, task: Task): Pick<AssignedTask, 'qosClass'> {
+  const service = task.status.state < TaskState.Running ? view.services.get(task.serviceId) : undefined;
+  if (service === undefined || settingsOf(service.spec).qos === 'off') return {};
+  if (view.stacks.get(stackOf(service) ?? '')?.expiry) return { qosClass: 'expiring' };
+  if (!isOfShoalDeploy(view, service)) return {};
+  const spec = view.revision(task.serviceId, task.specVersion) ?? service.spec;
+  return writtenDataOf(spec).length === 0 ? { qosClass: 'stateless' } : {};
+}
