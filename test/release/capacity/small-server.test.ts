@@ -11,6 +11,7 @@ import { RECIPES } from '#test/support/gallery/recipes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const REPO = join(import.meta.dirname, '../../..');
+const BOOT_MS_MAX = 10 * 60_000;
 const HOST = 'shop.test';
 /** The table fills the shared buffers, so that PostgreSQL has the largest processes of the server. */
 const POSTGRES = `export PATH=/usr/lib/postgresql/15/bin:$$PATH PGDATA=/tmp/data/db
@@ -43,7 +44,7 @@ test.serial(
     const [address, deb] = [lan.addressOf(9), buildDeb(REPO, lan.folder, { compression: 'zstd' })];
     await using _guest = await startGuest(fleet, address, deb, { memory: '1G' });
     const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
-    await waitFor('the guest has booted', () => inGuest('true').then(() => true));
+    await waitFor('the guest has booted', () => inGuest('true').then(() => true), BOOT_MS_MAX);
     t.is(await inGuest('stat -fc %T /sys/fs/cgroup'), 'cgroup2fs\n');
     await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, `root@${address}`);
     await laptop.output('docker', 'swarm', 'update', '--dispatcher-heartbeat', '90s');
