@@ -17,6 +17,8 @@ export interface Question {
   readonly path?: string;
   /** With a body, the request is a POST. */
   readonly body?: string;
+  /** The last byte of the body is sent after this time, so that the request stays open in the task. */
+  readonly pauseMs?: number;
 }
 
 export interface Answer {
@@ -37,14 +39,17 @@ export function trusting(root: string, { keepAlive = false } = {}): Agent {
 }
 
 /** Sends one request by HTTP/1.1, and never repeats it. */
-export async function ask({ address, host, agent, port, path, body }: Question): Promise<Answer> {
+export async function ask({ address, host, agent, port, path, body, pauseMs }: Question): Promise<Answer> {
   const method = body === undefined ? 'GET' : 'POST';
   const protocol = agent instanceof HttpsAgent ? 'https:' : 'http:';
   const target = { protocol, host: address, port, path, method, headers: { host } };
   const call = request({ ...target, agent, timeout: ANSWER_MS_MAX });
   call.on('timeout', () => call.destroy(new Error(`no answer within ${ANSWER_MS_MAX} ms`)));
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    call.on('response', resolve).on('error', reject).end(body);
+    call.on('response', resolve).on('error', reject);
+    if (body === undefined || pauseMs === undefined) return void call.end(body);
+    call.write(body.slice(0, -1));
+    setTimeout(() => call.end(body.slice(-1)), pauseMs);
   });
   const isHandshake = protocol === 'https:' && !call.reusedSocket;
   const serial = isHandshake && (response.socket as TLSSocket).getPeerX509Certificate()?.serialNumber;

@@ -1,6 +1,7 @@
 import type { Site } from '#deploy/demo/site.ts';
 import { httpsClients } from './https-clients.ts';
 import { type Client, portClients } from './port-clients.ts';
+import { slowPosters } from './slow-posts.ts';
 
 /* A process that sends requests to the servers of a load test, at a given pace, until it is told to stop. */
 
@@ -11,6 +12,8 @@ export interface LoadOrder {
   readonly site?: Site;
   /** All requests together; by default as many as possible. */
   readonly perSecond?: number;
+  /** Adds clients whose POSTs each stay open for a while. */
+  readonly hasSlowPosts?: boolean;
 }
 
 export interface LoadCount {
@@ -57,11 +60,12 @@ async function run({ kind, ask }: Client, host: string, due: () => Promise<void>
   }
 }
 
-process.once('message', ({ hosts, site, perSecond }: LoadOrder) => {
+process.once('message', ({ hosts, site, perSecond, hasSlowPosts }: LoadOrder) => {
   const due = pace(perSecond);
   const onRepeat = (): void => void repeated++;
   const running = hosts.flatMap((host) => {
     const clients = site === undefined ? portClients(host, onRepeat) : httpsClients(host, site, onRepeat);
+    if (hasSlowPosts) clients.push(...slowPosters(host, site));
     return clients.map((client) => run(client, host, due));
   });
   const report = (): void => void process.send?.({ answered, repeated, failures } satisfies LoadCount);

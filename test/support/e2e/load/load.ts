@@ -18,13 +18,22 @@ const MOUNTED = [
 /** Options of `docker service create` that publish the server's ports for `Load`. */
 export const PUBLISHED = ['-p', `${PORTS.tcp}:80`, '-p', `${PORTS.udp}:53/udp`];
 
+/** What a Compose service of `web:1` needs to run the servers for the requests of `Load`. */
+export const LOADED_SERVICE = {
+  volumes: MOUNTED.filter(([source]) => existsSync(source)).map(
+    ([source, target]) => `${source}:${target}:ro`,
+  ),
+  command: ['/node', '--disable-warning=ExperimentalWarning', '/load/server.ts'],
+  ports: [`${PORTS.tcp}:80`, `${PORTS.udp}:53/udp`],
+};
+
 /** Returns the last arguments of `docker service create` for a service of `web:1` with servers for the requests of `Load`. */
 export function loadedServer(): string[] {
   const mounts = MOUNTED.filter(([source]) => existsSync(source)).flatMap(([source, target]) => [
     '--mount',
     `type=bind,source=${source},target=${target},readonly`,
   ]);
-  return [...mounts, 'web:1', '/node', '--disable-warning=ExperimentalWarning', '/load/server.ts'];
+  return [...mounts, 'web:1', ...LOADED_SERVICE.command];
 }
 
 /** Requests to the published ports or to a route of every node, from another process. */
