@@ -3,6 +3,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { labelOf } from './comparisons.ts';
 import type { NodeFilterResult } from './filter-nodes.ts';
+import type { NodeLoad } from './node-load.ts';
 
 /** The number of tasks that one node has of the service that is being rebalanced. */
 export interface Share {
@@ -10,22 +11,29 @@ export interface Share {
   /** The node's value of each label that a placement preference names, such as `east` for `node.labels.zone`. */
   readonly places: readonly string[];
   readonly tasks: number;
-  /** Whether the node can run one more task of the service. */
-  readonly hasRoom: boolean;
+  /** How many more tasks of the service the node can take; Infinity if it can take one, and memory sets no limit. */
+  readonly room: number;
 }
 
-/** Returns the share of each node. `avoided` are nodes that get no more tasks. Preferences that name no label are ignored. */
+/**
+ * Returns the share of each node. `avoided` are nodes that get no more tasks. `claimedBytes` is the memory of tasks that are
+ * about to move, and may go to any node. Preferences that name no label are ignored.
+ */
 export function taskSharesPerNode(
   { loads, fitting, demand }: NodeFilterResult,
   preferences: readonly string[],
   avoided: ReadonlySet<NodeId>,
+  claimedBytes: number,
 ): Share[] {
   const fits = new Set(fitting);
+  const { wantedRoomBytes } = demand;
+  const roomOf = ({ roomBytes }: NodeLoad): number =>
+    wantedRoomBytes ? Math.floor((roomBytes - claimedBytes) / wantedRoomBytes) : Number.POSITIVE_INFINITY;
   return [...loads.values()].map((load) => ({
     nodeId: load.node.id,
     places: preferences.flatMap((label) => labelOf(load.node, label) ?? []),
     tasks: load.serviceTasks,
-    hasRoom: fits.has(load) && load.hasRoomFor(demand) && !avoided.has(load.node.id),
+    room: fits.has(load) && !avoided.has(load.node.id) ? roomOf(load) : 0,
   }));
 }
 
@@ -42,7 +50,7 @@ export function crowdedNodes(shares: readonly Share[], max: number): NodeId[] {
     nodes.push(move.from.nodeId);
     current = current.map((share) => {
       if (share === move.from) return { ...share, tasks: share.tasks - 1 };
-      return share === move.to ? { ...share, tasks: share.tasks + 1 } : share;
+      return share === move.to ? { ...share, tasks: share.tasks + 1, room: share.room - 1 } : share;
     });
   }
   return nodes;
@@ -60,13 +68,13 @@ function bestMove(shares: readonly Share[], level: number): Move | undefined {
     ? shares.map((share) => [share])
     : [...Map.groupBy(shares, ({ places }) => places[level]).values()];
   const fullest = groups.reduce((best, group) => (tasksIn(group) > tasksIn(best) ? group : best));
-  const open = groups.filter((group) => group.some(({ hasRoom }) => hasRoom));
+  const open = groups.filter((group) => group.some(({ room }) => room > 0));
   const [first, ...others] = open;
   if (first === undefined) return undefined;
   const emptiest = others.reduce((best, group) => (tasksIn(group) < tasksIn(best) ? group : best), first);
   if (tasksIn(fullest) - tasksIn(emptiest) >= 2) {
     const from = fullest.reduce((best, share) => (share.tasks > best.tasks ? share : best));
-    const withRoom = emptiest.filter(({ hasRoom }) => hasRoom);
+    const withRoom = emptiest.filter(({ room }) => room > 0);
     return { from, to: withRoom.reduce((best, share) => (share.tasks < best.tasks ? share : best)) };
   }
   if (isLast) return undefined;

@@ -3,8 +3,15 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placedTasks } from '#scheduler/cluster-facts.ts';
 import { filterNodes } from '#scheduler/filter-nodes.ts';
+import { expectedBytesOf } from '#scheduler/memory.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
-import { crowdedNodes, isKeptApart, isRebalanced, taskSharesPerNode } from '#scheduler/rebalance.ts';
+import {
+  crowdedNodes,
+  isKeptApart,
+  isRebalanced,
+  type Share,
+  taskSharesPerNode,
+} from '#scheduler/rebalance.ts';
 import { runningSinceMs } from '#scheduler/slots.ts';
 import type { Plan, ReconcileContext } from './controller.ts';
 import { partnersOf } from './dependencies/partners.ts';
@@ -28,22 +35,40 @@ const STEADY_MS = MINUTE_MS;
 /** Interval at which the task spread of an automatically rebalanced service is checked. */
 const REBALANCE_EVERY_MS = 60_000;
 
+/** The memory of the tasks that one plan moves. They have no node yet, so the usage lacks them. */
+export interface Claims {
+  bytes: number;
+}
+
 /**
  * Moves tasks off nodes that have too many tasks of the service, but only while all its tasks are running and up to date.
+ * Adds the moved tasks to `claims`.
  */
-export function planRebalancing(progress: Progress, { usage, isForecast }: ReconcileContext): Plan {
+export function planRebalancing(
+  progress: Progress,
+  { usage, isForecast }: ReconcileContext,
+  claims: Claims,
+): Plan {
   const { state } = progress;
   // In a forecast, such a move is no effect of the change.
   if (!isRebalanced(state.service) && (isForecast || !sharesOneNode(state))) return EMPTY_PLAN;
   const fromMs = mayRebalanceAtMs(progress);
   if (fromMs > progress.nowMs) return waitUntil(fromMs);
-  const slots = slotsToMove(progress, usage);
+  const slots = slotsToMove(progress, nodesToMoveFrom(progress, usage, claims));
+  // The next pass knows which nodes the moved tasks have got.
+  if (slots.length === 0 && claims.bytes > 0) return waitUntil(progress.nowMs);
   if (slots.length === 0 && state.service.rebalancing)
     return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
   // Poll, because this service is not queued when tasks of other services end and free resources.
   if (slots.length === 0) return waitUntil(nextCheckMs(progress));
+  claims.bytes += slots.length * taskBytesOf(state);
   const startFirst = updateOrderOf(state.service) === 'start-first';
   return { changes: slots.map((slot) => successorTask(state, slot, { startFirst })) };
+}
+
+function taskBytesOf({ view, service }: ServiceState): number {
+  const revision = view.revision(service.id, service.specVersion);
+  return revision === undefined ? 0 : expectedBytesOf(revision, view.memoryEstimates);
 }
 
 /** Whether all replicas are on one node, although they should be apart and could leave it. Decodes no task in the usual case. */
@@ -81,10 +106,10 @@ function mayRebalanceAtMs({ state, config }: Progress): number {
 }
 
 /** Returns the slots whose tasks should move now. A task that is bound to a volume stays with its data, and those that share namespaces stay. */
-function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
+function slotsToMove(progress: Progress, sources: readonly NodeId[]): Slot[] {
   const { slots, view } = progress.state;
   const moving = new Set<Slot>();
-  for (const nodeId of nodesToMoveFrom(progress, usage)) {
+  for (const nodeId of sources) {
     const mayMove = (slot: Slot): boolean =>
       newestOf(slot).nodeId === nodeId &&
       boundVolumesOf(view, newestOf(slot)).length === 0 &&
@@ -96,7 +121,7 @@ function slotsToMove(progress: Progress, usage: CountedNodes): Slot[] {
 }
 
 /** The nodes from which one task each should move now. */
-function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes): NodeId[] {
+function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes, claims: Claims): NodeId[] {
   const { view, service, slots } = state;
   const { preferences = [] } = service.spec.task.placement ?? {};
   const used = slots.map((slot) => newestOf(slot).nodeId);
@@ -106,15 +131,13 @@ function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes
   if (revision === undefined) return [];
   const found = filterNodes(view, usage, revision, false);
   const failing = nodesWithFailures(state);
-  if (isRebalanced(service))
-    return crowdedNodes(taskSharesPerNode(found, preferences, failing), config.parallelism || MOVES_MAX);
-  const unsteady = new Set(
-    [...view.nodes.all()].filter(({ updatedAtMs }) => nowMs - updatedAtMs < STEADY_MS).map(({ id }) => id),
-  );
-  if (isBusy(state, nowMs)) return [];
-  return crowdedNodes(taskSharesPerNode(found, [], failing.union(unsteady)), 1).filter(
-    (id) => !unsteady.has(id),
-  );
+  const shares = taskSharesPerNode(found, isRebalanced(service) ? preferences : [], failing, claims.bytes);
+  if (isRebalanced(service)) return crowdedNodes(shares, config.parallelism || MOVES_MAX);
+  // The scheduler may choose any node with room.
+  const isSteady = ({ nodeId }: Share): boolean =>
+    nowMs - (view.nodes.get(nodeId)?.updatedAtMs ?? 0) >= STEADY_MS;
+  const involved = shares.filter(({ tasks, room }) => tasks > 0 || room > 0);
+  return involved.every(isSteady) && !isBusy(state, nowMs) ? crowdedNodes(shares, 1) : [];
 }
 
 /** Whether a move could fail a deployment, or cut a step short. */

@@ -2,7 +2,7 @@ import type { Controller, Plan, ReconcileContext } from './controller.ts';
 import { waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
-import { planRebalancing } from './rebalancing.ts';
+import { type Claims, planRebalancing } from './rebalancing.ts';
 import { type ServiceState, updateConfigOf } from './service-state.ts';
 import { activeOf, endedByItself, newestOf, type Slot } from './slots.ts';
 import { finishesUntilMs } from './steps.ts';
@@ -27,17 +27,18 @@ import { slotOrderOf } from './volumes/writers.ts';
 export const rollingController: Controller = {
   name: 'rolling',
   plan(view, context) {
-    return joinPlans(serviceStates(view, context.scope).map((state) => planService(state, context)));
+    const claims = { bytes: 0 };
+    return joinPlans(serviceStates(view, context.scope).map((state) => planService(state, context, claims)));
   },
 };
 
-function planService(state: ServiceState, context: ReconcileContext): Plan {
+function planService(state: ServiceState, context: ReconcileContext, claims: Claims): Plan {
   const { nowMs } = context;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs };
   const moves = planMoves(progress);
   // If a move is planned, the update continues in the next round, which counts the moving slot as busy.
   if (moves.changes.length > 0) return moves;
-  return joinPlans([moves, planUpdate(progress, context), planRebalancing(progress, context)]);
+  return joinPlans([moves, planUpdate(progress, context), planRebalancing(progress, context, claims)]);
 }
 
 function planMoves(progress: Progress): Plan {

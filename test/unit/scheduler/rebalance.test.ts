@@ -10,7 +10,7 @@ function shares(text: string): Share[] {
       nodeId: node as NodeId,
       places: zone === undefined ? [] : [zone],
       tasks: Number(tasks),
-      hasRoom: full === undefined,
+      room: full === undefined ? Number.POSITIVE_INFINITY : 0,
     };
   });
 }

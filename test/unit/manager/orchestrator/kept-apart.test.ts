@@ -4,6 +4,8 @@ import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { COMPOSE, MeasuredCluster } from './measured-cluster.ts';
 
+const TWO = { mode: { kind: 'replicated', replicas: 2 }, update: { order: 'start-first' } } as const;
+
 /** All replicas of `web` run on a, and b has just returned. */
 function together(spec: Partial<ServiceSpec> = {}, replicas = 2) {
   const cluster = new MeasuredCluster();
@@ -91,4 +93,39 @@ test('a lost node returns before the successors run: its tasks stay', (t) => {
       .map(({ id }) => id),
     before,
   );
+});
+
+test('replicas on one node: of several services, only as many move as the other node has memory for', async (t) => {
+  const { cluster, web } = together();
+  const services = [
+    web,
+    ...['api', 'shop', 'blog'].map((name) => cluster.app(name, 300, { on: 'a', ...TWO })),
+  ];
+  cluster.others.set('b', 200);
+  await cluster.measure(5 * MINUTE_MS);
+  t.deepEqual(services.map((id) => cluster.nodesOf(id)).sort(), ['a a', 'a a', 'a b', 'a b']);
+  t.deepEqual(services.map((id) => cluster.get(id).tasksMade).sort(), [2, 2, 3, 3]);
+});
+
+test('rebalancing: of several tasks at a time, only as many move as the other node has memory for', async (t) => {
+  const { cluster, web } = together({ update: { order: 'start-first', parallelism: 0 } }, 8);
+  cluster.node('b', { availability: 'pause' });
+  cluster.others.set('b', 200);
+  await cluster.measure();
+  cluster.node('b', { availability: 'active' });
+  cluster.commit([{ kind: 'setRebalancing', serviceId: web, on: true }]);
+  await cluster.measure(3 * MINUTE_MS);
+  t.is(cluster.nodesOf(web), 'a a a a a a b b');
+  t.is(cluster.get(web).tasksMade, 10);
+});
+
+test('replicas on one node: none moves to a node that has just joined because another has been well', (t) => {
+  const { cluster, web } = together();
+  cluster.app('other', 1, { on: 'b' });
+  cluster.advance(MINUTE_MS - 1_000);
+  cluster.sized('c', 1_000);
+  cluster.advance(MINUTE_MS - 1);
+  t.false(cluster.nodesOf(web).includes('c'));
+  cluster.advance(MINUTE_MS);
+  t.not(cluster.nodesOf(web), 'a a');
 });
