@@ -2,6 +2,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { movingTasksOf, usageWithArrivals } from './arrivals.ts';
 import { hasLiveData, type Placed, startMove, whyAnyUnreadable, whyBusy } from './begin.ts';
 import { meetingNodeOf, reasonToLeave, reasonToMove } from './causes.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -61,11 +62,13 @@ function targetToLeave(
 ): Target {
   const avoided = failedNodesOf(group, 'move');
   const opts = { avoided, preferred: standbyNodeOf(group) };
-  const possible = chooseTarget(view, usage, group, { ...opts, excluded: [source] });
+  const expected = usageWithArrivals(view, usage, movingTasksOf(view, usage));
+  const possible = chooseTarget(view, expected, group, { ...opts, excluded: [source] });
   if ('reason' in possible) return possible;
   if (transfers.isBusySource(source)) return undefined;
-  const free = chooseTarget(view, usage, group, { ...opts, excluded: [source, ...transfers.busyTargets] });
-  const isWorse = 'reason' in free || (avoided.includes(free.nodeId) && !avoided.includes(possible.nodeId));
+  const free = chooseTarget(view, expected, group, { ...opts, excluded: [source, ...transfers.busyTargets] });
+  if ('reason' in free || (free.lacksRoom && !possible.lacksRoom)) return undefined;
+  const isWorse = avoided.includes(free.nodeId) && !avoided.includes(possible.nodeId);
   return isWorse ? undefined : free.nodeId;
 }
 

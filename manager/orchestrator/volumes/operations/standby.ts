@@ -13,6 +13,7 @@ import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from '../../plans.ts';
 import { nodeNameOf } from '../../slots.ts';
 import { servicesOfStack, stackOf } from '../../stacks.ts';
 import { isFailoverSuspended, vitalManagersOf, whyHeldBack, withHeldRestore } from './absences.ts';
+import { tasksOfEarlierCopies, usageWithArrivals } from './arrivals.ts';
 import { hasData, hasLiveData, type Placed } from './begin.ts';
 import { whyUnfenceable } from './failover.ts';
 import { groupOf } from './group.ts';
@@ -232,7 +233,8 @@ export function standbyTargetOf(
     ...((last?.failures ?? 0) >= FAILURES_MAX ? failedNodesOf(group, 'standby') : []),
   ];
   const old = [...view.nodes.all()].filter((node) => !runsRelease(node, PAUSES.release)).map(({ id }) => id);
-  const choice = chooseTarget(view, usage, group, {
+  const expected = usageWithArrivals(view, usage, tasksOfEarlierCopies(view, group, source));
+  const choice = chooseTarget(view, expected, group, {
     excluded: [source, ...old],
     avoided,
     preferred: current ?? last?.nodeId,
