@@ -56,8 +56,13 @@ function volumeLine({ Name, Node, SizeBytes, Reason }: VolumeExplanation): strin
   return `volume ${Name}${Node === undefined ? '' : ` on ${Node}`}${size}: ${Reason}`;
 }
 
-function roomFor({ FittingNodes, Refusals }: ServiceExplanation): string {
-  if (FittingNodes.length > 0) return `room on ${FittingNodes.join(', ')}`;
+function roomFor({ FittingNodes, Refusals, Memory }: ServiceExplanation): string {
+  const isShort = (name: string): boolean =>
+    Memory?.Nodes.some(({ Name, FreeBytes }) => Name === name && FreeBytes < Memory.TaskBytes) === true;
+  const { roomy, short } = Object.groupBy(FittingNodes, (name) => (isShort(name) ? 'short' : 'roomy'));
+  const shortage = short && `too little free memory on ${short.join(', ')}`;
+  if (roomy) return `room on ${roomy.join(', ')}${shortage ? `; ${shortage}` : ''}`;
+  if (shortage) return `${shortage}; it would start there anyway`;
   // For a global service, nodes that already run its task count neither as fitting nor as refusing.
   return Refusals.length > 0 ? 'no node has room' : 'every node has one';
 }
