@@ -96,7 +96,7 @@ export function attemptsFor(
   const base = avoidedNodes === undefined ? demand : { ...demand, avoidedNodes };
   const anywhere = hasConditions ? [{ ...base, avoidsConditions: true }, base] : [base];
   const withRoom = demand.wantedRoomBytes ? anywhere.map((each) => ({ ...each, needsRoom: true })) : [];
-  return [...withRoom, ...anywhere, ...(base === demand ? [] : [demand])];
+  return [...withRoom, ...anywhere, ...(base === demand ? [] : attemptsFor(demand, false))];
 }
 
 /** Whether this attempt to place a task leaves a node out, although it may fit. */

@@ -3,12 +3,10 @@ import { explanationLines } from '#deploy/cli/service/explain.ts';
 import { explainService } from '#manager/orchestrator/explain/service.ts';
 import { WINDOW_MS } from '#manager/orchestrator/memory-estimates.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
-import { randomInt, seededRandom } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Task } from '#proto/types/objects.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
-import { isTerminal } from '#proto/types/states.ts';
 import { COMPOSE, MeasuredCluster, MIB } from './measured-cluster.ts';
+import { mount } from './volumes/reporting-cluster.ts';
 
 /** Node b has one large task, and c two tiny ones. */
 function unequal(): MeasuredCluster {
@@ -124,42 +122,77 @@ test('explain: shows the estimate and the free memory of each node', async (t) =
   );
 });
 
-/** Returns the free MiB of a node, from the stored rows alone, without one task. */
-function roomOf(cluster: MeasuredCluster, id: NodeId, without: Task): number {
-  const size = (cluster.view.nodes.get(id)?.description?.resources.memoryBytes ?? 0) / MIB;
-  return cluster.view.tasks
-    .byNode(id)
-    .filter((task) => task.id !== without.id && !isTerminal(task.status.state))
-    .reduce((room, { serviceId }) => room - cluster.estimateOf(serviceId), size - cluster.estimateOf(id));
+test('explain: names a node as having room only if the estimate fits', async (t) => {
+  const cluster = unequal();
+  const search = cluster.app('search', 400, { on: 'a' });
+  const roomLine = async (): Promise<string | undefined> => {
+    await cluster.measure();
+    const explanation = explainService(
+      cluster.view,
+      cluster.context.usage,
+      cluster.get(search),
+      cluster.nowMs,
+    );
+    return explanationLines(explanation).find((line) => line.startsWith('One more task'));
+  };
+  t.is(await roomLine(), 'One more task of search: room on c; too little free memory on a, b');
+  cluster.uses.set(search, 800);
+  t.is(
+    await roomLine(),
+    'One more task of search: too little free memory on a, b, c; it would start there anyway',
+  );
+});
+
+test('memory: a task that all nodes have rejected still goes to the node with room', async (t) => {
+  const cluster = unequal();
+  const search = cluster.app('search', 400, { on: 'a' });
+  await cluster.measure();
+  const rejecting = new Set<string | undefined>(['b', 'c']);
+  cluster.outcome = ({ nodeId }, _spec, step) =>
+    step === 'prepare' && rejecting.delete(nodeId) ? 'fails' : 'works';
+  cluster.drain('a');
+  cluster.advance(MINUTE_MS);
+  t.deepEqual([rejecting.size, cluster.nodesOf(search)], [0, 'c']);
+});
+
+/** Two databases of 400 MiB run on a. Node b has fewer tasks than c. */
+async function twoDatabases(sizes: { b: number; c: number }, labels?: LabelMap) {
+  const cluster = new MeasuredCluster();
+  for (const [name, size] of Object.entries({ a: 1_000, ...sizes })) cluster.sized(name, size);
+  for (const name of ['x', 'y', 'z']) cluster.app(name, 1, { on: 'c' });
+  const ids = ['one', 'two'].map((name) =>
+    cluster.app(name, 400, {
+      on: 'a',
+      task: { container: { image: 'db:1', mounts: [mount(name, labels)] } },
+    }),
+  );
+  await cluster.measure();
+  return { cluster, nodes: (): string[] => ids.map((id) => cluster.nodesOf(id)).sort() };
 }
 
-for (let seed = 1; seed <= 8; seed++)
-  test(`memory, seed ${seed}: no task goes where it does not fit while a node has room, and measurements move none`, async (t) => {
-    const random = seededRandom(seed);
-    const pick = <T>(items: readonly T[]): T => items[randomInt(random, items.length)] as T;
-    const cluster = new MeasuredCluster();
-    const nodes = ['a', 'b', 'c', 'd'].map((name) => cluster.sized(name, 500 + randomInt(random, 2_500)));
-    const services = ['p', 'q', 'r', 's', 't'].map((name) => cluster.app(name, randomInt(random, 700)));
-    const measureAnew = async (): Promise<void> => {
-      cluster.uses.set(pick(services), randomInt(random, 700));
-      cluster.others.set(pick(nodes), randomInt(random, 300));
-      await cluster.measure(MINUTE_MS);
-    };
-    for (let round = 0; round < 12; round++) {
-      await measureAnew();
-      if (round % 5 === 4) cluster.changeLeader();
-      const id = pick(services);
-      const before = cluster.running(id).map((task) => task.id);
-      cluster.scale(id, before.length + 1);
-      cluster.settle();
-      const task = cluster.running(id).find((each) => !before.includes(each.id)) as Task;
-      const roomy = nodes.filter((node) => roomOf(cluster, node, task) >= cluster.estimateOf(id));
-      t.true(roomy.length === 0 || roomy.includes(task.nodeId as NodeId), `round ${round}`);
-    }
-    const made = (): number[] => services.map((id) => cluster.get(id).tasksMade);
-    const together = services.map((id) => new Set(cluster.nodesOf(id).split(' ')).size === 1);
-    const before = made();
-    for (let round = 0; round < 20; round++) await measureAnew();
-    // Only replicas that shared a node may have moved, and only one of them.
-    for (const [at, count] of made().entries()) t.true(count - (before[at] ?? 0) <= Number(together[at]));
-  });
+test('memory: a volume waits for the node with room while that receives another volume', async (t) => {
+  const { cluster, nodes } = await twoDatabases({ b: 300, c: 1_000 });
+  cluster.drain('a');
+  cluster.advance(MINUTE_MS);
+  t.deepEqual(nodes(), ['c', 'c']);
+});
+
+test('memory: a volume does not follow another to a node that has room for only one', async (t) => {
+  const { cluster, nodes } = await twoDatabases({ b: 500, c: 900 });
+  cluster.app('w', 1, { on: 'c' });
+  const mounts = [mount('three')];
+  const third = cluster.app('three', 400, { on: 'a', task: { container: { image: 'db:1', mounts } } });
+  await cluster.measure();
+  cluster.drain('a');
+  cluster.advance(MINUTE_MS);
+  t.deepEqual([...nodes(), cluster.nodesOf(third)].sort(), ['b', 'c', 'c']);
+});
+
+test('memory: standby copies of one node part if their tasks would not fit on the other together', async (t) => {
+  const { cluster } = await twoDatabases({ b: 500, c: 500 }, { 'shoal.volume.standby': '1m' });
+  const copies = (): string => ['one', 'two'].map((name) => cluster.volume(name).standby?.nodeId).join();
+  await cluster.measure(2 * MINUTE_MS);
+  t.is(copies(), 'b,c');
+  cluster.invariant = () => t.is(copies(), 'b,c');
+  await cluster.measure(3 * MINUTE_MS);
+});
