@@ -2,11 +2,12 @@ import test, { type ExecutionContext } from 'ava';
 import { seedHasVolumes, simulateCluster } from '../support/sim/cluster/simulate-cluster.ts';
 import { simulateDeployments } from '../support/sim/deployments/simulate-deployments.ts';
 import { replayCommand } from '../support/sim/main-args.ts';
+import { simulateMemory } from '../support/sim/memory/simulate-memory.ts';
 import { sized } from '../support/suite.ts';
 
 /* The short forms take about a minute of processor time together. */
 
-const SIMULATIONS = { cluster: simulateCluster, deployments: simulateDeployments };
+const SIMULATIONS = { cluster: simulateCluster, deployments: simulateDeployments, memory: simulateMemory };
 /** In these histories a node's clock is behind while a crashing version is observed. */
 const SLOW_CLOCK_SEEDS = [71, 92, 98];
 
@@ -45,4 +46,11 @@ test.serial(
   checkHistories,
   'deployments',
   sized({ short: [...seedsTo(3), ...SLOW_CLOCK_SEEDS], full: seedsTo(100) }),
+);
+
+test.serial(
+  'memory: no task is put where it does not fit while an allowed node has room, and measurements move none back and forth',
+  checkHistories,
+  'memory',
+  seedsTo(sized({ short: 3, full: 200 })),
 );

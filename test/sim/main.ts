@@ -3,6 +3,7 @@ import { isMainThread, parentPort, Worker, workerData } from 'node:worker_thread
 import { simulateCluster } from '../support/sim/cluster/simulate-cluster.ts';
 import { simulateDeployments } from '../support/sim/deployments/simulate-deployments.ts';
 import { readArgs, replayCommand, type SimArgs } from '../support/sim/main-args.ts';
+import { simulateMemory } from '../support/sim/memory/simulate-memory.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 import { simulate } from '../support/sim/simulate.ts';
 
@@ -15,7 +16,7 @@ const USAGE =
   'npm run sim -- [--seeds N] [--from SEED] [--members 3|5|7] [--workers N]: runs histories\n' +
   'npm run sim -- --seed SEED [--members 3|5|7]: tells one of them\n' +
   'with --roles: histories of role changes; with --cluster: histories of whole clusters with services;\n' +
-  'with --deployments: histories of the deployments of a stack';
+  'with --deployments: histories of the deployments of a stack; with --memory: histories of unequal nodes and services';
 
 interface HistoryReport {
   readonly seed: number;
@@ -54,6 +55,7 @@ function run(
   const opts = { seed, ...(tell && { tell }) };
   if (kind === 'cluster') return simulateCluster(opts);
   if (kind === 'deployments') return simulateDeployments(opts);
+  if (kind === 'memory') return simulateMemory(opts);
   return kind === 'roles' ? simulateRoles(opts) : simulate({ ...opts, members });
 }
 

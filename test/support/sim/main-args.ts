@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 
-export type HistoryKind = 'group' | 'roles' | 'cluster' | 'deployments';
+export type HistoryKind = 'group' | 'roles' | 'cluster' | 'deployments' | 'memory';
 
 export interface SimArgs {
   readonly from: number;
@@ -9,7 +9,7 @@ export interface SimArgs {
   /** Seed of a single history to run, printing every event. */
   readonly replay: number | undefined;
   readonly workers: number;
-  /** Histories of groups of managers, of role changes, of whole clusters, or of the deployments of a stack. */
+  /** Histories of groups of managers, of role changes, of whole clusters, of the deployments of a stack, or of placement by memory. */
   readonly kind: HistoryKind;
 }
 
@@ -28,6 +28,7 @@ export function readArgs(args: readonly string[], workers: number): SimArgs {
     roles: { type: 'boolean' },
     cluster: { type: 'boolean' },
     deployments: { type: 'boolean' },
+    memory: { type: 'boolean' },
   } as const;
   const { values } = parseArgs({ args: [...args], options });
   const members = values.members === undefined ? undefined : numberIn('members', values.members);
@@ -39,7 +40,7 @@ export function readArgs(args: readonly string[], workers: number): SimArgs {
     members,
     replay: values.seed === undefined ? undefined : numberIn('seed', values.seed),
     workers: numberIn('workers', values.workers ?? String(workers)),
-    kind: (['deployments', 'cluster', 'roles'] as const).find((kind) => values[kind]) ?? 'group',
+    kind: (['memory', 'deployments', 'cluster', 'roles'] as const).find((kind) => values[kind]) ?? 'group',
   };
 }
 

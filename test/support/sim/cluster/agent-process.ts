@@ -18,6 +18,7 @@ import type { NodeAssignments } from '#proto/types/assignments.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import { descriptionOf } from '#test/support/store-changes.ts';
+import { reportLoads, type SimMemory } from '../memory/sim-memory.ts';
 import { type Owner, type SkewedClock, whileAlive } from '../time.ts';
 import { startWithVolumes } from '../volumes/containers.ts';
 import { diskFor } from '../volumes/process-disk.ts';
@@ -30,11 +31,12 @@ export interface AgentModules extends Pick<RunnerModules, 'ledger' | 'reach'> {
   readonly random: Random;
   readonly log: Log;
   readonly dialer: RpcDialer;
+  readonly memory?: SimMemory | undefined;
 }
 
 /** Starts the agent of a node's daemon, connected as in deploy/node/swarm/agent.ts. It ends with its owner. */
 export function startAgent(node: SimNode, modules: AgentModules): void {
-  const { owner, clock, random, log, dialer } = modules;
+  const { owner, clock, random, log, dialer, memory } = modules;
   const executor = executorFor(node, modules);
   const { records } = node;
   const write = async (known: SimNode['managers']): Promise<void> => {
@@ -63,6 +65,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   const dataPlane = new DataPlaneUpdater(executor, clock, log);
   const description = {
     ...descriptionOf(node.name),
+    ...(memory && { resources: { nanoCpus: 2e9, memoryBytes: memory.sizeOf(node.name) } }),
     peerAddr: `${node.name}:7946`,
     dataPathAddr: node.address,
     addresses: [node.address],
@@ -90,6 +93,7 @@ export function startAgent(node: SimNode, modules: AgentModules): void {
   });
   conditions.onChange(() => session.describe(withConditions(description, conditions.list())));
   offerAbsences(node, { ...modules, manager, conditions, leases });
+  if (memory !== undefined) reportLoads(node, { memory, session, clock });
 }
 
 function offerAbsences(

@@ -11,6 +11,7 @@ import { checkingControllers } from '../checks/controller-errors.ts';
 import { watchLeaderShortcuts } from '../checks/leader-shortcuts.ts';
 import { SimGroup } from '../group/group.ts';
 import type { ProcessState, SimManager, SmallEntries } from '../group/manager.ts';
+import type { SimMemory } from '../memory/sim-memory.ts';
 import { type Owner, SkewedClock } from '../time.ts';
 import { TraceLog } from '../trace-log.ts';
 import { Ledger } from '../volumes/ledger.ts';
@@ -31,6 +32,8 @@ export interface ClusterOpts {
   readonly agents: number;
   readonly seed?: number;
   readonly smallEntries?: SmallEntries | undefined;
+  /** If absent, all nodes have the same size and measure nothing. */
+  readonly memory?: SimMemory | undefined;
   /** Called with a line of text for each event. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -58,12 +61,14 @@ export class SimCluster {
   /** Called for each entry that a manager applies. Each returns the violation that it finds. */
   readonly rules: ((view: StoreView, batch: EventBatch) => string | undefined)[] = [brokenJobRule];
   readonly #log: Log;
+  readonly #memory: SimMemory | undefined;
   readonly #tell: ((line: string) => void) | undefined;
   readonly #planes = new WeakMap<ProcessState, ControlPlane>();
   readonly #clocks = new WeakMap<Owner, SkewedClock>();
   #workersMade = 0;
 
-  private constructor({ managers, seed = 1, tell, smallEntries }: ClusterOpts) {
+  private constructor({ managers, seed = 1, tell, smallEntries, memory }: ClusterOpts) {
+    this.#memory = memory;
     this.random = seededRandom(seed);
     this.#tell = tell;
     const note = (text: string): void => this.note(text);
@@ -349,7 +354,8 @@ export class SimCluster {
     const dialer = this.calls.dialer(this.#processOf(node, owner));
     const { random, ledger } = this;
     const reach: RunnerModules['reach'] = (id) => this.#reach(node, id);
-    startAgent(node, { owner, clock, dialer, random, ledger, reach, log: this.#log.child(node.name) });
+    const log = this.#log.child(node.name);
+    startAgent(node, { owner, clock, dialer, random, ledger, reach, log, memory: this.#memory });
   }
 
   #reach(from: SimNode, id: string | undefined): SimNode | undefined {
