@@ -52,7 +52,7 @@ export function demandInCluster(facts: DemandFacts, revision: Revision): Demand 
   const hasPerNode = networks.some(({ spec }) => isPerNode(spec));
   return {
     ...demandOf(revision),
-    ...memoryDemandOf(revision, facts.memoryEstimates),
+    ...memoryDemandOf(facts, revision),
     offManagersIn: projectOffManagers(facts, facts.services.get(revision.serviceId)),
     encrypted: networks.flatMap(({ encryption, spec }) =>
       encryption ? { name: spec.name, mode: encryption.mode } : [],
@@ -63,13 +63,13 @@ export function demandInCluster(facts: DemandFacts, revision: Revision): Demand 
 }
 
 function memoryDemandOf(
+  { memoryEstimates, services }: DemandFacts,
   revision: Revision,
-  estimates: MemoryEstimates | undefined,
 ): Pick<Demand, 'estimateBytes' | 'wantedRoomBytes'> {
-  const bytes = expectedBytesOf(revision, estimates);
+  const bytes = expectedBytesOf(revision, memoryEstimates);
   if (bytes === 0) return {};
   return {
     ...(!revision.task.resources?.reservations?.memoryBytes && { estimateBytes: bytes }),
-    ...(isPlacedByMemory(revision) && { wantedRoomBytes: bytes }),
+    ...(isPlacedByMemory(revision, services.get(revision.serviceId)) && { wantedRoomBytes: bytes }),
   };
 }

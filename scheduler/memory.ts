@@ -1,5 +1,6 @@
-import type { Node, Revision } from '#proto/types/objects.ts';
+import type { Node, Revision, Service } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import { isJob } from '#proto/types/specs.ts';
 import type { NodeUsage } from './node-counters.ts';
 
 /** The stored estimates, by the id of a service or node. */
@@ -7,11 +8,17 @@ export interface MemoryEstimates {
   get(id: string): { readonly bytes: number } | undefined;
 }
 
-/** Whether the tasks of a revision prefer nodes with enough free memory. The jobs of `shoal deploy` have no label for that. */
-export function isPlacedByMemory({ serviceLabels: labels, deployment }: Revision): boolean {
+/** Whether the tasks of a revision prefer nodes with enough free memory. Jobs have no label of `shoal deploy`, so those of all stacks do. */
+export function isPlacedByMemory(
+  { serviceLabels: labels, deployment }: Revision,
+  service: Pick<Service, 'spec'> | undefined,
+): boolean {
   const { placementLoad } = settingsOf({ labels });
   if (placementLoad !== undefined) return placementLoad !== 'off';
-  return deployment !== undefined || followsCompose({ labels });
+  return (
+    followsCompose({ labels }) ||
+    (deployment !== undefined && service !== undefined && isJob(service.spec.mode))
+  );
 }
 
 /** Returns what a task is expected to need: its reservation, or else what its service has lately used, within its limit. */

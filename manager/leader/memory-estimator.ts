@@ -90,7 +90,7 @@ export class MemoryEstimator implements Duty {
   }
 }
 
-function usesEstimates(view: StoreView, { id, specVersion }: Service): boolean {
-  const revision = view.revision(id, specVersion);
-  return revision !== undefined && isPlacedByMemory(revision);
+function usesEstimates(view: StoreView, service: Service): boolean {
+  const revision = view.revision(service.id, service.specVersion);
+  return revision !== undefined && isPlacedByMemory(revision, service);
 }

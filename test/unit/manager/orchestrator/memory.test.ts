@@ -22,6 +22,7 @@ const DRAINS: [title: string, labels: LabelMap, node: string][] = [
   ['so does one with the label', { 'shoal.placement.load': 'measured' }, 'c'],
   ['the label turns that off', { ...COMPOSE, 'shoal.placement.load': 'off' }, 'b'],
   ['other services are placed by counting', {}, 'b'],
+  ['so are those of docker stack deploy', { 'com.docker.stack.namespace': 'old' }, 'b'],
 ];
 for (const [title, labels, node] of DRAINS)
   test(`memory: after a drain and a change of leader, ${title}`, async (t) => {
