@@ -11,6 +11,8 @@ const UNRECORDED: readonly string[] = [
   // Each build on this connection gets a record.
   'POST /grpc',
   'POST /session',
+  // The manager at the other end records the requests.
+  'POST /shoal/builders/{id}/connect',
   'POST /containers/{id}/resize',
   'POST /exec/{id}/resize',
   'GET /exec/{id}/json',
@@ -71,6 +73,7 @@ const OBJECT_PARAMETERS: Readonly<Record<string, string>> = {
   'folder.create': 't',
   'image.get.read': 'names',
   'image.pull': 'fromImage',
+  'upload.image': 't',
 };
 
 export function objectInQuery(action: string, query: URLSearchParams): string {

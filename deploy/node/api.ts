@@ -13,6 +13,7 @@ import { distributionRoutes } from '#agent/api/images/distribution.ts';
 import { folderRoutes } from '#agent/api/images/folders.ts';
 import { imageStoreInfo } from '#agent/api/images/image-facts.ts';
 import { imageRoutes } from '#agent/api/images/images.ts';
+import { uploadRoutes } from '#agent/api/images/uploads.ts';
 import { metricsRoutes } from '#agent/api/metrics.ts';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { networkRoutes } from '#agent/api/networks.ts';
@@ -94,6 +95,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...withClusterTasks(guarded, () => swarm.taskRelay()),
     ...buildRoutes(builder, buildkit),
     ...folderRoutes(images.store),
+    ...uploadRoutes(images.store),
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),
   ];

@@ -60,13 +60,35 @@ export async function callNode(
     return await exchange(connection, call);
   } catch (cause) {
     connection.destroy();
-    if (codeOf(cause) === 'NOT_IMPLEMENTED') throw tooOld(node);
-    throw new ShoalError(
-      'UNAVAILABLE',
-      `node ${nameOf(node)} does not answer: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${transportFailureOf(cause)?.cause ?? messageOf(cause)})`,
-      { cause },
-    );
+    throw noAnswer(node, cause);
   }
+}
+
+/** Returns a connection on which the node serves the caller's builds, once the node has accepted it. */
+export function connectForBuilds(
+  node: Node,
+  { caller, signal }: Pick<NodeRequest, 'caller' | 'signal'>,
+  modules: NodeCallModules,
+): Promise<Duplex> {
+  signal.throwIfAborted();
+  const addr = addressOf(node);
+  const ended = modules.calls?.add(nameOf(node), caller.name);
+  return new Promise((resolve, reject) => {
+    const connection = connect(addr, { caller, signal, forBuilds: true }, modules, () => resolve(connection));
+    connection.once('close', () => {
+      ended?.();
+      reject(noAnswer(node, connection.errored ?? 'the connection was closed'));
+    });
+  });
+}
+
+function noAnswer(node: Node, cause: unknown): ShoalError {
+  if (codeOf(cause) === 'NOT_IMPLEMENTED') return tooOld(node);
+  return new ShoalError(
+    'UNAVAILABLE',
+    `node ${nameOf(node)} does not answer: check its daemon, and that managers reach it at ${node.description?.peerAddr} (${transportFailureOf(cause)?.cause ?? messageOf(cause)})`,
+    { cause },
+  );
 }
 
 /** Returns the body of a response that is no stream. */
@@ -94,12 +116,23 @@ function tooOld(node: Node): ShoalError {
   );
 }
 
-function connect(addr: string, { caller, task, signal }: NodeRequest, modules: NodeCallModules): Duplex {
-  const start = { taskId: '', caller: callerConverter.toWire(caller), ...(task && { task }) };
+type Opening = Pick<NodeRequest, 'caller' | 'task' | 'signal'> & { readonly forBuilds?: boolean };
+
+function connect(addr: string, opening: Opening, modules: NodeCallModules, onAccepted?: () => void): Duplex {
+  const { caller, signal, task, forBuilds } = opening;
+  const start = {
+    taskId: '',
+    ...(forBuilds && { forBuilds }),
+    caller: callerConverter.toWire(caller),
+    ...(task && { task }),
+  };
   const cancel = modules.clock.timer(ACCEPT_MS_MAX, () =>
     connection.destroy(new Error(`no answer within ${ACCEPT_MS_MAX / 1_000} seconds`)),
   );
-  const connection = openRelay(modules.dialer.client('ApiRelay', addr, 'node'), start, cancel);
+  const connection = openRelay(modules.dialer.client('ApiRelay', addr, 'node'), start, () => {
+    cancel();
+    onAccepted?.();
+  });
   const close = (): void => void connection.destroy();
   signal.addEventListener('abort', close, { once: true });
   return connection.once('close', () => {

@@ -16,6 +16,7 @@ import { secretAndConfigRoutes } from '../api/secrets-and-configs.ts';
 import { serviceRoutes } from '../api/services.ts';
 import { swarmRoutes } from '../api/swarm.ts';
 import { taskRoutes } from '../api/tasks.ts';
+import { builderRoutes } from '../deployments/api/builder.ts';
 import { deploymentRoutes } from '../deployments/api/routes.ts';
 import { planRoutes } from '../deployments/forecast/routes.ts';
 import { stackHistoryRoutes } from '../deployments/history/routes.ts';
@@ -100,6 +101,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...revisionRoutes(handlers, modules),
     ...stackHistoryRoutes(handlers),
     ...deploymentRoutes(handlers, modules),
+    ...builderRoutes(handlers, modules),
     ...volumeRoutes(handlers, modules),
     ...restoreRoutes(handlers, modules),
     ...restoreTestRoutes(handlers),

@@ -2,6 +2,7 @@ import { type Route, route } from '../http/router.ts';
 import type { ApiHandler, EmptyReply, JsonReply, Reply } from '../http/types.ts';
 import { ACCESS_ROUTES } from './access.ts';
 import { ALERT_ROUTES } from './alerts.ts';
+import { BUILD_ROUTES } from './builds.ts';
 import { FLEET_ROUTES } from './fleet.ts';
 import { INGRESS_ROUTES } from './ingress.ts';
 import { MANAGER_ROUTES } from './managers.ts';
@@ -20,6 +21,7 @@ import { WATCH_ROUTES } from './watch.ts';
 /** The routes that Docker's API does not have. Their handlers, the clients, the reference and the OpenAPI document follow from it. */
 export const OWN_ROUTES = {
   ...STACK_ROUTES,
+  ...BUILD_ROUTES,
   ...SERVICE_ROUTES,
   ...PLAN_ROUTES,
   ...VOLUME_ROUTES,

@@ -112,7 +112,11 @@ deployer:
   - POST /services/{id}/update
   - POST /session
   - POST /shoal/certificates/{name}/renew
+  - POST /shoal/builders/{id}/connect
   - POST /shoal/folders
+  - GET /shoal/stacks/{name}/builder
+  - POST /shoal/uploads/image
+  - POST /shoal/uploads/layer
   - POST /shoal/plan
   - POST /shoal/services/{id}/promote
   - POST /shoal/services/{id}/rebalance

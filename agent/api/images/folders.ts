@@ -39,7 +39,8 @@ async function storeFolder(
   return json({ Digest: image.manifest.digest }, 201);
 }
 
-function requireOwn(name: Reference, caller: Caller): void {
+/** Throws FORBIDDEN unless the caller may give an image this name. */
+export function requireOwn(name: Reference, caller: Caller): void {
   const project = projectOfImage(name);
   const isOwn = project !== undefined && project !== ALL_PROJECTS && mayTake(caller, 'build', project);
   if (isOwn || caller.rights.isAdministrator) return;

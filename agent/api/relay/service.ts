@@ -20,20 +20,29 @@ interface Modules {
 }
 
 /**
- * Serves the requests that managers pass to this node, under the rules for their callers. Offer it to managers only. It
- * writes no audit records: the manager does.
+ * Serves the requests that managers pass to this node, under the rules for their callers. Offer it to managers only. The
+ * manager writes the audit records, except for builds, whose requests it does not see.
  */
 export function managerRelayService(modules: Modules): Implementation<'ApiRelay'> {
   return relayService(async (connection, start, { peer }) => {
     if (!start.caller || peer === undefined) throw invalid('the relay of a manager must name its caller');
-    const { routes, permits } = await modules.wholeApi;
+    const api = await modules.wholeApi;
+    const caller = callerConverter.fromWire(start.caller);
+    if (start.forBuilds) return serveConnection({ ...forBuilds(api), caller }, connection, modules);
+    const { routes, permits } = api;
     const origin = { forwardedBy: peer.nodeId, ownership: ownershipIn(start) };
     const offered = routes
       .filter((route) => isAboutContainer(route) || ABOUT_NODE.includes(route.line))
       .map((route): Route => ({ ...route, handle: (request) => route.handle({ ...request, ...origin }) }));
-    const caller = callerConverter.fromWire(start.caller);
     serveConnection({ routes: offered, permits, caller }, connection, modules);
   });
+}
+
+function forBuilds(api: Api): Api {
+  const isOffered = ({ action, line }: Route): boolean =>
+    action === 'ping' || (action === 'build' && line !== 'POST /shoal/builders/{id}/connect');
+  const lazyRoutes = async (): Promise<Route[]> => ((await api.lazyRoutes?.()) ?? []).filter(isOffered);
+  return { ...api, routes: api.routes.filter(isOffered), lazyRoutes };
 }
 
 /** The manager has answered in advance, for the one task that the request names. */

@@ -12,7 +12,7 @@ import { imageForPlatform, type PlatformImageOpts, registryImage } from './platf
 
 /**
  * Returns the image that FROM or `--from` names. As in other builds a built image comes first, here one of the project:
- * `base` means `shoal.internal/PROJECT/base` if this node has that tag.
+ * `base` means `shoal.internal/PROJECT/base` if this node or a manager has that tag.
  */
 export async function projectImage(
   images: Images,
@@ -21,7 +21,7 @@ export async function projectImage(
   opts: PlatformImageOpts,
 ): Promise<StoredImage> {
   const { signal, progress } = opts;
-  const name = nameInProject(images.store.table, project, written);
+  const name = await nameInProject(images, written, { project, signal });
   const reference = withoutTagIfDigest(withDefaultTag(parseReference(name)));
   if (projectOfImage(reference) === undefined && !isDigest(name))
     return await registryImage(images, name, reference, opts).catch((error: unknown) => {
@@ -29,6 +29,7 @@ export async function projectImage(
       throw notInRegistry(name, error);
     });
   await images.checkUse(name, { isOwn: (each) => each === project, signal });
+  await images.renewCopy(name, { progress, signal });
   await images.ensure(name, undefined, signal, progress);
   return await imageForPlatform(images, name, { ...opts, pull: false });
 }

@@ -107,6 +107,7 @@ async function findOrPullImage(
   }
   // Never pull an image id: it names the result of another build, which no registry has.
   const pull = build.options.pull && !isDigest(name);
+  if (!pull) await images.renewCopy(name, { progress, signal: build.signal });
   const localBase = pull ? undefined : localImage(images, name);
   // Without `--platform`, a build takes the local image whatever platform it is for.
   const isUnsuitable = localBase && build.options.platform && !suitsPlatform(localBase, platform);

@@ -23,10 +23,16 @@ import type {
 import { namingRefusedLogin } from '../registry/errors.ts';
 import type { HttpClient } from '../registry/http.ts';
 import type { Registries, ResolvedReference } from '../registry/registries.ts';
-import { type BaseOpts, hasTriggers, nameInProject, readConfig } from './cluster/build-bases.ts';
+import {
+  type BaseOpts,
+  hasTriggers,
+  isOutdatedCopy,
+  nameInProject,
+  readConfig,
+} from './cluster/build-bases.ts';
 import { KeptImages } from './cluster/kept-images.ts';
 import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
-import { workerThatSetTag } from './cluster/tag-choice.ts';
+import { type KnownTag, workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { ImageStore } from './image-store.ts';
 import { indexEntries, type StoredImage } from './image-table.ts';
@@ -128,6 +134,10 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.resolveInCluster(reference, { purpose: 'pin', signal, via });
   }
 
+  builtTags(reference: string, signal?: AbortSignal): Promise<KnownTag[]> {
+    return this.#resolver.builtTags(reference, signal);
+  }
+
   /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
   inspect(reference: string, auth?: RegistryAuth, signal?: AbortSignal): Promise<ResolvedImage> {
     return this.#resolver.resolve(reference, { purpose: 'inspect', auth, signal });
@@ -175,7 +185,7 @@ export class Images implements ImagesOfEngine {
    */
   async baseDigest(written: string, opts: BaseOpts): Promise<Digest | undefined> {
     const { project, auth, signal } = opts;
-    const name = project === undefined ? written : nameInProject(this.store.table, project, written);
+    const name = project === undefined ? written : await nameInProject(this, written, { project, signal });
     const wanted = withoutTagIfDigest(withDefaultTag(parseReference(name)));
     if (project !== undefined && projectOfImage(wanted) === undefined) {
       const found = await this.registries.resolve(wanted, auth, signal, { stored: this.store.blobs });
@@ -183,7 +193,7 @@ export class Images implements ImagesOfEngine {
     }
     if (project !== undefined) await this.checkUse(name, { isOwn: (each) => each === project, signal });
     const pull = opts.pull && project === undefined && wanted.digest === undefined;
-    const own = this.resolveLocal(name);
+    const own = !pull && (await isOutdatedCopy(this, name, signal)) ? undefined : this.resolveLocal(name);
     if (own && !pull) return hasTriggers(this.store.find(name).config) ? undefined : own.digest;
     // Whether `pull` replaces an image that was built here depends on the platform of the build.
     if (own && !own.mayHaveMoved) return undefined;
@@ -193,6 +203,13 @@ export class Images implements ImagesOfEngine {
       progress: noProgress,
     });
     return await this.#digestWithoutTriggers(origin, signal);
+  }
+
+  /** Fetches a base image again if it is the copy of a manager's tag that has moved. */
+  async renewCopy(name: string, opts: PullOpts & { readonly signal: AbortSignal }): Promise<void> {
+    if (!(await isOutdatedCopy(this, name, opts.signal))) return;
+    const wanted = withDefaultTag(parseReference(name));
+    await this.#fetchAndName(wanted, await this.#originOf(wanted, 'build', opts), opts);
   }
 
   async #digestWithoutTriggers({ target, source }: Origin, signal: AbortSignal): Promise<Digest | undefined> {

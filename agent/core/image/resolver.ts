@@ -93,6 +93,15 @@ export class Resolver {
     return originals.find((tag) => isAuthoritative(tag) && tag.holderId === opts.via) ?? bestTag(originals);
   }
 
+  /** Returns the tags that this node and the managers have set for a name. A digest in the name is ignored. */
+  async builtTags(reference: string, signal: AbortSignal | undefined): Promise<KnownTag[]> {
+    const { digest: _, ...name } = parseReference(reference);
+    const wanted = withDefaultTag(name);
+    const own = localTag(this.#modules.store.table, familiarName(wanted));
+    const { tags } = await this.#tagsOf('manager', wanted, { purpose: 'pin', signal });
+    return [...(own ? [own] : []), ...tags].filter(isAuthoritative);
+  }
+
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */
   async workerWarning(reference: string, digest: string, opts: LookupOpts): Promise<string | undefined> {
     const own = localTag(this.#modules.store.table, reference);

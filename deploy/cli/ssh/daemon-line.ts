@@ -32,12 +32,16 @@ async function relayTo(address: string): Promise<Relay> {
 
 /** Returns an address for other programs, such as buildx: for `ssh://`, a socket of this process that shares its connection. */
 export async function addressForPrograms(address: string): Promise<string> {
-  if (!address.startsWith('ssh://')) return address;
+  return address.startsWith('ssh://') ? await socketFor(() => connectBySsh(address)) : address;
+}
+
+/** Returns the address of a private socket that joins each connection to one of `dial`, for as long as this process runs. */
+export async function socketFor(dial: () => Promise<Duplex>): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   const server = process.getBuiltinModule('node:net').createServer({ allowHalfOpen: true }, (socket) => {
     socket.on('error', () => undefined);
-    connectBySsh(address).then(
+    dial().then(
       (stream) => {
         socket.on('close', () => stream.destroy());
         stream.on('error', () => socket.destroy());

@@ -31,6 +31,10 @@ export function deployCommand(): Command {
       'build its image anew and without the cache, although its sources are unchanged',
       collectValues,
     )
+    .option(
+      '--build-on <context>',
+      'build with the Docker of this context or address, such as default, and send the missing layers',
+    )
     .option('-m, --message <text>', 'a note for "shoal stack history"')
     .option(
       '--observe <duration>',

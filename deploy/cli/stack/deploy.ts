@@ -13,10 +13,10 @@ import type { LoadOpts } from '../compose/project-files.ts';
 import { addressFor, clientFor, errorText } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson } from '../output.ts';
-import { addressForPrograms } from '../ssh/daemon-line.ts';
 import { openBoard } from './board.ts';
 import { planBuilds } from './build/build-plan.ts';
-import { BuildError, runBuildx } from './build/buildx.ts';
+import { type BuildSite, findBuildSite } from './build/build-site.ts';
+import { BuildError } from './build/buildx.ts';
 import {
   checkPoliciesObeyed,
   chooseBuilds,
@@ -64,6 +64,7 @@ export interface DeployOpts extends PullOpts {
   readonly detach?: boolean;
   readonly replace?: boolean;
   readonly message?: string;
+  readonly buildOn?: string;
   /** Nanoseconds. */
   readonly observe?: number;
   readonly ignoreRequests?: boolean;
@@ -79,7 +80,7 @@ interface Run extends WatchModules {
   readonly preview: Preview | undefined;
   /** The folders that the cluster lacks. */
   readonly unsent: readonly Upload[];
-  /** The daemon's address, for buildx. */
+  /** The daemon's address or Docker context. */
   readonly address: string;
   readonly notices: NoticePrinter;
 }
@@ -133,7 +134,6 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
   const modules = watchModules(new StackClient(read.name, client), opts);
   const prefix = read.uploads.length > 0 ? await prefixOf(modules.stack, preview) : '';
   const { stack, missing: unsent } = await chooseFolderImages(read, client, prefix);
-  const address = await addressForPrograms(addressFor(command).address);
   return {
     ...modules,
     opts,
@@ -141,7 +141,7 @@ async function openRun(name: string | undefined, opts: DeployOpts, command: Comm
     client,
     preview,
     unsent,
-    address,
+    address: addressFor(command).address,
     notices: new NoticePrinter(opts, modules),
   };
 }
@@ -216,7 +216,8 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   const known = [...loaded.problems, ...buildProblems];
   const prefix = known.length > 0 ? '' : await imagePrefixOf(run);
   const images = new StackImages({ order, prefix, rebuild });
-  if (known.length === 0) await images.compare(request, stack);
+  const site = known.length === 0 ? await buildSiteOf(run) : undefined;
+  if (site) await images.compare(request, new StackClient(stack.name, site.client));
   const plan = await planOf(run, images.planned(request)).catch((error: unknown) => {
     // The problems of the files are worth more than the reason why there is no plan.
     if (known.length === 0) throw error;
@@ -224,12 +225,26 @@ async function carryOut(run: Run): Promise<RunOutcome> {
   if (plan === undefined || known.length > 0) return refuse(run, [...known, ...(plan?.Problems ?? [])]);
   images.distrust(plan);
   const { unbuilt } = images;
-  if (unbuilt.length === 0 || opts.dryRun || plan.Problems.length > 0)
+  const refusals = site?.problemsOf(images.order) ?? [];
+  if (refusals.length > 0) return refuse(run, [...refusals, ...plan.Problems]);
+  if (site === undefined || unbuilt.length === 0 || opts.dryRun || plan.Problems.length > 0)
     return offer(run, images.planned(request), plan, unbuilt);
-  const results = await build(run, images, prefix);
+  const results = await build(run, site, images, prefix);
   if (!(results instanceof Map)) return results;
   const built = images.built(request, results);
   return offer(run, built, await planOf(run, built));
+}
+
+/** Returns undefined for a stack without builds. */
+async function buildSiteOf(run: Run): Promise<BuildSite | undefined> {
+  const { loaded, opts, preview, notices } = run;
+  if (loaded.builds.length === 0) {
+    if (opts.buildOn !== undefined) notices.add([{ Level: 'note', Text: '--build-on: no service is built' }]);
+    return undefined;
+  }
+  const site = await findBuildSite(run, { buildOn: opts.buildOn, of: preview?.of });
+  notices.add(site.warnings.map(asWarning));
+  return site;
 }
 
 /** Returns the start of the names that the user may give to images; empty if no name needs one. */
@@ -298,12 +313,13 @@ function refuse({ errors, stack }: Run, problems: readonly StackProblem[]): RunO
 
 /** Returns the images by service, or the outcome if a build has failed. */
 async function build(
-  { out, errors, address, stack }: Run,
+  { out, errors, stack }: Run,
+  site: BuildSite,
   { order, knowsSources }: StackImages,
   prefix: string,
 ): Promise<Map<string, string> | RunOutcome> {
   using interrupt = catchInterrupt();
-  out.print([`Building ${stack.name}`], 'bold');
+  out.print([`Building ${stack.name}${site.description}`], 'bold');
   try {
     using board = openBoard(out);
     return await runBuilds(
@@ -311,7 +327,7 @@ async function build(
       {
         board,
         prepare: (recipe, folder) => portableRecipe(recipe, folder, !knowsSources),
-        buildx: (call, opts) => runBuildx(call, { ...opts, address }),
+        build: await site.open(order),
       },
       interrupt.signal,
       prefix,

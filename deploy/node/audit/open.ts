@@ -32,7 +32,7 @@ export function openAudit(dataRoot: string, modules: OpenAuditModules, stack: As
 }
 
 function describe({ engine, cluster }: OpenAuditModules, kind: string, ref: string): AuditFacts | undefined {
-  if (kind === 'build' || kind === 'folder') return describeBuild(ref);
+  if (['build', 'folder', 'upload'].includes(kind)) return describeBuild(ref);
   if (kind !== 'container' && kind !== 'exec') return cluster()?.describe(kind, ref);
   const container = kind === 'exec' ? engine.execs.find(ref).container : engine.containers.find(ref);
   const serviceId = serviceIdOf(container);

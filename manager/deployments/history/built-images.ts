@@ -56,6 +56,23 @@ export class BuiltImages {
     });
   }
 
+  /** Returns the ids of the managers that have built or received images of these stacks: stack by stack, the latest first. */
+  async builders(
+    stacks: readonly string[],
+    { view, signal, nodeId }: Pick<Asking, 'view' | 'signal'> & { readonly nodeId: string },
+  ): Promise<string[]> {
+    const tagsOf = async (image: string) =>
+      (await this.#try(image, signal, async (stop) => await this.#modules.images.builtTags?.(image, stop))) ??
+      [];
+    const buildersOf = async (stack: string): Promise<string[]> => {
+      const images = new Set(servicesOfStack(view, stack).map(({ spec }) => spec.task.container.image));
+      const tags = (await Promise.all([...images].filter((image) => image.includes('@')).map(tagsOf))).flat();
+      tags.sort((a, b) => (b.taggedAtMs ?? 0) - (a.taggedAtMs ?? 0));
+      return tags.map(({ holderId = nodeId }) => holderId);
+    };
+    return [...new Set((await Promise.all(stacks.map(buildersOf))).flat())];
+  }
+
   #isStored(image: string, signal: AbortSignal): Promise<boolean | undefined> {
     return this.#try(image, signal, async (stop) => await this.#modules.images.isOnNode?.(image, stop));
   }

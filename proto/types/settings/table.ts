@@ -262,6 +262,12 @@ export const SERVICE_SETTINGS = {
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
+  isBuilder: {
+    label: 'shoal.builder',
+    type: types.BOOLEAN,
+    help: 'If any manager has `true`, `shoal deploy` builds only on those. It never builds on one with `false`.',
+    since: '0.6.0',
+  },
   publicAddress: {
     label: 'shoal.public-address',
     type: types.plainText('a DNS name or an IP address'),

@@ -1,9 +1,8 @@
 import type { Digest } from '#proto/image/digest.ts';
 import { choosePlatform, HOST_PLATFORM } from '#proto/image/platform.ts';
+import { tryParseReference } from '#proto/image/reference.ts';
 import { imagePrefixOf, nameBelow } from '#proto/types/access/image-names.ts';
-import type { RegistryAuth } from '../../engine.ts';
-import type { ImageTable } from '../image-table.ts';
-import { findName } from '../lookup.ts';
+import type { LocalTag, RegistryAuth } from '../../engine.ts';
 import {
   type Descriptor,
   type ImageConfig,
@@ -12,6 +11,7 @@ import {
   parseIndex,
   parseManifest,
 } from '../oci.ts';
+import { bestTag, type KnownTag } from './tag-choice.ts';
 
 /* Tells which image a build would start from, without fetching its layers. */
 
@@ -23,10 +23,29 @@ export interface BaseOpts {
   readonly signal: AbortSignal;
 }
 
-/** Returns the name that FROM means in a project's build: `shoal.internal/PROJECT/NAME` if this node has that tag. */
-export function nameInProject(table: ImageTable, project: string, written: string): string {
+interface Tags {
+  resolveLocal(reference: string): LocalTag | undefined;
+  builtTags(reference: string, signal: AbortSignal): Promise<KnownTag[]>;
+}
+
+/** Returns the name that FROM means in a project's build: `shoal.internal/PROJECT/NAME` if this node or a manager has that tag. */
+export async function nameInProject(
+  images: Tags,
+  written: string,
+  { project, signal }: { readonly project: string; readonly signal: AbortSignal },
+): Promise<string> {
   const own = nameBelow(imagePrefixOf(project), written);
-  return findName(table, own) ? own : written;
+  if (images.resolveLocal(own)) return own;
+  const isTag = own !== written && !own.includes('@') && tryParseReference(own) !== undefined;
+  return isTag && (await images.builtTags(own, signal)).length > 0 ? own : written;
+}
+
+/** Whether this node's tag is a copy of a manager's, which has moved since. A base must not depend on the node that builds. */
+export async function isOutdatedCopy(images: Tags, name: string, signal: AbortSignal): Promise<boolean> {
+  const own = images.resolveLocal(name);
+  if (own?.copiedFrom === undefined) return false;
+  const original = bestTag(await images.builtTags(name, signal));
+  return original !== undefined && original.digest !== own.digest;
 }
 
 /** Returns the config of an image. Of an index it takes this node's platform, or else the first image. */

@@ -30,6 +30,7 @@ interface UseModules {
   readonly store: Pick<ImageStore, 'blobs'>;
   readonly registries: Pick<Registries, 'resolve'>;
   resolve(name: string, auth?: RegistryAuth, signal?: AbortSignal, via?: string): Promise<ResolvedImage>;
+  builtTags(name: string, signal?: AbortSignal): Promise<readonly ResolvedImage[]>;
 }
 
 /** Nodes take such a text for the id of an image, or for its start. */
@@ -69,7 +70,7 @@ export function notInRegistry(name: string, error: unknown): ShoalError {
   );
 }
 
-/** Nodes find an image by its digest under any name, so the digest must be that of the tag. */
+/** Nodes find an image by its digest under any name, so the digest must be that of the tag, on any manager. */
 async function checkDigest(
   name: string,
   { digest, ...tag }: Reference,
@@ -77,10 +78,10 @@ async function checkDigest(
   images: UseModules,
 ): Promise<void> {
   if (digest === undefined) return;
-  const found = await images
-    .resolve(fullName(withDefaultTag(tag)), undefined, signal, via)
-    .catch(() => signal?.throwIfAborted());
-  if (found?.digest !== digest)
+  const tagged = fullName(withDefaultTag(tag));
+  const found = await images.resolve(tagged, undefined, signal, via).catch(() => signal?.throwIfAborted());
+  if (found?.digest === digest) return;
+  if (!(await images.builtTags(tagged, signal)).some((each) => each.digest === digest))
     throw refusal(name, 'its tag does not have this digest: build it again, or leave the digest out');
 }
 

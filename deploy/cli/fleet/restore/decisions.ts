@@ -94,7 +94,8 @@ export function predecessorsOf(
 /** Shoal's other labels describe the former machine, such as its addresses. */
 export function inheritedLabels(node: FormerNodeView | undefined): LabelMap {
   const inherits = ([label]: [string, string]): boolean =>
-    !label.startsWith('shoal.') || label === NODE_SETTINGS.spareAfterMs.label;
+    !label.startsWith('shoal.') ||
+    [NODE_SETTINGS.spareAfterMs, NODE_SETTINGS.isBuilder].some((each) => each.label === label);
   return Object.fromEntries(Object.entries(node?.Labels ?? {}).filter(inherits));
 }
 

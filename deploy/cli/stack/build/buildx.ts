@@ -31,7 +31,12 @@ const OUTPUT_LINES_MAX = 200;
 const LINE_CHARS_MAX = 2_000;
 
 /** Builds an image on the daemon and returns the digest of its manifest or index. Throws BuildError. */
-export async function runBuildx(call: BuildxCall, { address, signal, onStep }: BuildxOpts): Promise<string> {
+export async function runBuildx(call: BuildxCall, opts: BuildxOpts): Promise<string> {
+  return digestIn(await buildOnly(call, opts));
+}
+
+/** Builds an image on the daemon and returns the metadata of buildx, which has no digest for Docker's classic store. */
+export async function buildOnly(call: BuildxCall, { address, signal, onStep }: BuildxOpts): Promise<string> {
   signal.throwIfAborted();
   using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-build-'));
   const metadata = join(folder.path, 'metadata.json');
@@ -51,7 +56,7 @@ export async function runBuildx(call: BuildxCall, { address, signal, onStep }: B
     if (step !== undefined) onStep(step);
   });
   const [code] = (await once(child, 'close')) as [number | null];
-  if (code === 0) return digestIn(readFileSync(metadata, 'utf8'));
+  if (code === 0) return readFileSync(metadata, 'utf8');
   throw new BuildError('see the output above', output);
 }
 

@@ -15,9 +15,35 @@ import { BuildError, type BuildxOpts } from './buildx.ts';
 import { type BuildxCall, buildxCall } from './buildx-arguments.ts';
 import { nameOf, type Recipe, withPrefix } from './recipe.ts';
 
+type StepOpts = Omit<BuildxOpts, 'address'>;
+
+interface WantedImage {
+  readonly recipe: Recipe;
+  /** The start of the image's names in the cluster. */
+  readonly prefix: string;
+  /** The results of earlier builds, by service. */
+  readonly images: ReadonlyMap<string, string>;
+}
+
+export interface BuiltImage {
+  readonly digest: string;
+  /** For the build's row. */
+  readonly note?: string;
+}
+
+/** Builds one image, and leaves it on a manager. */
+export type BuildImage = (wanted: WantedImage, opts: StepOpts) => Promise<BuiltImage>;
+
+/** Builds on a manager. `buildx` returns the digest. */
+export function onDaemon(buildx: (call: BuildxCall, opts: StepOpts) => Promise<string>): BuildImage {
+  return async ({ recipe, prefix, images }, opts) => {
+    const call = buildxCall(withPrefix(recipe, prefix), (service) => images.get(service) ?? service);
+    return { digest: await buildx(call, opts) };
+  };
+}
+
 interface BuildModules {
-  /** Builds one image and returns its digest. */
-  readonly buildx: (call: BuildxCall, opts: Omit<BuildxOpts, 'address'>) => Promise<string>;
+  readonly build: BuildImage;
   /** Returns the recipe to run. It may have files in the folder, which is private and lasts as long as the build. */
   readonly prepare?: (recipe: Recipe, folder: string) => Recipe;
   readonly board: Pick<Board, 'show'>;
@@ -49,14 +75,20 @@ export async function runBuilds(
     show(recipe, 'building');
     try {
       using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-context-'));
-      const prepared = modules.prepare?.(named, folder.path) ?? named;
-      const call = buildxCall(prepared, (service) => images.get(service) ?? service);
-      const digest = await modules.buildx(call, {
-        signal: stop,
-        onStep: (step) => show(recipe, 'building', step),
-      });
+      const prepared = modules.prepare?.(recipe, folder.path) ?? recipe;
+      const { digest, note = [] } = await modules.build(
+        { recipe: prepared, prefix, images },
+        {
+          signal: stop,
+          onStep: (step) => show(recipe, 'building', step),
+        },
+      );
       for (const { service, image } of named.services) images.set(service, withDigest(image, digest));
-      show(recipe, 'built', `${withShortDigests(digest)}  ${elapsed(performance.now() - startMs)}`);
+      show(
+        recipe,
+        'built',
+        [withShortDigests(digest), elapsed(performance.now() - startMs), note].flat().join('  '),
+      );
     } catch (error) {
       show(recipe, stop.aborted ? 'cancelled' : 'failed');
       const output = error instanceof BuildError ? error.output : [];

@@ -154,7 +154,8 @@ test('routes: only those that change nothing go without a record, whatever the q
       .sort();
   const always = [
     ...['POST /auth', 'POST /containers/{id}/resize', 'POST /containers/{id}/wait', 'POST /exec/{id}/resize'],
-    ...['POST /grpc', 'POST /session', 'POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
+    ...['POST /grpc', 'POST /session', 'POST /shoal/builders/{id}/connect'],
+    ...['POST /shoal/plan', 'POST /shoal/stacks/{name}/plan'],
   ];
   t.deepEqual(unrecorded(''), always);
   t.deepEqual(unrecorded('dry-run=1'), [...always, 'POST /shoal/stacks/{name}/rollback']);

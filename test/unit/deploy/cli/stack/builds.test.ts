@@ -10,6 +10,7 @@ import { type BuildxCall, buildxCall } from '#deploy/cli/stack/build/buildx-argu
 import { nameOf } from '#deploy/cli/stack/build/recipe.ts';
 import {
   imageOf,
+  onDaemon,
   runBuilds,
   withBuiltImages,
   withPlannedImages,
@@ -152,7 +153,11 @@ test('run: independent builds run side by side, and services get their digests',
     if (calls.push(call) === 2) bothRun.resolve(DIGEST);
     return bothRun.promise;
   };
-  const images = await runBuilds(planBuilds(builds).order, { board, buildx }, new AbortController().signal);
+  const images = await runBuilds(
+    planBuilds(builds).order,
+    { board, build: onDaemon(buildx) },
+    new AbortController().signal,
+  );
   t.true(calls[2]?.args.includes(`--build-context=x=docker-image://shop-a:latest@${DIGEST}`));
   const service = (Name: string, Image: string) => ({ Name, TaskTemplate: { ContainerSpec: { Image } } });
   const Services = [
@@ -177,7 +182,7 @@ test("run: with a project's prefix, all tags and the planned and deployed images
   };
   const images = await runBuilds(
     planBuilds(builds).order,
-    { board, buildx },
+    { board, build: onDaemon(buildx) },
     new AbortController().signal,
     prefix,
   );
@@ -217,7 +222,7 @@ test('run: the first failure cancels the other builds, and is reported with its 
     );
   };
   const error = await t.throwsAsync(
-    runBuilds(planBuilds(builds).order, { board, buildx }, new AbortController().signal),
+    runBuilds(planBuilds(builds).order, { board, build: onDaemon(buildx) }, new AbortController().signal),
     { instanceOf: BuildError },
   );
   t.like(error, { message: 'The build of bad failed: exit code 1', output: ['no such file'] });

@@ -1,0 +1,52 @@
+import type { BuilderQuery, BuilderView } from '#proto/api/builds.ts';
+import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
+import { messageOf } from '#proto/base/errors.ts';
+import { type Dial, EngineClient } from '../../engine-client.ts';
+import { addressForPrograms, socketFor } from '../../ssh/daemon-line.ts';
+import type { StackClient } from '../stack-client.ts';
+
+/** The manager that builds the images of a stack, or receives them. */
+export interface Builder {
+  /** Undefined if the manager's release cannot choose, and builds by itself. */
+  readonly view: BuilderView | undefined;
+  readonly client: EngineClient;
+  /** Returns its address for buildx. */
+  address(): Promise<string>;
+}
+
+/** The manager that the client talks to. */
+export interface Connected {
+  readonly stack: Pick<StackClient, 'ask'>;
+  readonly client: EngineClient;
+  readonly address: string;
+}
+
+/** Longer than a manager waits for another one to accept a connection. */
+const PROBE_MS_MAX = 10_000;
+
+/** Asks for the builder, and again if that one does not answer: the managers notice its loss only later. */
+export async function findBuilder(connected: Connected, query: BuilderQuery): Promise<Builder> {
+  const view = await askForBuilder(connected, query);
+  if (view === undefined || view.IsLocal)
+    return { view, client: connected.client, address: () => addressForPrograms(connected.address) };
+  const dial: Dial = () =>
+    connected.client.hijack(...requestOf('POST /shoal/builders/{id}/connect', { id: view.NodeID }));
+  const client = new EngineClient(dial);
+  try {
+    await callApi(client, 'GET /version', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    return { view, client, address: () => socketFor(dial) };
+  } catch (error) {
+    const next = await findBuilder(connected, { ...query, without: [...(query.without ?? []), view.NodeID] });
+    const warning = `manager ${view.Hostname} is left out: ${messageOf(error)}`;
+    return { ...next, view: next.view && { ...next.view, Warnings: [warning, ...next.view.Warnings] } };
+  }
+}
+
+async function askForBuilder({ stack }: Connected, query: BuilderQuery): Promise<BuilderView | undefined> {
+  try {
+    return await stack.ask('GET /shoal/stacks/{name}/builder', { query });
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 501) return undefined;
+    throw error;
+  }
+}

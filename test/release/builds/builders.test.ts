@@ -1,0 +1,83 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { type Dial, EngineClient } from '#deploy/cli/engine-client.ts';
+import { busyboxContext } from '#test/support/busybox-image.ts';
+import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
+import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* `shoal deploy` of a project's member, who reaches only m1 by HTTPS, builds on the other managers. */
+
+const COMPOSE = `
+services:
+  web:
+    build: { dockerfile_inline: "FROM base\\nCOPY text /text\\nRUN sh /text" }
+    command: [sleep, '600']
+    stop_signal: SIGKILL
+    deploy:
+      placement: { constraints: [node.role==worker] }
+`;
+
+test('builders: a deployment follows the label, the cache, drains and lost managers', async (t) => {
+  t.timeout(600_000);
+  await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
+    using access = await enableAccess(cluster);
+    await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
+    const ann = await access.user('ann', { shop: 'deployer' });
+    const cwd = join(cluster.folder, 'shop');
+    const buildBase = (version: string): Promise<string> => {
+      busyboxContext(cwd, `RUN echo ${version} > /base\n`);
+      return ann.docker(['build', '--tag=shoal.internal/shop/base', cwd]);
+    };
+    const write = (text: string): void => writeFileSync(join(cwd, 'text'), `echo ${text} > /result`);
+    const deploy = (text: string): Promise<string> => {
+      write(text);
+      return ann.shoal(['deploy', '--observe=0s'], { cwd });
+    };
+    const running = (): Promise<string> => ann.docker(['exec', 'shop_web.1', 'cat', '/base', '/result']);
+    const update = (...args: string[]): Promise<string> => cluster.docker('m1', 'node', 'update', ...args);
+    await buildBase('old');
+    writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
+
+    await update('--label-add=shoal.builder=true', 'm1');
+    t.regex(await deploy('1'), /^Building shop on m1: it has the label/);
+    await update('--label-rm=shoal.builder', 'm1');
+    await update('--label-add=shoal.builder=true', 'm2');
+    t.regex(await deploy('2'), /^Building shop on m2: it has the label/);
+    t.is(await running(), 'old\n2');
+    t.regex(await deploy('2'), /^shop is up to date/);
+    t.regex(await cluster.shoal('m1', ['audit']), /ann .*build .*shop-web/);
+
+    await update('--label-rm=shoal.builder', 'm2');
+    await update('--label-add=shoal.builder=true', 'w1');
+    await buildBase('new');
+    const { out, err } = await ann.tryShoal(['deploy', '--observe=0s'], { cwd });
+    t.regex(out, /^Building shop on m2: it has the build cache/);
+    t.regex(out + err, /w1 has the label shoal\.builder=true, but only managers build/);
+    t.is(await running(), 'new\n2', 'the builder follows a base that m1 has built again');
+
+    const id = await cluster.docker('m1', 'node', 'inspect', '--format={{.ID}}', 'm2');
+    const dial: Dial = () => ann.client().hijack('POST', `/shoal/builders/${id}/connect`, {});
+    t.is((await answerOf(new EngineClient(dial), 'GET', '/containers/json')).status, 404);
+
+    await update('--availability=drain', 'm2');
+    await update('--label-add=shoal.builder=false', 'm1');
+    t.regex(await deploy('3'), /^Building shop on m3: m2 takes no tasks/);
+
+    write('waits; sleep 600; echo');
+    const endless = ann.tryShoal(['deploy'], { cwd });
+    await waitFor('the step runs on m3', async () =>
+      (await cluster.docker('m3', 'buildx', 'du')).includes('false'),
+    );
+    await cluster.kill('m3');
+    t.like(await endless, { code: 1 });
+    t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
+    t.is(await running(), 'new\n4');
+
+    await update('--label-add=shoal.builder=true', 'm3');
+    t.regex(await deploy('4'), /^shop is up to date/);
+    await t.throwsAsync(deploy('5'), { message: /allows only m3, which cannot be reached.*--build-on/ });
+    await cluster.start('m3');
+  });
+});
