@@ -143,13 +143,24 @@ async function* received<Response extends BuildMessage>(
   } catch (error) {
     signal?.throwIfAborted();
     if (error instanceof GrpcError) throw error;
-    throw new GrpcError('UNAVAILABLE', `${path}: the client closed the connection`, [], { cause: error });
+    isWhole = isResetAfterEnd(stream, error) && (await ended)['grpc-status'] !== undefined;
+    if (!isWhole)
+      throw new GrpcError('UNAVAILABLE', `${path}: the client closed the connection`, [], { cause: error });
   } finally {
     if (isWhole) stream.end();
     else stream.close(constants.NGHTTP2_CANCEL);
   }
   const failure = failureIn(await ended, path);
   if (failure) throw failure;
+}
+
+/**
+ * Go's servers reset a stream after their trailers if the caller has not ended it. If both frames arrive in one read of a relayed
+ * connection, Node reports a premature close although all data was read.
+ */
+function isResetAfterEnd({ closed, rstCode, readableLength }: ClientHttp2Stream, error: unknown): boolean {
+  const isPremature = (error as NodeJS.ErrnoException).code === 'ERR_STREAM_PREMATURE_CLOSE';
+  return isPremature && closed && rstCode === constants.NGHTTP2_NO_ERROR && readableLength === 0;
 }
 
 async function* singly<T>(batches: AsyncGenerator<T[]>): AsyncGenerator<T> {

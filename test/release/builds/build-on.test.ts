@@ -71,7 +71,7 @@ for (const store of ['classic', 'containerd'])
       t.regex(await deploy('one'), /^shop is up to date/);
       t.regex(await deploy('two'), /base +built .* sent 0 of 3 layers, 0B.*sent 1 of 4 layers, \d+B/s);
       t.is(await layersReceived(), 6);
-      t.is(await ann.docker(['exec', 'shop_web.1', 'cat', '/text']), 'two');
+      t.is(await cluster.docker('m1', 'exec', 'shop_web.1', 'cat', '/text'), 'two');
       t.regex(
         await deploy('by DOCKER_HOST', 'default', {
           DOCKER_HOST: `unix://${dockerd.socket}`,

@@ -35,7 +35,8 @@ test('builders: a deployment follows the label, the cache, drains and lost manag
       write(text);
       return ann.shoal(['deploy', '--observe=0s'], { cwd });
     };
-    const running = (): Promise<string> => ann.docker(['exec', 'shop_web.1', 'cat', '/base', '/result']);
+    const running = (): Promise<string> =>
+      cluster.docker('m1', 'exec', 'shop_web.1', 'cat', '/base', '/result');
     const update = (...args: string[]): Promise<string> => cluster.docker('m1', 'node', 'update', ...args);
     await buildBase('old');
     writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
