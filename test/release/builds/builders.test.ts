@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -18,6 +19,12 @@ services:
     deploy:
       placement: { constraints: [node.role==worker] }
 `;
+
+const ENDLESS = 'waits; sleep 617; echo';
+
+function isStepRunning(): boolean {
+  return spawnSync('pgrep', ['--full', '--exact', 'sleep 617']).status === 0;
+}
 
 test('builders: a deployment follows the label, the cache, drains and lost managers', async (t) => {
   t.timeout(600_000);
@@ -66,11 +73,16 @@ test('builders: a deployment follows the label, the cache, drains and lost manag
     await update('--label-add=shoal.builder=false', 'm1');
     t.regex(await deploy('3'), /^Building shop on m3: m2 takes no tasks/);
 
-    write('waits; sleep 600; echo');
+    write(ENDLESS);
+    const bob = await access.user('bob', { shop: 'deployer' });
+    const revoked = bob.tryShoal(['deploy'], { cwd });
+    await waitFor('the step runs', isStepRunning);
+    await access.revoke(bob.credential);
+    t.like(await revoked, { code: 1 });
+    await waitFor('the step of the revoked credential ends', () => !isStepRunning());
+
     const endless = ann.tryShoal(['deploy'], { cwd });
-    await waitFor('the step runs on m3', async () =>
-      (await cluster.docker('m3', 'buildx', 'du')).includes('false'),
-    );
+    await waitFor('the step runs again', isStepRunning);
     await cluster.kill('m3');
     t.like(await endless, { code: 1 });
     t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
@@ -80,5 +92,12 @@ test('builders: a deployment follows the label, the cache, drains and lost manag
     t.regex(await deploy('4'), /^shop is up to date/);
     await t.throwsAsync(deploy('5'), { message: /allows only m3, which cannot be reached.*--build-on/ });
     await cluster.start('m3');
+
+    writeFileSync(join(cwd, 'compose.yaml'), COMPOSE.replace(/build: .*/, 'build: .'));
+    const sent = await ann.shoal(
+      ['deploy', '--observe=0s', `--build-on=unix://${cluster.node('w1').socket}`],
+      { cwd },
+    );
+    t.regex(sent, /Images go to m2: it has the layers of the last build\n.*succeeded/s);
   });
 });
