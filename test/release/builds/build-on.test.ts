@@ -2,14 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { DockerEngine } from '#test/bench/engines/docker-engine.ts';
-import { DOCKERD } from '#test/bench/peers/dockerd.ts';
-import { findPeer, installPeer, type Programs } from '#test/bench/peers/peer.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { enableAccess } from '#test/support/e2e/access.ts';
 import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
 import { timeLimit } from '#test/support/wait-for.ts';
+import { DockerEngine } from '../../bench/engines/docker-engine.ts';
+import { DOCKERD } from '../../bench/peers/dockerd.ts';
+import { findPeer, installPeer, type Programs } from '../../bench/peers/peer.ts';
 
 /* `shoal deploy --build-on` of a project's member, with a real dockerd. */
 

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { type Dial, EngineClient } from '#deploy/cli/engine-client.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
-import { answerOf, enableAccess } from '#test/support/e2e/access.ts';
-import { withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
+import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 /* `shoal deploy` of a project's member, who reaches only m1 by HTTPS, builds on the other managers. */
@@ -20,13 +20,29 @@ services:
       placement: { constraints: [node.role==worker] }
 `;
 
+const BASE = 'shoal.internal/shop/base';
+const MEMORY = '{{.Description.Resources.MemoryBytes}}';
 const ENDLESS = 'waits; sleep 617; echo';
+
+interface Shop {
+  readonly cluster: E2eCluster;
+  readonly access: Access;
+  readonly ann: LoggedIn;
+  readonly cwd: string;
+  buildBase(version: string): Promise<string>;
+  write(text: string): void;
+  deploy(text: string): Promise<string>;
+  /** Returns the version of the base and the text that the running task has. */
+  running(): Promise<string>;
+  /** Runs `docker node update`. */
+  update(...args: string[]): Promise<string>;
+}
 
 function isStepRunning(): boolean {
   return spawnSync('pgrep', ['--full', '--exact', 'sleep 617']).status === 0;
 }
 
-test('builders: a deployment follows the label, the cache, drains and lost managers', async (t) => {
+test('builders: a deployment follows the label, free memory, the cache, drains and lost managers', async (t) => {
   t.timeout(600_000);
   await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
     using access = await enableAccess(cluster);
@@ -35,7 +51,7 @@ test('builders: a deployment follows the label, the cache, drains and lost manag
     const cwd = join(cluster.folder, 'shop');
     const buildBase = (version: string): Promise<string> => {
       busyboxContext(cwd, `RUN echo ${version} > /base\n`);
-      return ann.docker(['build', '--tag=shoal.internal/shop/base', cwd]);
+      return ann.docker(['build', `--tag=${BASE}`, cwd]);
     };
     const write = (text: string): void => writeFileSync(join(cwd, 'text'), `echo ${text} > /result`);
     const deploy = (text: string): Promise<string> => {
@@ -48,56 +64,69 @@ test('builders: a deployment follows the label, the cache, drains and lost manag
     await buildBase('old');
     writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
 
-    await update('--label-add=shoal.builder=true', 'm1');
-    t.regex(await deploy('1'), /^Building shop on m1: it has the label/);
-    await update('--label-rm=shoal.builder', 'm1');
-    await update('--label-add=shoal.builder=true', 'm2');
-    t.regex(await deploy('2'), /^Building shop on m2: it has the label/);
-    t.is(await running(), 'old\n2');
-    t.regex(await deploy('2'), /^shop is up to date/);
-    t.regex(await cluster.shoal('m1', ['audit']), /ann .*build .*shop-web/);
-
-    await update('--label-rm=shoal.builder', 'm2');
-    await update('--label-add=shoal.builder=true', 'w1');
-    await buildBase('new');
-    const { out, err } = await ann.tryShoal(['deploy', '--observe=0s'], { cwd });
-    t.regex(out, /^Building shop on m2: it has the build cache/);
-    t.regex(out + err, /w1 has the label shoal\.builder=true, but only managers build/);
-    t.is(await running(), 'new\n2', 'the builder follows a base that m1 has built again');
-
-    const id = await cluster.docker('m1', 'node', 'inspect', '--format={{.ID}}', 'm2');
-    const dial: Dial = () => ann.client().hijack('POST', `/shoal/builders/${id}/connect`, {});
-    t.is((await answerOf(new EngineClient(dial), 'GET', '/containers/json')).status, 404);
-
-    await update('--availability=drain', 'm2');
-    await update('--label-add=shoal.builder=false', 'm1');
-    t.regex(await deploy('3'), /^Building shop on m3: m2 takes no tasks/);
-
-    write(ENDLESS);
-    const bob = await access.user('bob', { shop: 'deployer' });
-    const revoked = bob.tryShoal(['deploy'], { cwd });
-    await waitFor('the step runs', isStepRunning);
-    await access.revoke(bob.credential);
-    t.like(await revoked, { code: 1 });
-    await waitFor('the step of the revoked credential ends', () => !isStepRunning());
-
-    const endless = ann.tryShoal(['deploy'], { cwd });
-    await waitFor('the step runs again', isStepRunning);
-    await cluster.kill('m3');
-    t.like(await endless, { code: 1 });
-    t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
-    t.is(await running(), 'new\n4');
-
-    await update('--label-add=shoal.builder=true', 'm3');
-    t.regex(await deploy('4'), /^shop is up to date/);
-    await t.throwsAsync(deploy('5'), { message: /allows only m3, which cannot be reached.*--build-on/ });
-    await cluster.start('m3');
-
-    writeFileSync(join(cwd, 'compose.yaml'), COMPOSE.replace(/build: .*/, 'build: .'));
-    const sent = await ann.shoal(
-      ['deploy', '--observe=0s', `--build-on=unix://${cluster.node('w1').socket}`],
-      { cwd },
-    );
-    t.regex(sent, /Images go to m2: it has the layers of the last build\n.*succeeded/s);
+    const shop = { cluster, access, ann, cwd, buildBase, write, deploy, running, update };
+    await checkChoices(t, shop);
+    await checkLosses(t, shop);
   });
 });
+
+async function checkChoices(t: ExecutionContext, shop: Shop): Promise<void> {
+  const { cluster, ann, cwd, buildBase, deploy, running, update } = shop;
+  await update('--label-add=shoal.builder=true', 'm1');
+  t.regex(await deploy('1'), /^Building shop on m1: it has the label/);
+  await update('--label-rm=shoal.builder', 'm1');
+  await update('--label-add=shoal.builder=false', 'm3');
+  const size = Number(await cluster.docker('m1', 'node', 'inspect', `--format=${MEMORY}`, 'm1'));
+  const large = ['--name=large', '--constraint=node.hostname==m1', `--reserve-memory=${size - 2 ** 27}`];
+  await cluster.docker('m1', 'service', 'create', ...large, '--stop-signal=SIGKILL', BASE, 'sleep', '600');
+  t.regex(await deploy('2'), /^Building shop on m2: it has the most free memory, .*m1 has the build cache/);
+  await cluster.docker('m1', 'service', 'rm', 'large');
+  t.is(await running(), 'old\n2');
+  t.regex(await deploy('2'), /^shop is up to date/);
+  t.regex(await cluster.shoal('m1', ['audit']), /ann .*build .*shop-web/);
+
+  await update('--label-rm=shoal.builder', 'm3');
+  await update('--label-add=shoal.builder=true', 'w1');
+  await buildBase('new');
+  const { out, err } = await ann.tryShoal(['deploy', '--observe=0s'], { cwd });
+  t.regex(out, /^Building shop on m2: it has the build cache/);
+  t.regex(out + err, /w1 has the label shoal\.builder=true, but only managers build/);
+  t.is(await running(), 'new\n2', 'the builder follows a base that m1 has built again');
+
+  const id = await cluster.docker('m1', 'node', 'inspect', '--format={{.ID}}', 'm2');
+  const dial: Dial = () => ann.client().hijack('POST', `/shoal/builders/${id}/connect`, {});
+  t.is((await answerOf(new EngineClient(dial), 'GET', '/containers/json')).status, 404);
+}
+
+async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
+  const { cluster, access, ann, cwd, write, deploy, running, update } = shop;
+  await update('--availability=drain', 'm2');
+  await update('--label-add=shoal.builder=false', 'm1');
+  t.regex(await deploy('3'), /^Building shop on m3: m2 takes no tasks/);
+
+  write(ENDLESS);
+  const bob = await access.user('bob', { shop: 'deployer' });
+  const revoked = bob.tryShoal(['deploy'], { cwd });
+  await waitFor('the step runs', isStepRunning);
+  await access.revoke(bob.credential);
+  t.like(await revoked, { code: 1 });
+  await waitFor('the step of the revoked credential ends', () => !isStepRunning());
+
+  const endless = ann.tryShoal(['deploy'], { cwd });
+  await waitFor('the step runs again', isStepRunning);
+  await cluster.kill('m3');
+  t.like(await endless, { code: 1 });
+  t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
+  t.is(await running(), 'new\n4');
+
+  await update('--label-add=shoal.builder=true', 'm3');
+  t.regex(await deploy('4'), /^shop is up to date/);
+  await t.throwsAsync(deploy('5'), { message: /allows only m3, which cannot be reached.*--build-on/ });
+  await cluster.start('m3');
+
+  writeFileSync(join(cwd, 'compose.yaml'), COMPOSE.replace(/build: .*/, 'build: .'));
+  const sent = await ann.shoal(['deploy', '--observe=0s', `--build-on=unix://${cluster.node('w1').socket}`], {
+    cwd,
+  });
+  t.regex(sent, /Images go to m2: it has the layers of the last build\n.*succeeded/s);
+}
