@@ -12,6 +12,7 @@ const EFFECTS: ReadonlyMap<string, 'barred' | 'avoided'> = new Map<ConditionKind
   ['LeavingSwarm', 'barred'],
   ['NoTunnel', 'barred'],
   ['DiskNearlyFull', 'avoided'],
+  ['MemoryPressure', 'avoided'],
   ['DataPlaneNotApplied', 'avoided'],
   ['ClockOff', 'avoided'],
 ]);

@@ -24,6 +24,7 @@ import { checkLayout } from './data-root/layout.ts';
 import { missingFolders, missingImages } from './data-root/missing-folders.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { DamageNotes, DataRootWatch } from './data-root/watch.ts';
+import { watchMemoryPressure } from './memory-pressure.ts';
 import { runtimeProgram } from './program-versions.ts';
 import { serviceSocketStore } from './service-manager.ts';
 import { PeersSwitch } from './swarm/peers-switch.ts';
@@ -116,6 +117,7 @@ export async function openContainerCore(
   await imageStore.collect();
   for (const note of missingFolders(opts.dataRoot, core)) damage.add(note);
   const dataRoot = stack.use(new DataRootWatch(opts.dataRoot, { clock, conditions, reserve, damage }));
+  stack.use(watchMemoryPressure(core, conditions));
   const running = stack.move();
   return {
     ...{ engine, images, registries, network, conditions, reserve, dataRoot },

@@ -5,6 +5,7 @@ export const ConditionKind = {
   DiskNearlyFull: 'DiskNearlyFull',
   DiskFull: 'DiskFull',
   DiskReadOnly: 'DiskReadOnly',
+  MemoryPressure: 'MemoryPressure',
   DataPlaneNotApplied: 'DataPlaneNotApplied',
   IngressPortTaken: 'IngressPortTaken',
   LoopbackPortClosed: 'LoopbackPortClosed',

@@ -40,6 +40,7 @@ const OF_MACHINE: readonly string[] = [
   ConditionKind.DiskNearlyFull,
   ConditionKind.DiskFull,
   ConditionKind.DiskReadOnly,
+  ConditionKind.MemoryPressure,
   ConditionKind.ClockOff,
   ...ABSENCES,
 ];

@@ -108,7 +108,7 @@ const DISK_SUMMARIES: ReadonlyMap<string, string> = new Map([
 function conditionProblem({ id }: Node, subject: ProblemSubject, condition: NodeCondition): Problem {
   const { name } = subject;
   const disk = DISK_SUMMARIES.get(condition.kind);
-  return {
+  const problem: Problem = {
     key: conditionKey(id, condition),
     kind: disk ? 'disk-nearly-full' : 'node-condition',
     level: isBarring(condition) ? 'error' : 'warning',
@@ -117,6 +117,9 @@ function conditionProblem({ id }: Node, subject: ProblemSubject, condition: Node
     cause: condition.message,
     next: disk ? `shoal df ${nodeWordOf(id, name)}` : `ssh ${nodeWordOf(id, name)} shoal doctor`,
   };
+  if (condition.kind !== ConditionKind.MemoryPressure) return problem;
+  const summary = `node ${name} is low on memory (${condition.kind})`;
+  return { ...problem, summary, next: 'shoal top --sort memory --once' };
 }
 
 /** Returns the key of the problem that keeps all new tasks from a node; undefined if it has none. */

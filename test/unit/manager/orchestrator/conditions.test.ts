@@ -6,6 +6,7 @@ import { explainService } from '#manager/orchestrator/explain/service.ts';
 import { conditionsOf, withConditions } from '#proto/types/conditions.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { Cluster, Node, NodeDescription } from '#proto/types/objects.ts';
+import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec, TaskSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { engineVersionOf, releaseOf } from '#proto/types/version.ts';
@@ -58,6 +59,7 @@ for (const [kind, withOthers, alone] of [
   ['DiskFull', 'bbcc', ''],
   ['DiskReadOnly', 'bbcc', ''],
   ['DiskNearlyFull', 'bbcc', 'aaaa'],
+  ['MemoryPressure', 'bbcc', 'aaaa'],
   ['DataPlaneNotApplied', 'bbcc', 'aaaa'],
   ['ClockOff', 'bbcc', 'aaaa'],
   ['OfANewerRelease', 'aabc', 'aaaa'],
@@ -76,6 +78,17 @@ test('conditions: an avoided node gets the tasks that fit nowhere else, also if 
   report(sim, 'a', 'DiskNearlyFull');
   const web = deploy(sim, 3, { placement: { maxReplicas: 2, preferences: ['node.labels.zone'] } });
   t.is(nodesOf(sim, web), 'abb');
+});
+
+test('conditions: memory pressure moves no task, also of a service that is rebalanced', (t) => {
+  const sim = cluster('ab');
+  const labels = { [SERVICE_SETTINGS.rebalance.label]: 'auto' };
+  const web = sim.service('web', { labels, mode: { kind: 'replicated', replicas: 4 } });
+  sim.settle();
+  const before = sim.running(web);
+  report(sim, 'a', 'MemoryPressure');
+  sim.advance(3_600_000);
+  t.deepEqual(sim.running(web), before);
 });
 
 test('conditions: a task of a global service waits for a full disk with the reason, and starts when it ends', (t) => {
