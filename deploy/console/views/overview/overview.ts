@@ -7,6 +7,7 @@ import type {
 } from '#proto/api/observing.ts';
 import { useStatus } from '../../client/live.ts';
 import { useApi } from '../../client/use-api.ts';
+import { may } from '../../client/user.ts';
 import { hrefOf, objectHref } from '../../model/address.ts';
 import { bytesText, counted, numberText } from '../../model/format.ts';
 import type { StackSummary, Use } from '../../model/overview/summary.ts';
@@ -27,6 +28,7 @@ import { icon } from '../../parts/icon.ts';
 import { Meter } from '../../parts/meter.ts';
 import { Page } from '../../parts/page.ts';
 import { Skeleton } from '../../parts/states.ts';
+import { AnyNode } from './any-node.ts';
 import { FirstStack } from './first-stack.ts';
 import { Problems } from './problems.ts';
 import { TaskMap } from './task-map.ts';
@@ -51,6 +53,7 @@ export function Overview(): Content {
     isEmpty && h(FirstStack, {}),
     h(Figures, { status, load }),
     html`<div class="overview-columns">${h(TaskMap, { load })}${services.length > 0 && h(Stacks, { services })}</div>`,
+    !isEmpty && may('deploy') && h(AnyNode, { status }),
   );
 }
 

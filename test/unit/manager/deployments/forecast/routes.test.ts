@@ -1,6 +1,6 @@
 import test from 'ava';
-import { lossRow, nodeLossOf } from '#deploy/cli/plan/any-node.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { lossRow, nodeLossOf } from '#proto/text/plans/node-loss.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
