@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
+import type { OomKill } from '#proto/types/objects.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
 import type { HealthResult, Probe } from './execs/health-state.ts';
@@ -53,6 +54,7 @@ export interface ContainerSummary {
   readonly resources?: readonly GenericResource[];
   /** Warnings about requested limits that the kernel cannot set; absent without any. */
   readonly limitWarnings?: readonly string[];
+  readonly oomKill?: OomKill;
 }
 
 /** Resource usage of a running container since its start. */
@@ -204,6 +206,8 @@ export interface Containers {
   waitUntilHealthy(idOrName: string, signal: AbortSignal): Promise<void>;
   /** Resolves when the container becomes `unhealthy`; rejects when the signal aborts. */
   waitUntilUnhealthy(idOrName: string, signal: AbortSignal): Promise<void>;
+  /** Resolves when the kernel has killed more than `known` of the container's processes; rejects when the signal aborts. */
+  waitForOomKill(idOrName: string, known: number, signal: AbortSignal): Promise<void>;
   /**
    * Runs a command, unless one of its name has finished in this container, and returns the outcome, which outlives the daemon.
    * Its background processes stay. If the signal aborts, kills it and rejects; it may then run again.

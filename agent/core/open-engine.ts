@@ -12,6 +12,7 @@ import { ContainerSet } from './containers/container-set.ts';
 import { ContainerEngine } from './containers/containers.ts';
 import { Creator } from './containers/creator.ts';
 import { ExitHandler } from './containers/exits.ts';
+import { noteOomKills, pollOomKills } from './containers/oom-kills.ts';
 import { Remover } from './containers/remover.ts';
 import { Starter } from './containers/starter.ts';
 import { StepRuns } from './containers/steps/step-runs.ts';
@@ -126,6 +127,7 @@ export async function openEngine(given: EngineOpts, modules: EngineModules): Pro
   );
   core.keptLogs.keeper.start();
   watchExits(core, exits, stack);
+  stack.use(pollOomKills(core));
   stack.defer(() => finishOperations(core));
   const containers = new ContainerEngine(core, { creator, starter, exits, remover, execs, onStarted });
   const membership = new NetworkMembership(core, { bundles });
@@ -316,6 +318,7 @@ function watchOom(container: Container, core: CoreModules): void {
   const onOom = (): void => {
     try {
       container.noteRun({ oomKilled: true });
+      noteOomKills(container, group, core.clock.wallMs());
     } catch (err) {
       // If the disk is full, nothing is lost: the exit handler reads the cgroup's OOM kill count again.
       core.log.warn('cannot record an out-of-memory kill', { container: container.id, err });

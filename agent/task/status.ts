@@ -59,13 +59,14 @@ export function waitingStatus(
 /** Returns the status of a running task with what can change while it runs; `status` itself if nothing has. */
 export function refreshedStatus(
   status: TaskStatus,
-  { meshAddr, imagePorts, openPorts, error, fault }: Partial<TaskStatus>,
+  { meshAddr, imagePorts, openPorts, oomKill, error, fault }: Partial<TaskStatus>,
 ): TaskStatus {
   const next = {
     ...waitingStatus(status, error, fault),
     ...(meshAddr && { meshAddr }),
     ...(imagePorts && { imagePorts }),
     ...(openPorts && { openPorts }),
+    ...(oomKill && { oomKill }),
   };
   return sameValue(next, status) ? status : next;
 }

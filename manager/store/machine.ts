@@ -237,7 +237,10 @@ export function stateHash(tables: Tables, { term, parts }: PendingParts = NO_PAR
 /** Leaves out the fields that managers of older releases drop without harm, and names steps as they do. */
 function hashed(table: TableName, row: object): object {
   if (table === 'task')
-    return { ...row, status: { ...(row as Task).status, fault: undefined, openPorts: undefined } };
+    return {
+      ...row,
+      status: { ...(row as Task).status, fault: undefined, openPorts: undefined, oomKill: undefined },
+    };
   if (table === 'node') {
     const { description } = row as Node;
     return { ...row, description: description && { ...description, routedSubnets: undefined } };

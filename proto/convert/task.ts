@@ -1,7 +1,7 @@
 import type * as wire from '../gen/shoal.ts';
 import type { KeptHostname } from '../types/hostnames.ts';
 import type { NetworkId, NodeId, ServiceId, TaskId } from '../types/ids.ts';
-import type { NetworkAttachment, Task, TaskStatus } from '../types/objects.ts';
+import type { NetworkAttachment, OomKill, Task, TaskStatus } from '../types/objects.ts';
 import { type DesiredState, FAULT_WORDS, type TaskFault, TaskState } from '../types/states.ts';
 import { portItems, rowConverter } from './common.ts';
 import {
@@ -39,6 +39,12 @@ const container = messageConverter<Container, wire.TaskStatusContainer>('contain
   exitCode: optional(int32),
 });
 
+const oomKill = messageConverter<OomKill, wire.TaskStatusOomKill>('out-of-memory kill', {
+  atMs: uint64,
+  count: uint32,
+  limitBytes: optional(uint64),
+});
+
 export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task status', {
   state: taskState,
   atMs: uint64,
@@ -52,6 +58,7 @@ export const taskStatus = messageConverter<TaskStatus, wire.TaskStatus>('task st
   imagePorts: optional(optionalList(uint32)),
   passesTraffic: optional(flag),
   openPorts: optional(optionalTextList),
+  oomKill: optional(oomKill),
 });
 
 export const networkAttachments = list(

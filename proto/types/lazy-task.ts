@@ -10,6 +10,8 @@ export interface LazyTask {
   readonly nodeId: NodeId | undefined;
   readonly state: TaskState;
   readonly desired: DesiredState;
+  /** Whether its status has `oomKill`. */
+  readonly hasOomKill: boolean;
   /** The whole task, decoded at the first access. */
   readonly task: Task;
 }
@@ -17,5 +19,6 @@ export interface LazyTask {
 /** Wraps an already decoded task as a `LazyTask`. */
 export function lazyTaskOf(task: Task): LazyTask {
   const { serviceId, specVersion, slot, nodeId, desired } = task;
-  return { serviceId, specVersion, slot, nodeId, state: task.status.state, desired, task };
+  const { state, oomKill } = task.status;
+  return { serviceId, specVersion, slot, nodeId, state, desired, hasOomKill: oomKill !== undefined, task };
 }

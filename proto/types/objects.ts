@@ -362,6 +362,18 @@ export interface TaskStatus {
   readonly openPorts?: readonly string[];
   /** Ports published in host mode, as bound on the node. */
   readonly ports?: readonly PortConfig[];
+  /** Also present if the task has survived. Release 0.5.0 reports only `fault`. */
+  readonly oomKill?: OomKill;
+}
+
+/** The last time that the kernel has killed a process of a container for lack of memory. */
+export interface OomKill {
+  /** When the node noticed it, on the node's clock. */
+  readonly atMs: number;
+  /** The processes that were killed since the container's start. */
+  readonly count: number;
+  /** The container's own limit, if it had reached that. Absent if the node was full. */
+  readonly limitBytes?: number;
 }
 
 export interface NetworkAttachment {

@@ -10,6 +10,7 @@ export const PROBLEM_KINDS = [
   'disk-nearly-full',
   'too-few-tasks',
   'crash-loop',
+  'out-of-memory',
   'unhealthy',
   'no-traffic',
   'login-refused',

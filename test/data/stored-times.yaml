@@ -63,6 +63,7 @@ of repositories and nodes, which have their own clocks:
   - restoreTest.last.momentAtMs
   - restoreTest.lastSuccess.momentAtMs
   - restoreTest.run.momentAtMs
+  - task.status.oomKill.atMs
   - volume.copies.asides.sinceMs
   - volume.copies.asides.untilMs
   - volume.lastBackup.atMs

@@ -30,6 +30,8 @@ export class Container {
   stopHealth: (() => void) | undefined;
   /** Stops the watch for out-of-memory kills; defined while the container runs with a memory limit. */
   stopOomWatch: Disposable | undefined;
+  /** `Cgroup.memoryLimitHits` at the last two checks. A kill may follow its hit just after a check, so it is compared with `earlier`. */
+  limitHits = { earlier: 0, last: 0 };
   /** Cancels the restart that the restart policy has scheduled. */
   cancelRestart: (() => void) | undefined;
   lastRestartDelayMs = 0;
@@ -184,10 +186,10 @@ export class Container {
   }
 
   exit(): ContainerExit {
-    const { exitCode, error, oomKilled, stoppedByUser } = this.#run;
+    const { exitCode, error, oomKill, stoppedByUser } = this.#run;
     return {
       exitCode,
-      oomKilled,
+      oomKilled: oomKill !== undefined,
       ...(error === '' ? {} : { error }),
       ...(stoppedByUser && { wasStopped: true }),
     };
@@ -217,7 +219,7 @@ export class Container {
   }
 
   summary(): ContainerSummary {
-    const { sandbox } = this.#run;
+    const { sandbox, oomKill } = this.#run;
     const { extras: { resources } = {}, limitWarnings } = this.#spec;
     return {
       id: this.id,
@@ -228,6 +230,7 @@ export class Container {
       ports: sandbox?.ports ?? [],
       ...(resources === undefined ? {} : { resources }),
       ...(limitWarnings && { limitWarnings }),
+      ...(oomKill && { oomKill }),
     };
   }
 

@@ -318,6 +318,11 @@ export class ContainerEngine implements Containers {
     return container.waitUntil(() => container.run.health?.Status === 'unhealthy', signal);
   }
 
+  waitForOomKill(idOrName: string, known: number, signal: AbortSignal): Promise<void> {
+    const container = this.find(idOrName);
+    return container.waitUntil(() => (container.run.oomKill?.count ?? 0) > known, signal);
+  }
+
   runOnce(idOrName: string, command: SingleCommand, signal: AbortSignal): Promise<CommandOutcome> {
     return runOnce(this.find(idOrName), command, signal, {
       clock: this.#core.clock,

@@ -4,6 +4,7 @@ import { isAlive, signalProcess } from '../linux/processes/process.ts';
 import { settleBoth } from '../settle-both.ts';
 import type { Container } from './container.ts';
 import { emitContainer } from './container-events.ts';
+import { noteOomKills } from './oom-kills.ts';
 import { type ContainerRun, endedAtMs, timestamp } from './record.ts';
 import { restartDelayMs, STOPPED_FOR_SHUTDOWN, shouldRestart } from './restart.ts';
 import type { Starter } from './starter.ts';
@@ -93,8 +94,8 @@ export class ExitHandler implements Disposable {
     container.stopOomWatch?.[Symbol.dispose]();
     container.stopOomWatch = undefined;
     const { oomKilled: seen } = container.run;
-    const sawMore =
-      runtime.hasOomKill(container.id) || (!seen && starter.cgroup(container.spec).oomKills() > 0);
+    noteOomKills(container, starter.cgroup(container.spec), exit.atMs);
+    const sawMore = runtime.hasOomKill(container.id) || (!seen && container.run.oomKilled);
     const oomKilled = seen || sawMore;
     const { status: _status, init: _init, conmon: _conmon, sandbox: _sandbox, ...before } = container.run;
     const atMs = endedAtMs(exit.atMs, before);

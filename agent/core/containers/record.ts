@@ -1,3 +1,4 @@
+import type { OomKill } from '#proto/types/objects.ts';
 import type { CommandOutcome, TaskExtras } from '../engine.ts';
 import type { Descriptor } from '../image/oci.ts';
 import type { ProcessRef } from '../linux/processes/process.ts';
@@ -97,7 +98,9 @@ export interface ContainerRun {
   readonly finishedAt: string;
   readonly exitCode: number;
   readonly error: string;
+  /** Docker's flag. With cgroup v1 it is also set if the kernel chose another container's process. */
   readonly oomKilled: boolean;
+  readonly oomKill?: OomKill;
   /** Number of restarts by the restart policy since the last start by a user. */
   readonly restartCount: number;
   /** True if a user stopped the container: the restart policy does not start it again. */

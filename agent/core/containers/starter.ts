@@ -201,7 +201,8 @@ export class Starter implements AsyncDisposable {
     { init, conmon }: Supervised,
     sandbox: Sandbox | undefined,
   ): Promise<void> {
-    const { health, sandbox: _before, ...run } = container.run;
+    const { health, sandbox: _before, oomKill: _kill, ...run } = container.run;
+    container.limitHits = { earlier: 0, last: 0 };
     return container.saveRun({
       ...run,
       // Keep the results of earlier health checks, as Docker does.

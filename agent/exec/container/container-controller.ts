@@ -30,6 +30,7 @@ import { ContainerRoutes, type ContainerRoutesModules } from './container-routes
 import { trafficOf } from './container-traffic.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
+import { reportOomKills } from './oom-reports.ts';
 import { OpenPorts } from './open-ports.ts';
 import { PortDelivery } from './port-delivery.ts';
 import type { PortWaits } from './port-waits.ts';
@@ -234,6 +235,7 @@ export class ContainerController implements TaskController {
       .then(() => this.#openPorts.watch(id, changed, watching))
       .catch(() => undefined);
     this.#delivery.watch(id, watching).catch(() => undefined);
+    reportOomKills(id, this.#modules, changed, watching).catch(() => undefined);
     const unhealthy = this.#health.lost(id, changed, watching);
     // Stop an unhealthy container only after the race. Otherwise its exit would win the race and hide the reason.
     const exit = await Promise.race([unhealthy, this.#exit(id, watching)]).finally(() => ended.abort());
@@ -315,7 +317,7 @@ export class ContainerController implements TaskController {
   info(): RunInfo {
     const container = this.#container();
     if (container === undefined) return {};
-    const { state, meshAddr, limitWarnings = [] } = container;
+    const { state, meshAddr, oomKill, limitWarnings = [] } = container;
     const { imagePorts, error: routeProblem } = this.routes.info();
     const ofRunning = state.Running ? [...limitWarnings, routeProblem ?? []].flat() : [];
     // A job may have succeeded before its start is reported.
@@ -333,6 +335,7 @@ export class ContainerController implements TaskController {
       },
       ...(meshAddr === undefined ? {} : { meshAddr }),
       ...(imagePorts && { imagePorts }),
+      ...(oomKill && { oomKill }),
       ...this.#hostPorts(container),
       ...(this.#openPorts.names && { openPorts: this.#openPorts.names }),
       // Warnings go into `error`, because Docker's client shows only the state and the error of a task.

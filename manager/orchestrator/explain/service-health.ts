@@ -10,14 +10,14 @@ import { currentUpdateOf, ServiceState } from '../service-state.ts';
 import { hasSucceeded, isUnconfirmed, newestOf, type Slot } from '../slots.ts';
 import type { TaskCounts } from './task-counts.ts';
 
-/** `problems` are those of the service. After a rollback it runs as before, so that does not count. */
+/** `problems` are those of the service. After a rollback or a kill for memory it runs as before, so those do not count. */
 export function healthOf(
   view: StoreView,
   service: Service,
   { running, desired }: TaskCounts,
   problems: readonly Problem[],
 ): ServiceHealth {
-  const faults = problems.filter(({ kind }) => kind !== 'rolled-back');
+  const faults = problems.filter(({ kind }) => kind !== 'rolled-back' && kind !== 'out-of-memory');
   if (faults.length > 0) return faults.some(({ level }) => level === 'error') ? 'failing' : 'degraded';
   const state = new ServiceState(view, service);
   if (isJob(service.spec.mode)) return jobHealthOf(state, running);

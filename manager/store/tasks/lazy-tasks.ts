@@ -5,6 +5,7 @@ import type { Task } from '#proto/types/objects.ts';
 import type { DesiredState, TaskState } from '#proto/types/states.ts';
 import { compareTexts } from '../tree.ts';
 import type { LiveTasks } from './live-tasks.ts';
+import { endsWithOomKill } from './oom-kill-bytes.ts';
 import type { Overlay } from './overlay.ts';
 
 /** A row of the live table. It can be decoded until the table changes. */
@@ -38,6 +39,13 @@ export class LiveRow implements LazyTask {
     assert(this.#live.changeCount === this.#changeCount, 'a task was read after the store had changed');
     this.#task = this.#live.taskOf(this.row);
     return this.#task;
+  }
+
+  get hasOomKill(): boolean {
+    const { columns, bodies, changeCount } = this.#live;
+    if (changeCount !== this.#changeCount) return this.task.status.oomKill !== undefined;
+    const block = columns.body(this.row);
+    return endsWithOomKill(bodies.bytesOf(block), bodies.startOf(block) + bodies.lengthOf(block));
   }
 
   compareId(other: LiveRow): number {

@@ -3,6 +3,7 @@ import type { NetworkAttachment, Task, TaskStatus } from '#proto/types/objects.t
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { TaskFault } from '#proto/types/states.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
+import { readOomKill, writeOomKill } from './oom-kill-bytes.ts';
 import type { StringTable } from './string-table.ts';
 
 /*
@@ -47,6 +48,7 @@ const ALL_PLACED: AllPlaced<
     | 'fault'
     | 'passesTraffic'
     | 'openPorts'
+    | 'oomKill'
   > &
   AllPlaced<NonNullable<TaskStatus['container']>, 'id' | 'pid' | 'exitCode'> &
   AllPlaced<NetworkAttachment, 'networkId' | 'addresses' | 'aliases'> = true;
@@ -104,7 +106,8 @@ export function encodeBody(task: Task, strings: StringTable): Pick<ByteWriter, '
   if (status.imagePorts !== undefined) writeCounts(status.imagePorts);
   if (task.joinedTaskId !== undefined) writer.text(task.joinedTaskId);
   if (status.fault !== undefined) writer.text(status.fault);
-  if (status.openPorts !== undefined) writeStrings(status.openPorts, strings);
+  if (status.openPorts ?? status.oomKill) writeStrings(status.openPorts ?? [], strings);
+  if (status.oomKill !== undefined) writeOomKill(writer, status.oomKill, status.openPorts !== undefined);
   return writer;
 }
 
@@ -243,9 +246,16 @@ export function decodeTask(
   if (flags & FLAGS.joinedTask) task.joinedTaskId = reader.text() as TaskId;
   if (flags & FLAGS.fault) status.fault = reader.text() as TaskFault;
   if (flags >= FLAGS.passesTraffic) status.passesTraffic = (flags & FLAGS.passesTraffic) !== 0;
-  if (reader.skip(0) < at + length) status.openPorts = readStrings(strings);
+  if (reader.skip(0) < at + length) Object.assign(status, readEnd(at + length, strings));
   Object.freeze(status);
   return Object.freeze(task);
+}
+
+function readEnd(end: number, strings: StringTable): Pick<TaskStatus, 'openPorts' | 'oomKill'> {
+  const openPorts = readStrings(strings);
+  if (reader.skip(0) === end) return { openPorts };
+  const { oomKill, hasOpenPorts } = readOomKill(reader);
+  return hasOpenPorts ? { openPorts, oomKill } : { oomKill };
 }
 
 function readStatus(

@@ -149,6 +149,7 @@ export const anyTaskStatus = object<TaskStatus>(
     imagePorts: shortList(uint32),
     passesTraffic: fc.boolean(),
     openPorts: shortList(text),
+    oomKill: object({ atMs: count, count: uint32 }, { limitBytes: count }),
     ports: shortList(port),
   },
 );

@@ -63,6 +63,17 @@ export class Cgroup {
   }
 
   /**
+   * Returns a count that grows when the group reaches its own memory limit, and not when a group above it or the machine is
+   * full. With cgroup v1 it also grows if reclaiming page cache was enough.
+   */
+  memoryLimitHits(): number {
+    if (this.layout.version === 2)
+      return Number(/^oom (\d+)$/m.exec(this.read('memory', 'memory.events') ?? '')?.[1] ?? 0);
+    const countIn = (file: string): number => Number(this.read('memory', file) ?? 0);
+    return countIn('memory.failcnt') + countIn('memory.memsw.failcnt');
+  }
+
+  /**
    * Suspends all processes of the group. Resolves with true when all are suspended, with false if the group no longer
    * exists because its processes have ended.
    */

@@ -17,6 +17,7 @@ import { lossProblems } from './losses.ts';
 import { missingBackupProblems } from './missing-backups.ts';
 import { overlapProblems } from './networks.ts';
 import { clearTextProblemOf, nodeProblems, obstacleKeyOf, rebootProblemOf } from './nodes.ts';
+import { oomProblemOf } from './oom-kills.ts';
 import { pauseProblemOf } from './pauses.ts';
 import { receiverProblemOf } from './receivers.ts';
 import { withRestoreTests } from './restore-tests.ts';
@@ -77,7 +78,8 @@ function problemsOfService(context: ProblemContext, service: Service): Problem[]
   const named = [own ?? []]
     .flat()
     .map((problem) => withDeployment(context, service, withRefusedLogin(state, problem)));
-  return [named, dueJobProblemOf(state) ?? [], updateProblemOf(context, service) ?? []].flat();
+  const killed = oomProblemOf(state, context.nowMs) ?? [];
+  return [named, killed, dueJobProblemOf(state) ?? [], updateProblemOf(context, service) ?? []].flat();
 }
 
 /** A node that is drained or was removed has no problem, so its effects stand alone. */

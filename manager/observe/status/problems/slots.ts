@@ -1,9 +1,7 @@
-import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
-import { MEMORY_BYTES, textOfAmount } from '#scheduler/demand.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
 import { waitOfFirstTasks } from '../../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../../orchestrator/explain/task-reason.ts';
@@ -22,6 +20,7 @@ import { repeatsUnasked } from '../../../orchestrator/steps.ts';
 import { decideRestart } from '../../../orchestrator/succession.ts';
 import { isReplaceable } from '../../../orchestrator/update-progress.ts';
 import { obstacleKeyOf } from './nodes.ts';
+import { oomReasonOf } from './oom-kills.ts';
 
 /** This many failures of a slot within the window are a crash loop. At the longest restart delay they take 15 minutes. */
 const FAILURES_MIN = 3;
@@ -128,15 +127,10 @@ function causeOf(state: ServiceState, slot: Slot): string | undefined {
 }
 
 /** Returns a task's error or state, with its node. */
-export function taskText(
-  { view, service }: Pick<ServiceState, 'view' | 'service'>,
-  { slot, nodeId, status, specVersion }: Task,
-): string {
+export function taskText({ view, service }: Pick<ServiceState, 'view' | 'service'>, task: Task): string {
+  const { slot, nodeId, status } = task;
   const node = nodeId && view.nodes.get(nodeId)?.description?.hostname;
-  const isKilled = faultOf(status) === 'out-of-memory';
-  const limit =
-    isKilled && specVersion === taskVersionOf(service) && service.spec.task.resources?.limits?.memoryBytes;
-  const note = limit ? ` (its limit is ${textOfAmount(MEMORY_BYTES, limit)})` : '';
+  const note = faultOf(status) === 'out-of-memory' ? ` (${oomReasonOf({ view, service }, task)})` : '';
   return `${slotName(service, slot)}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}${note}`;
 }
 

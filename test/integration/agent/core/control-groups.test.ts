@@ -228,6 +228,27 @@ test("groups: CgroupParent sets the parent, and removal deletes the container's 
   t.deepEqual(left, []);
 });
 
+test('memory: a kill is recorded for its victim alone, and with its limit only if that was full', async (t) => {
+  const { containers } = lab.engine;
+  const CgroupParent = `/${lab.instance}-small`;
+  const ids = [await lab.run(ENDLESS, { CgroupParent, Memory: 64 * MIB })];
+  t.teardown(async () => {
+    for (const id of ids) await containers.remove(id, { force: true });
+    await removeControlGroup(CgroupParent.slice(1));
+  });
+  const limitFile = isV2 ? '../memory.max' : '../memory.limit_in_bytes';
+  groupOf(ids[0] as string).write('memory', limitFile, String(48 * MIB));
+  for (const Memory of [16 * MIB, 256 * MIB]) {
+    const id = await lab.run({ Cmd: ['tail', '/dev/zero'] }, { CgroupParent, Memory, MemorySwappiness: 0 });
+    ids.push(id);
+    await containers.wait(id, 'not-running', timeLimit());
+  }
+  const [bystander, limited, crowded] = ids.map((id) => containers.summary(id).oomKill);
+  t.is(bystander, undefined);
+  t.like(limited, { count: 1, limitBytes: 16 * MIB });
+  t.like(crowded, { count: 1, limitBytes: undefined });
+});
+
 test('groups: subgroups that a container created are deleted with it', async (t) => {
   const id = await lab.run(ENDLESS, { Privileged: true });
   const path = isV2 ? '' : '/pids';

@@ -102,7 +102,8 @@ test('status: a crash loop leads to the last lines of its slot, or after a kill 
       sim.crash('web', error);
     }
     sim.advance(1_000);
-    return problems(sim).map(({ cause, next }) => [cause.replace(/^.*?: /, ''), next]);
+    const loops = problems(sim).filter(({ kind }) => kind === 'crash-loop');
+    return loops.map(({ cause, next }) => [cause.replace(/^.*?: /, ''), next]);
   };
   t.deepEqual(after('exit (3)'), [['exit (3)', 'shoal logs shop_web.1 -n 100']]);
   t.is(
@@ -338,4 +339,11 @@ test('status: what a node reports neither gets into a command nor breaks a time'
     { Next: 'ssh b journalctl -eu shoal', Since: '9999-12-31T23:59:59.999Z' },
   ]);
   t.is(timeText(Number.MAX_SAFE_INTEGER), '9999-12-31 23:59 UTC');
+});
+
+test('status: memory pressure is a warning that leads to the services that use the most', (t) => {
+  const sim = deployed(spec('web:1'));
+  report(sim, 'b', 'MemoryPressure');
+  t.deepEqual(lines(sim), ['warning: node b is low on memory (MemoryPressure)']);
+  t.is(problems(sim)[0]?.next, 'shoal top --sort memory --once');
 });

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { endsWithOomKill } from '#manager/store/tasks/oom-kill-bytes.ts';
 import { Slab } from '#manager/store/tasks/slab.ts';
 import { StringTable } from '#manager/store/tasks/string-table.ts';
 import { decodeTask, encodeBody } from '#manager/store/tasks/task-body.ts';
@@ -21,6 +22,15 @@ test('task body: decoding returns the encoded task, deeply frozen', (t) => {
       t.deepEqual(read, task);
       for (const part of [read, read.status, read.status.container, read.status.ports, read.networks])
         t.true(Object.isFrozen(part));
+    }),
+  );
+});
+
+test('task body: its last byte tells whether the task has a kill for memory', (t) => {
+  fc.assert(
+    fc.property(anyTask, (task) => {
+      const { bytes, length } = encodeBody(task, new StringTable());
+      t.is(endsWithOomKill(bytes, length), task.status.oomKill !== undefined);
     }),
   );
 });

@@ -90,7 +90,7 @@ function taskOf(random: Random, serial: number, version: number, known: Task | u
 }
 
 function columnsOf({ serviceId, specVersion, slot, nodeId, status, desired }: Task): Columns {
-  return { serviceId, specVersion, slot, nodeId, state: status.state, desired };
+  return { serviceId, specVersion, slot, nodeId, state: status.state, desired, hasOomKill: !!status.oomKill };
 }
 
 /** Returns all tasks, read in pages. */
@@ -199,8 +199,8 @@ test('tasks: changes during an iteration over all tasks do not affect it', (t) =
 });
 
 /** Leaves out what else the object has. */
-function onlyColumns({ serviceId, specVersion, slot, nodeId, state, desired }: Columns): Columns {
-  return { serviceId, specVersion, slot, nodeId, state, desired };
+function onlyColumns({ serviceId, specVersion, slot, nodeId, state, desired, hasOomKill }: Columns): Columns {
+  return { serviceId, specVersion, slot, nodeId, state, desired, hasOomKill };
 }
 
 /** Returns the tasks that the pages contain. */

@@ -2,8 +2,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { Cgroup } from '#agent/core/linux/cgroups/cgroup.ts';
 import type { CgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readNodeMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const MACHINE = { totalBytes: 8_000, usedBytes: 1_000 };
 
@@ -50,4 +52,15 @@ test('node memory: has the size of the smallest limit, and what the fullest ance
     usedBytes: 300,
     availableBytes: 100,
   });
+});
+
+test('limit hits: cgroup v2 counts when the group itself ran out, v1 the failed charges of memory and swap', (t) => {
+  const hitsOf = (version: 1 | 2, c: Groups[string]): number =>
+    new Cgroup(
+      { layout: layoutOf(t, version, { c }), path: '/c' },
+      { clock: new VirtualClock() },
+    ).memoryLimitHits();
+  t.is(hitsOf(2, { events: 'max 90\noom 0\noom_kill 1' }), 0);
+  t.is(hitsOf(2, { events: 'max 90\noom 2\noom_kill 1' }), 2);
+  t.is(hitsOf(1, { failcnt: 3, 'memsw.failcnt': 4 }), 7);
 });
