@@ -105,7 +105,7 @@ export const PARTS: readonly Part[] = [
   { name: 'builds-2', ...BUILDS, titles: ['* to 1500: *', '* to 2000: *'] },
   { name: 'builds-3', ...BUILDS, titles: ['* to 2500: *', '* to 3000: *'] },
   { name: 'build-cache', files: ['release/builds/{build-changes,build-memory}'], atOnce: 1 },
-  { name: 'builds-elsewhere', files: ['release/builds/{build-on,builders}'], isOnline: true, atOnce: 1 },
+  { name: 'builders', files: ['release/builds/{build-on,builders}'], isOnline: true, atOnce: 1 },
   { name: 'chaos', files: ['release/chaos'] },
   { name: 'operators', files: ['release/operator-histories'] },
 ];

@@ -45,7 +45,7 @@ test.serial(
     await using _guest = await startGuest(fleet, address, deb, { memory: '1G' });
     const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
     await waitFor('the guest has booted', () => inGuest('true').then(() => true), BOOT_MS_MAX);
-    t.is(await inGuest('stat -fc %T /sys/fs/cgroup'), 'cgroup2fs\n');
+    t.is(await inGuest('stat -fc %T /sys/fs/cgroup'), 'cgroup2fs');
     await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, `root@${address}`);
     await laptop.output('docker', 'swarm', 'update', '--dispatcher-heartbeat', '90s');
     await installImages(laptop);
@@ -83,12 +83,12 @@ test.serial(
       out + err,
       /out of memory: the step could use at most [\d.]+MB, which is what this node can spare/,
     );
-    t.is(await sql('select count(*) from ticks'), `${inserts}\n`);
+    t.is(await sql('select count(*) from ticks'), String(inserts));
     t.is(await laptop.output('docker', 'ps', '-q'), tasks);
     const victims = await inGuest(
       "dmesg | sed -n 's/.*Killed process [0-9]* (\\(.*\\)) total.*/\\1/p' | sort -u",
     );
-    t.is(victims, 'tail\n');
+    t.is(victims, 'tail');
   },
 );
 

@@ -234,7 +234,7 @@ test('memory: a kill is recorded for its victim alone, and with its limit only i
   const ids = [await lab.run(ENDLESS, { CgroupParent, Memory: 64 * MIB })];
   t.teardown(async () => {
     for (const id of ids) await containers.remove(id, { force: true });
-    await removeControlGroup(CgroupParent.slice(1));
+    removeControlGroup(CgroupParent.slice(1));
   });
   const limitFile = isV2 ? '../memory.max' : '../memory.limit_in_bytes';
   groupOf(ids[0] as string).write('memory', limitFile, String(48 * MIB));
