@@ -1,6 +1,6 @@
+import { buildsGroupPath } from '#agent/core/containers/steps/builds-group.ts';
 import type { CoreModules } from '#agent/core/core-modules.ts';
 import { engineGroup } from '#agent/core/defaults.ts';
-import { groupsUnder } from '#agent/core/linux/cgroups/cgroup.ts';
 import { type NodeMemory, readNodeMemory, readUsedMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
 import { humanSize } from '#proto/base/bytes.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -77,16 +77,7 @@ function pressureText(memory: Memory): string {
 }
 
 /** Returns the node's memory. What build steps use counts as available: they are limited, and the kernel kills them first. */
-export function readMemoryWithoutBuilds({
-  cgroups,
-  opts,
-  containers,
-}: Pick<CoreModules, 'cgroups' | 'opts' | 'containers'>): Memory {
-  const group = engineGroup(opts);
-  const { totalBytes, availableBytes } = readNodeMemory(cgroups, group);
-  // The container of a step has a cgroup like any other, but is not listed.
-  const stepsBytes = groupsUnder(cgroups, group)
-    .filter((name) => /^[0-9a-f]{64}$/.test(name) && containers.get(name) === undefined)
-    .reduce((sum, id) => sum + readUsedMemory(cgroups, `${group}/${id}`), 0);
-  return { totalBytes, availableBytes: availableBytes + stepsBytes };
+export function readMemoryWithoutBuilds({ cgroups, opts }: Pick<CoreModules, 'cgroups' | 'opts'>): Memory {
+  const { totalBytes, availableBytes } = readNodeMemory(cgroups, engineGroup(opts));
+  return { totalBytes, availableBytes: availableBytes + readUsedMemory(cgroups, buildsGroupPath(opts)) };
 }

@@ -5,22 +5,23 @@ import { PRIORITIES } from '../priorities.ts';
 const MIB = 1024 ** 2;
 /** The reserve lets tasks grow and keep some page cache during a build. */
 const RESERVE = { share: 0.1, bytesMin: 64 * MIB, bytesMax: 1024 * MIB };
-/** Small steps also run on a full node. Their score protects the tasks. */
-const STEP_BYTES_MIN = 128 * MIB;
+/** The smallest memory limit that Docker accepts. */
+const STEP_BYTES_MIN = 6 * MIB;
 /** Small servers rely on swap for builds. The rest stays for tasks. */
 const SWAP_SHARE = 0.5;
 
 /**
- * Returns the memory that a node can spare for a build step. `stepsBytes` is what other steps use now. It counts as available,
- * because a limit lasts for the whole step, while they may end at once. If parallel steps need too much together, their score
- * makes the kernel kill one of them.
+ * Returns the memory that a node can spare for all its build steps, of which they use `stepsBytes` now. It is never more than is
+ * free: on a full node the kernel prefers a large task to a small step, whatever their scores. The reserve takes at most half, so
+ * that small steps also run on a node that is nearly full.
  */
 export function spareBytesOf(
   { totalBytes, availableBytes }: Pick<NodeMemory, 'totalBytes' | 'availableBytes'>,
   stepsBytes: number,
 ): number {
   const reserveBytes = Math.min(RESERVE.bytesMax, Math.max(RESERVE.bytesMin, totalBytes * RESERVE.share));
-  const spareBytes = Math.min(totalBytes, availableBytes + stepsBytes) - reserveBytes;
+  const freeBytes = Math.min(totalBytes, availableBytes + stepsBytes);
+  const spareBytes = Math.max(freeBytes - reserveBytes, freeBytes / 2);
   return Math.max(STEP_BYTES_MIN, Math.floor(spareBytes / MIB) * MIB);
 }
 

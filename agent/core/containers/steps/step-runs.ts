@@ -4,15 +4,12 @@ import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
 import type { RunStep, StepResult, StepRunner } from '../../build/steps/step-runner.ts';
 import type { CoreModules } from '../../core-modules.ts';
-import { engineGroup } from '../../defaults.ts';
 import { EventBus } from '../../events.ts';
 import { ContainerIo } from '../../execs/io.ts';
 import { accountsIn } from '../../files/accounts.ts';
-import { readNodeMemory, readUsedMemory } from '../../linux/cgroups/cgroup-memory.ts';
 import { maybeLowerIoWeight } from '../../linux/cgroups/low-weights.ts';
 import { mappedLayers, mountOverlayAsync } from '../../linux/files/overlay.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
-import { readFreeSwap } from '../../linux/machine.ts';
 import { readExit } from '../../linux/processes/exit-watch.ts';
 import { signalProcess } from '../../linux/processes/process.ts';
 import type { UserNamespace } from '../../linux/security/user-namespace.ts';
@@ -29,7 +26,7 @@ import type { ContainerRun } from '../record.ts';
 import { type ContainerSpec, NEW_RUN, timestamp } from '../record.ts';
 import { completedHostConfig } from '../settings.ts';
 import { Starter } from '../starter.ts';
-import { spareBytesOf, withStepLimits } from './step-limits.ts';
+import { BuildsGroup, type StepPlace } from './builds-group.ts';
 
 const SIGKILL = 9;
 /**
@@ -47,34 +44,28 @@ const FORGETFUL: ContainerStorage = {
 export class StepRuns implements StepRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
-  /** The cgroup paths of the running steps. */
-  readonly #groups = new Set<string>();
+  readonly #builds: BuildsGroup;
   #sandboxMountPoints: string | undefined;
 
   constructor(core: CoreModules, modules: { creator: Pick<Creator, 'restore'> }) {
     this.#core = core;
     this.#creator = modules.creator;
+    this.#builds = new BuildsGroup(core);
   }
 
   async run(step: RunStep): Promise<StepResult> {
     step.signal.throwIfAborted();
     const { hostConfig } = this.#spec(step);
-    const host = withStepLimits(step.host, this.#spareBytes(step), readFreeSwap());
-    const container = this.#container({ ...step, host });
-    const result = await this.#run(step, container);
+    using place = this.#builds.enter(step.host);
+    const container = this.#container({ ...step, host: place.host });
+    const result = await this.#run(step, container, place);
     // A kept container may be started much later, so it has only the requested limits.
     const kept = { spec: { ...container.spec, hostConfig }, run: container.run };
     await keepStep(kept, step, result.exitCode, { core: this.#core, creator: this.#creator });
     return result;
   }
 
-  #spareBytes({ host }: RunStep): number {
-    const { cgroups, opts } = this.#core;
-    const stepsBytes = [...this.#groups].reduce((sum, path) => sum + readUsedMemory(cgroups, path), 0);
-    return spareBytesOf(readNodeMemory(cgroups, host.CgroupParent || engineGroup(opts)), stepsBytes);
-  }
-
-  async #run(step: RunStep, container: Container): Promise<StepResult> {
+  async #run(step: RunStep, container: Container, place: StepPlace): Promise<StepResult> {
     const starter = this.#starter(step);
     const attachment = container.io.attach(undefined);
     const kill = (): void => {
@@ -85,7 +76,7 @@ export class StepRuns implements StepRunner {
     await starter.start(container, { files: step.files });
     const group = starter.cgroup(container.spec);
     maybeLowerIoWeight(group);
-    this.#groups.add(group.path);
+    place.limitAll();
     step.signal.addEventListener('abort', kill, { once: true });
     try {
       if (step.signal.aborted) kill();
@@ -98,7 +89,6 @@ export class StepRuns implements StepRunner {
       const swapBytes = Math.max(0, MemorySwap - limitBytes);
       return { exitCode, outOfMemory: { limitBytes, swapBytes, isRequested: Boolean(step.host.Memory) } };
     } finally {
-      this.#groups.delete(group.path);
       step.signal.removeEventListener('abort', kill);
       kill();
       await starter.releaseResources(container);

@@ -2,9 +2,18 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import type { RunStep } from '#agent/core/build/steps/step-runner.ts';
+import { engineGroup } from '#agent/core/defaults.ts';
+import { Cgroup } from '#agent/core/linux/cgroups/cgroup.ts';
+import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
+import { readUsedMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
+import { changeLimits } from '#agent/core/linux/cgroups/cgroup-update.ts';
 import { randomId } from '#agent/core/names.ts';
+import { systemClock } from '#proto/base/clock.ts';
 import { systemRandom } from '#proto/base/random.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+const MIB = 1024 ** 2;
 
 let lab: EngineLab;
 
@@ -108,3 +117,29 @@ test('build step: a step that is killed for memory reports its limit', async (t)
     outOfMemory: { limitBytes, swapBytes: 0, isRequested: true },
   });
 });
+
+test.serial(
+  'build steps: parallel steps share the memory that the node can spare, and no container is killed',
+  async (t) => {
+    const group = new Cgroup({ layout: readCgroupLayout(), path: engineGroup(lab) }, { clock: systemClock });
+    // dd keeps its buffer while the pipe is full.
+    const id = await lab.run(
+      { Cmd: ['sh', '-c', 'dd if=/dev/zero bs=130M count=1 | sleep 600'] },
+      { OomScoreAdj: 500 },
+    );
+    t.teardown(() => lab.engine.containers.remove(id, { force: true }));
+    changeLimits(group, { memory: 200 * MIB });
+    t.teardown(() => changeLimits(group, { memory: 2 ** 50 }));
+    await waitFor('the container is large', () => readUsedMemory(group.layout, group.path) > 130 * MIB);
+    const ended = new AbortController();
+    const line = 'dd if=/dev/zero of=/dev/null bs=20M count=100000';
+    const steps = [1, 2, 3, 4].map(() => lab.engine.steps.run(stepOf(line, { signal: ended.signal }).step));
+    const first = await Promise.race(steps).finally(() => ended.abort());
+    await Promise.allSettled(steps);
+    t.like(first, { exitCode: 137, outOfMemory: { isRequested: false } });
+    t.is(
+      new Cgroup({ layout: group.layout, path: `${group.path}/${id}` }, { clock: systemClock }).oomKills(),
+      0,
+    );
+  },
+);

@@ -40,11 +40,10 @@ test('memory pressure: ends only after two minutes well above the limit', async 
 
 test('memory pressure: page cache and build steps count as available, containers do not', (t) => {
   using root = mkdtempDisposableSync(join(tmpdir(), 'memory-pressure-'));
-  const [task, step] = ['a'.repeat(64), 'b'.repeat(64)];
   const groups = {
     '': { max: 1_000, current: 990, stat: 'inactive_file 40' },
-    [task]: { current: 600 },
-    [step]: { current: 350 },
+    task: { current: 600 },
+    builds: { current: 350 },
   };
   for (const [name, files] of Object.entries(groups)) {
     const folder = join(root.path, 'shoal/one', name);
@@ -53,6 +52,6 @@ test('memory pressure: page cache and build steps count as available, containers
       writeFileSync(join(folder, `memory.${file}`), `${value}\n`);
   }
   const cgroups = { version: 2, roots: [root.path], rootOf: new Map() };
-  const core = { cgroups, opts: { instance: 'one' }, containers: new Map([[task, {}]]) };
+  const core = { cgroups, opts: { instance: 'one' } };
   t.deepEqual(readMemoryWithoutBuilds(core as never), { totalBytes: 1_000, availableBytes: 400 });
 });

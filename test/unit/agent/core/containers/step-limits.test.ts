@@ -11,8 +11,8 @@ test('step limits: the reserve is a tenth of the node, from 64 MiB to 1 GiB', (t
   t.deepEqual([spareMib(500, 400), spareMib(2_000, 1_000), spareMib(64_000, 11_024)], [336, 800, 10_000]);
 });
 
-test('step limits: a step on a full node gets 128 MiB', (t) => {
-  t.is(spareMib(2_000, 0), 128);
+test('step limits: on a node that is nearly full, steps get half of what is left', (t) => {
+  t.deepEqual([spareMib(2_000, 300), spareMib(2_000, 100), spareMib(2_000, 0)], [150, 50, 6]);
 });
 
 test('step limits: the memory of other steps does not lower the limit', (t) => {

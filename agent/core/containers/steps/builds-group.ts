@@ -1,0 +1,75 @@
+import type { CoreModules } from '../../core-modules.ts';
+import { engineGroup } from '../../defaults.ts';
+import { Cgroup, removeGroupIfEmpty } from '../../linux/cgroups/cgroup.ts';
+import { readNodeMemory, readUsedMemory } from '../../linux/cgroups/cgroup-memory.ts';
+import { changeLimits } from '../../linux/cgroups/cgroup-update.ts';
+import { maybeLowerIoWeight } from '../../linux/cgroups/low-weights.ts';
+import { readFreeSwap } from '../../linux/machine.ts';
+import { withoutMissingLimits } from '../../oci/missing-limits.ts';
+import type { HostConfig } from '../container-types.ts';
+import { spareBytesOf, withStepLimits } from './step-limits.ts';
+
+type Modules = Pick<CoreModules, 'cgroups' | 'clock' | 'log' | 'machine' | 'opts'>;
+
+export function buildsGroupPath(opts: CoreModules['opts']): string {
+  return `${engineGroup(opts)}/builds`;
+}
+
+/** A step's place in the cgroup of all builds. The disposal must follow the removal of the step's own cgroup. */
+export interface StepPlace extends Disposable {
+  readonly host: Partial<HostConfig>;
+  /** Applies the step's limits to all builds together. Call it after the start, which creates the cgroup. */
+  limitAll(): void;
+}
+
+/** The cgroup in which the build steps of a node share one memory limit and one weight. */
+export class BuildsGroup {
+  readonly #core: Modules;
+  readonly #group: Cgroup;
+  #steps = 0;
+
+  constructor(core: Modules) {
+    this.#core = core;
+    this.#group = new Cgroup({ layout: core.cgroups, path: buildsGroupPath(core.opts) }, core);
+  }
+
+  /** A step that asks for a memory limit or a cgroup of its own stays outside the group. */
+  enter(requested: Partial<HostConfig>): StepPlace {
+    const { layout, path } = this.#group;
+    const memory = readNodeMemory(layout, requested.CgroupParent || engineGroup(this.#core.opts));
+    const host = withStepLimits(
+      requested,
+      spareBytesOf(memory, readUsedMemory(layout, path)),
+      readFreeSwap(),
+    );
+    if (requested.Memory || requested.CgroupParent)
+      return { host, limitAll: () => undefined, [Symbol.dispose]: () => undefined };
+    this.#steps += 1;
+    return {
+      host: { ...host, CgroupParent: path },
+      limitAll: () => this.#limit(host),
+      [Symbol.dispose]: () => {
+        this.#steps -= 1;
+        if (this.#steps === 0) removeGroupIfEmpty(layout, path);
+      },
+    };
+  }
+
+  #limit(host: HostConfig): void {
+    const { machine, log } = this.#core;
+    const {
+      Memory: memory,
+      MemorySwap: memorySwap,
+      CpuShares: cpuShares,
+    } = withoutMissingLimits(host, machine);
+    maybeLowerIoWeight(this.#group);
+    try {
+      if (cpuShares) changeLimits(this.#group, { cpuShares });
+      if (memory)
+        changeLimits(this.#group, { memory, ...(machine.swapLimit && memorySwap && { memorySwap }) });
+    } catch (err) {
+      // cgroup v1 refuses a limit below what the running steps use.
+      log.warn('cannot change the limits of all builds', { err });
+    }
+  }
+}
