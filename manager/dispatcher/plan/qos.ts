@@ -9,9 +9,10 @@ import type { StoreView } from '../../store/view.ts';
 /** Tells a node whether a starting task yields memory, CPU and disk to others. Tasks with data keep Docker's priority. */
 export function qosClassOf(view: StoreView, task: Task): Pick<AssignedTask, 'qosClass'> {
   const service = task.status.state < TaskState.Running ? view.services.get(task.serviceId) : undefined;
-  if (service === undefined || settingsOf(service.spec).qos === 'off') return {};
+  if (service === undefined) return {};
+  // A preview inherits the labels that were meant for production.
   if (view.stacks.get(stackOf(service) ?? '')?.expiry) return { qosClass: 'expiring' };
-  if (!isOfShoalDeploy(view, service)) return {};
+  if (settingsOf(service.spec).qos === 'off' || !isOfShoalDeploy(view, service)) return {};
   const spec = view.revision(task.serviceId, task.specVersion) ?? service.spec;
   return writtenDataOf(spec).length === 0 ? { qosClass: 'stateless' } : {};
 }

@@ -20,7 +20,7 @@ export const LIFECYCLE_SETTINGS = {
     label: 'shoal.qos',
     type: oneOf('auto', 'off'),
     fallback: 'auto',
-    help: "With `off`, new tasks have Docker's OOM score and weights.",
+    help: "With `off`, new tasks have Docker's OOM score of 0, except in a stack that expires.",
     since: '0.6.0',
   },
   runsOnce: {

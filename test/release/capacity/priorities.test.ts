@@ -52,7 +52,13 @@ test.serial(
       ]);
       const names = ['db', 'web', 'off', 'chosen'];
       t.deepEqual(await prioritiesOf(cluster, 'shop', names), ['500', '0', '500', '0', '77']);
-      t.deepEqual(await prioritiesOf(cluster, 'shop-a', names), ['900', '900 low', '900 low', '0', '77 low']);
+      t.deepEqual(await prioritiesOf(cluster, 'shop-a', names), [
+        '900',
+        '900 low',
+        '900 low',
+        '900 low',
+        '77 low',
+      ]);
 
       const file = join(cluster.folder, 'stack.yaml');
       writeFileSync(file, JSON.stringify({ services: { web: { image: 'web:1' }, job: JOB } }));

@@ -37,11 +37,12 @@ test('qos: read-only mounts, anonymous volumes, tmpfs and sockets are no data', 
   t.is(await classOf(COMPOSE, mounts), 'stateless');
 });
 
-test('qos: in a stack that expires, a task with data yields too', async (t) => {
+test('qos: in a stack that expires, a task with data or shoal.qos=off yields too', async (t) => {
+  t.is(await classOf({ ...COMPOSE, 'shoal.qos': 'off' }, [], EXPIRY), 'expiring');
   t.is(await classOf(COMPOSE, [VOLUME], EXPIRY), 'expiring');
 });
 
 test("qos: tasks of docker stack deploy and with shoal.qos=off have Docker's priority", async (t) => {
   t.is(await classOf({ [STACK_LABEL]: 'shop' }, []), 'docker');
-  t.is(await classOf({ ...COMPOSE, 'shoal.qos': 'off' }, [], EXPIRY), 'docker');
+  t.is(await classOf({ ...COMPOSE, 'shoal.qos': 'off' }, []), 'docker');
 });
