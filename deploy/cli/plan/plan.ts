@@ -2,6 +2,7 @@ import { basename, dirname, resolve } from 'node:path';
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { PlanView } from '#proto/api/plans.ts';
+import { invalid } from '#proto/base/errors.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { clientFor } from '../context.ts';
 import { printJson } from '../output.ts';
@@ -49,7 +50,13 @@ export function whatIfCommand(): Command {
     .command('any-node', { isDefault: true })
     .description('Show for each node what its failure would cost: quorum, tasks, memory, data and routes')
     .option('--json', 'print JSON', false)
-    .action((opts: Opts, command: Command) => showAnyNodeLoss(clientFor(command), opts.json));
+    .allowExcessArguments()
+    .action((opts: Opts, command: Command) => {
+      if (command.args.length === 0) return showAnyNodeLoss(clientFor(command), opts.json);
+      throw invalid(
+        `expected no argument, found "${command.args[0]}": for certain nodes, run "shoal what-if node-down NODE..."`,
+      );
+    });
   whatIf
     .command('node-down <node...>')
     .description('Show which tasks would move if these nodes failed, and which would find no node')

@@ -15,7 +15,8 @@ import { createWeb } from './steering.ts';
 const TURNS = 5;
 const REQUESTS = 1_000;
 const PAUSE_MS = 5;
-const COMPILER = 'yes compiler';
+/** With a path, because the shell would run its own copy under the shell's name. */
+const COMPILER = '/bin/yes compiler';
 
 /** Measures a route's latency on a single server, in turns with and without a build that has two busy processes for each CPU. */
 export async function latencyBesideBuild(lab: IngressLab, signal: AbortSignal): Promise<Sides> {

@@ -116,6 +116,7 @@ async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
   await waitFor('the step runs again', isStepRunning);
   await cluster.kill('m3');
   t.like(await endless, { code: 1 });
+  t.regex((await endless).err, /manager m3 has stopped responding/);
   t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
   t.is(await running(), 'new\n4');
 

@@ -8,8 +8,8 @@ import { messageOf, refused } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
 import type { EngineClient } from '../../engine-client.ts';
 import type { BuildOrder } from './build-order.ts';
-import { type Builder, type Connected, findBuilder } from './builder.ts';
-import { buildOnly, runBuildx } from './buildx.ts';
+import { type Builder, type Connected, findBuilder, probe } from './builder.ts';
+import { BuildError, buildOnly, runBuildx } from './buildx.ts';
 import { buildxCall } from './buildx-arguments.ts';
 import { ownDockerAddress, removeTag, requireOwnDocker, saveImage } from './own-docker.ts';
 import { type Recipe, tagsOf, withPrefix } from './recipe.ts';
@@ -58,9 +58,31 @@ function onManager({ view, client, address }: Builder): BuildSite {
     problemsOf: (order) => (view?.Problem && order.size > 0 ? [{ Key: 'build', Message: view.Problem }] : []),
     open: async () => {
       const opened = await address();
-      return onDaemon((call, opts) => runBuildx(call, { ...opts, address: opened }));
+      return onDaemon((call, opts) =>
+        runBuildx(call, { ...opts, address: opened }).catch((error: unknown) =>
+          blameLostManager(error, { view, client }, opts.signal),
+        ),
+      );
     },
   };
+}
+
+/** Throws the error of a build or upload, or a clearer one if its manager no longer answers. */
+async function blameLostManager(
+  error: unknown,
+  { view, client }: Pick<Builder, 'view' | 'client'>,
+  signal: AbortSignal,
+): Promise<never> {
+  if (!signal.aborted)
+    await probe(client).catch(() => {
+      const manager = view ? `manager ${view.Hostname}` : 'the manager';
+      const output = error instanceof BuildError ? error.output : [];
+      throw new BuildError(
+        `${manager} has stopped responding. Check "shoal status", and deploy again`,
+        output,
+      );
+    });
+  throw error;
 }
 
 function severalPlatforms(order: BuildOrder): StackProblem[] {
@@ -98,7 +120,8 @@ function onOwnDocker(order: BuildOrder, { address, view, client }: Upload): Buil
       const image = await saveImage(address, tag, folder.path, opts.signal);
       const names = tagsOf(withPrefix(recipe, prefix));
       return await sendImage(image, client, { ...opts, names, platform }).catch((cause: unknown) => {
-        throw refused(`its image was not sent to ${view.Hostname}: ${messageOf(cause)}`, { cause });
+        const error = refused(`its image was not sent to ${view.Hostname}: ${messageOf(cause)}`, { cause });
+        return blameLostManager(error, { view, client }, opts.signal);
       });
     });
   };

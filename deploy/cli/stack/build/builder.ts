@@ -33,13 +33,18 @@ export async function findBuilder(connected: Connected, query: BuilderQuery): Pr
     connected.client.hijack(...requestOf('POST /shoal/builders/{id}/connect', { id: view.NodeID }));
   const client = new EngineClient(dial);
   try {
-    await callApi(client, 'GET /version', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
+    await probe(client);
     return { view, client, address: () => socketFor(dial) };
   } catch (error) {
     const next = await findBuilder(connected, { ...query, without: [...(query.without ?? []), view.NodeID] });
     const warning = `manager ${view.Hostname} is left out: ${messageOf(error)}`;
     return { ...next, view: next.view && { ...next.view, Warnings: [warning, ...next.view.Warnings] } };
   }
+}
+
+/** Rejects if the manager does not answer. */
+export async function probe(client: EngineClient): Promise<void> {
+  await callApi(client, 'GET /version', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
 }
 
 async function askForBuilder({ stack }: Connected, query: BuilderQuery): Promise<BuilderView | undefined> {

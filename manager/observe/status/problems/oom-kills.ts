@@ -82,7 +82,8 @@ function victimText(facts: ServiceFacts, { task, atMs }: Kill): string {
 }
 
 const REMEDIES: Readonly<Record<Kill['full'], string>> = {
-  limit: 'raise the limit (deploy.resources.limits.memory, or --limit-memory), or make the program use less',
+  limit:
+    'raise the limit (mem_limit, deploy.resources.limits.memory or --limit-memory, whichever the service has), or make the program use less',
   node: 'limit the services that use the most there, move one to another node, or add memory',
   unknown:
     'Shoal 0.5.0 does not report whether that limit or the node was full: compare the load with the limit',
