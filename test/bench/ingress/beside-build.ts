@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { runCommand } from '#deploy/local/lan.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { ask, type Question, successful, trusting } from '#test/support/e2e/https/site.ts';
@@ -36,6 +37,7 @@ export async function latencyBesideBuild(lab: IngressLab, signal: AbortSignal): 
 
 async function latencies(question: Question, signal: AbortSignal): Promise<Sample[]> {
   const timesUs: number[] = [];
+  await using _priority = await realtimePriority();
   while (timesUs.length < REQUESTS) {
     await sleep(PAUSE_MS, undefined, { signal });
     const askedAtMs = performance.now();
@@ -46,6 +48,15 @@ async function latencies(question: Question, signal: AbortSignal): Promise<Sampl
     { figure: 'build-p50', value: quantile(timesUs, 0.5) },
     { figure: 'build-p99', value: quantile(timesUs, 0.99) },
   ];
+}
+
+/** Visitors have CPUs of their own, so the build must not delay the client. */
+async function realtimePriority(): Promise<AsyncDisposable> {
+  const pid = String(process.pid);
+  await runCommand(['chrt', '--fifo', '--pid', '1', pid]);
+  return {
+    [Symbol.asyncDispose]: async () => void (await runCommand(['chrt', '--other', '--pid', '0', pid])),
+  };
 }
 
 async function busyBuild(cluster: E2eCluster, turn: number): Promise<AsyncDisposable> {
