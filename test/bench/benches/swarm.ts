@@ -46,6 +46,8 @@ const WORK: Readonly<Record<string, Work>> = {
   'killed-task': { pollMs: POLL_MS.one, run: changeOf('killed-task', 1, (of) => of.killTask(NAME)) },
 };
 
+const former = process.env['SHOAL_OLD_RELEASE'];
+
 /** Services on one node each of Shoal, Docker Swarm and Nomad, on this machine. A checkout in SHOAL_OLD_RELEASE takes Swarm's place. */
 export const bench: Bench = {
   about: 'services on one node, beside Docker Swarm and Nomad',
@@ -56,7 +58,7 @@ export const bench: Bench = {
     figure('create-cli-vs-swarm', 'docker service create --detach, the program from start to end'),
     ...FIGURES.map(([name, meaning]) => ({ ...figure(`${name}-vs-nomad`, meaning), peer: NOMAD.name })),
   ],
-  slices: [...Object.keys(WORK), 'cli', ...Object.keys(WORK).map((name) => `nomad-${name}`)],
+  slices: [...Object.keys(WORK), 'cli', ...(former ? [] : Object.keys(WORK).map((name) => `nomad-${name}`))],
   warmUp: 'service-1',
   sliceMsMax: 180_000,
   runs: 5,
@@ -65,7 +67,6 @@ export const bench: Bench = {
     const cli: Slice = (socket, signal) =>
       creations(dockerCli(programs), socket, new Services(socket, { pollMs: POLL_MS.one, signal }));
     const common = { ...slicesBeside('swarm', services), cli };
-    const former = process.env['SHOAL_OLD_RELEASE'];
     const ours = new EngineSubject(new ShoalEngine(), { ...common, ...slicesBeside('nomad', services) });
     if (former) return { ours, theirs: new EngineSubject(new ShoalEngine(former), common) };
     const docker = new DockerEngine(programs);
