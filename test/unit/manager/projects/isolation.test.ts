@@ -64,6 +64,7 @@ function referencesOf({ view }: ProjectLab, stack: string): References {
     certificates: [`${stack}.localhost`],
     projects: [stack === 'cart' ? 'shop' : 'blog'],
     nodes: ['self'],
+    builders: ['self'],
   };
 }
 
