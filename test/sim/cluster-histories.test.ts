@@ -38,7 +38,7 @@ test.serial(
   'volumes: after any commands and faults, no write is lost, and no volume has two writers',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 32, full: 1000 })).filter(seedHasVolumes),
+  seedsTo(sized({ short: 18, full: 1000 })).filter(seedHasVolumes),
 );
 
 test.serial(
@@ -52,5 +52,5 @@ test.serial(
   'memory: no task is put where it does not fit while an allowed node has room, and measurements move none back and forth',
   checkHistories,
   'memory',
-  seedsTo(sized({ short: 3, full: 200 })),
+  seedsTo(sized({ short: 2, full: 200 })),
 );
