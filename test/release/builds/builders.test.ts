@@ -110,13 +110,14 @@ async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
   await waitFor('the step runs', isStepRunning);
   await access.revoke(bob.credential);
   t.like(await revoked, { code: 1 });
+  t.notRegex((await revoked).err, /does not respond/);
   await waitFor('the step of the revoked credential ends', () => !isStepRunning());
 
   const endless = ann.tryShoal(['deploy'], { cwd });
   await waitFor('the step runs again', isStepRunning);
   await cluster.kill('m3');
   t.like(await endless, { code: 1 });
-  t.regex((await endless).err, /manager m3 has stopped responding/);
+  t.regex((await endless).err, /Manager m3 does not respond now/);
   t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
   t.is(await running(), 'new\n4');
 

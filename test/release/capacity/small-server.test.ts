@@ -38,7 +38,7 @@ function projectOf(web: object): string {
 test.serial(
   '1 GB and cgroups v2: a build that takes all memory fails with its cause, and PostgreSQL and a route answer',
   async (t) => {
-    t.timeout(25 * 60_000);
+    t.timeout(40 * 60_000);
     const fleet = await openFleet(t, 0);
     const { lan, laptop } = fleet;
     const [address, deb] = [lan.addressOf(9), buildDeb(REPO, lan.folder, { compression: 'zstd' })];

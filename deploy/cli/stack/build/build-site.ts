@@ -3,6 +3,7 @@ import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BuilderView } from '#proto/api/builds.ts';
+import { ApiError } from '#proto/api/client.ts';
 import type { StackProblem } from '#proto/api/stacks.ts';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import { Mutex } from '#proto/base/mutex.ts';
@@ -67,20 +68,18 @@ function onManager({ view, client, address }: Builder): BuildSite {
   };
 }
 
-/** Throws the error of a build or upload, or a clearer one if its manager no longer answers. */
+/** Throws the error of a build or upload, and adds if its manager does not respond. A busy one may only be slow. */
 async function blameLostManager(
   error: unknown,
   { view, client }: Pick<Builder, 'view' | 'client'>,
   signal: AbortSignal,
 ): Promise<never> {
   if (!signal.aborted)
-    await probe(client).catch(() => {
-      const manager = view ? `manager ${view.Hostname}` : 'the manager';
-      const output = error instanceof BuildError ? error.output : [];
-      throw new BuildError(
-        `${manager} has stopped responding. Check "shoal status", and deploy again`,
-        output,
-      );
+    await probe(client).catch((silence: unknown) => {
+      if (silence instanceof ApiError && silence.status < 500) return;
+      const manager = view ? `Manager ${view.Hostname}` : 'The manager';
+      const advice = `${manager} does not respond now: if "shoal status" shows it as down, deploy again`;
+      throw new BuildError(`${messageOf(error)}. ${advice}`, error instanceof BuildError ? error.output : []);
     });
   throw error;
 }
