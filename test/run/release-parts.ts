@@ -66,6 +66,8 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'backup-lines', files: ['release/backup-lines'] },
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
+  { name: 'route-faults', files: ['release/routes/*'], atOnce: 1 },
+  { name: 'dns', files: ['release/dns/*'], atOnce: 2 },
   { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
   {
@@ -92,6 +94,7 @@ export const PARTS: readonly Part[] = [
     prepare: fetchEmulators,
   },
   { name: 'fleet-login', files: ['release/fleet/login'], isOnline: true },
+  { name: 'fleet-dns', files: ['release/fleet/dns'], isOnline: true },
   { name: 'install', files: ['release/client-install'], isOnline: true },
   { name: 'providers', files: ['release/fleet/providers'], isOnline: true },
   { name: 'absences', files: ['release/fleet/absences'], isOnline: true },
