@@ -1,0 +1,75 @@
+/* Names are complete, in lowercase ASCII and without a final dot. `*.example.com` names the wildcard's own records. */
+
+export const RECORD_TYPES = ['A', 'AAAA', 'CNAME', 'TXT'] as const;
+export type RecordType = (typeof RECORD_TYPES)[number];
+
+export interface Zone {
+  readonly name: string;
+  /** The provider's own id of the zone. */
+  readonly id: string;
+}
+
+/** The records of one name and type. */
+export interface RecordSet {
+  readonly type: RecordType;
+  /** For how long resolvers may cache the set. */
+  readonly ttlSeconds: number;
+  /** Sorted, and never empty. IPv6 addresses have the form of RFC 5952; texts have no quotes. */
+  readonly values: readonly string[];
+  /** Clients get the addresses of Cloudflare's proxy instead of the values. The TTL of such a set cannot be changed. */
+  readonly isProxied?: true;
+}
+
+export interface RecordChange {
+  readonly name: string;
+  readonly type: Exclude<RecordType, 'CNAME'>;
+  readonly add: readonly string[];
+  readonly remove: readonly string[];
+  /** The TTL of the whole set after the change; at least the provider's `ttlSecondsMin`. */
+  readonly ttlSeconds: number;
+}
+
+/** A login at a DNS provider. Its methods throw DnsProviderError or the signal's reason, and repeat no failed request. */
+export interface DnsProvider {
+  readonly ttlSecondsMin: number;
+  /** Returns the innermost of the login's zones that contains the name; undefined if there is none. */
+  findZone(name: string, signal: AbortSignal): Promise<Zone | undefined>;
+  /** Returns the sets of exactly this name: not those of a wildcard that covers it, or of its CNAME's target. */
+  read(zone: Zone, name: string, signal: AbortSignal): Promise<RecordSet[]>;
+  /**
+   * Adds values, then removes values, and keeps all others. So a set whose values are replaced is never empty, also not after a
+   * failure. A change may be repeated.
+   */
+  change(zone: Zone, change: RecordChange, signal: AbortSignal): Promise<void>;
+}
+
+export type DnsFailureKind =
+  /** The token or key is wrong, or lacks a permission. */
+  | 'login'
+  /** The clocks of this manager and the name server differ by more than a signature allows. */
+  | 'clock'
+  | 'rate-limit'
+  /** No usable response, or a failure of the provider. A change may have been applied. */
+  | 'unreachable'
+  /** The provider refuses this request; those for other names may succeed. */
+  | 'refused';
+
+/** Its message names the provider and the cause, and contains no secret. */
+export class DnsProviderError extends Error {
+  readonly kind: DnsFailureKind;
+  /** Set for every `rate-limit`. */
+  readonly retryAfterMs: number | undefined;
+
+  constructor(kind: DnsFailureKind, message: string, retryAfterMs?: number) {
+    super(message);
+    this.name = 'DnsProviderError';
+    this.kind = kind;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/** Returns the name and the domains above it, innermost first, without a wildcard's label. */
+export function domainsOf(name: string): string[] {
+  const labels = name.replace(/^\*\./, '').split('.');
+  return labels.map((_, index) => labels.slice(index).join('.'));
+}
