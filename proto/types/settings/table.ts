@@ -1,5 +1,6 @@
 import { LIMITS } from '../../base/limits.ts';
 import { CONNECTIONS } from './backup-types.ts';
+import { DNS_NODE_SETTINGS, DNS_SETTINGS } from './dns-table.ts';
 import { INGRESS_SETTINGS, ROUTE_SETTINGS } from './http-table.ts';
 import { HEADER_MATCH } from './http-types.ts';
 import { LIFECYCLE_SETTINGS } from './lifecycle-table.ts';
@@ -262,6 +263,7 @@ export const SERVICE_SETTINGS = {
 } as const satisfies Record<string, Setting>;
 
 export const NODE_SETTINGS = {
+  ...DNS_NODE_SETTINGS,
   isBuilder: {
     label: 'shoal.builder',
     type: types.BOOLEAN,
@@ -292,6 +294,7 @@ export const NODE_SETTINGS = {
 export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,
   ...INGRESS_SETTINGS,
+  ...DNS_SETTINGS,
   backupConnectionsMax: {
     label: 'shoal.backup.connections',
     type: CONNECTIONS,
