@@ -10,6 +10,8 @@ import { sized } from '../support/suite.ts';
 const SIMULATIONS = { cluster: simulateCluster, deployments: simulateDeployments, memory: simulateMemory };
 /** In these histories a node's clock is behind while a crashing version is observed. */
 const SLOW_CLOCK_SEEDS = [71, 92, 98];
+/** In this history the leader begins and ends the reset of a volume in one transaction. */
+const INSTANT_RESET_SEED = 40;
 
 function seedsTo(last: number): number[] {
   return Array.from({ length: last }, (_, at) => at + 1);
@@ -38,7 +40,7 @@ test.serial(
   'volumes: after any commands and faults, no write is lost, and no volume has two writers',
   checkHistories,
   'cluster',
-  seedsTo(sized({ short: 18, full: 1000 })).filter(seedHasVolumes),
+  sized({ short: [...seedsTo(16), INSTANT_RESET_SEED], full: seedsTo(1000) }).filter(seedHasVolumes),
 );
 
 test.serial(

@@ -1,7 +1,7 @@
 import type { StoreView } from '#manager/store/view.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { isSameStamp } from '#proto/types/volumes/rules.ts';
-import type { OperationKind, Volume, VolumeStamp } from '#proto/types/volumes/volume.ts';
+import type { OperationKind, Volume, VolumeOutcome, VolumeStamp } from '#proto/types/volumes/volume.ts';
 import type { Files } from '#test/support/volumes/memory-disk.ts';
 import { type Moment, whyUnreported } from './reported-losses.ts';
 
@@ -85,26 +85,26 @@ export class Ledger {
       this.#copied.set(`${name} ${id}`, { writes: new Set(lineage?.writes), era: this.#now().era });
     if (isSameStamp(was, is)) return;
     const isSameVolume = is !== undefined && was?.uid === is.uid;
-    const kind = isSameVolume ? lastCommitOf(after) : 'remove';
+    // A reset can begin and end in one transaction, so only its outcome tells who has caused it.
+    const { kind, isAutomatic }: Commit = isSameVolume ? lastCommitOf(after) : { kind: 'remove' };
     if (isSameVolume) this.commits += 1;
-    if (before && kind !== 'move' && lineage?.writes.size) this.#checkCause(before, kind);
+    if (before && kind !== 'move' && lineage?.writes.size) this.#checkCause(before, kind, isAutomatic);
     if (is === undefined) return;
     const restored = kind === 'restore' ? this.restored.get(`${name} ${before?.operation?.id}`) : undefined;
     const copied = this.#copied.get(`${name} ${after?.data?.standbyId}`);
-    if (kind === 'failover' && before?.operation?.isAutomatic && lineage)
-      this.#replaced.push(lineage.writers);
+    if (kind === 'failover' && isAutomatic && lineage) this.#replaced.push(lineage.writers);
     this.#checkSilence();
     const fresh: Lineage = { writes: new Set(copied?.writes ?? restored?.keys()), writers: new Set() };
     this.#lineages.set(keyOf(name, is), (kind === 'move' && lineage) || fresh);
-    const isLoss = kind === 'failover' || (kind !== 'move' && before?.operation?.isAutomatic);
+    const isLoss = kind === 'failover' || (kind !== 'move' && isAutomatic);
     if (!isLoss || !lineage) return;
     lineage.dropped = this.#now();
     for (const write of lineage.writes.difference(fresh.writes))
       this.#checkReported(name, was, write, [lineage.dropped, copied ?? lineage.dropped]);
   }
 
-  #checkCause({ id: name, data, operation }: Volume, kind: OperationKind | undefined): void {
-    const isAllowed = operation?.isAutomatic
+  #checkCause({ id: name, data }: Volume, kind: OperationKind | undefined, isAutomatic = false): void {
+    const isAllowed = isAutomatic
       ? kind && data?.nodeId && this.isExcused(name, kind, data.nodeId)
       : this.#permits.has(`${kind} ${name}`);
     if (!isAllowed)
@@ -202,8 +202,12 @@ function runningOf({ writers }: Pick<Lineage, 'writers'>): Writer[] {
   return [...writers].filter(({ isRunning }) => isRunning());
 }
 
-function lastCommitOf(volume: Volume | undefined): OperationKind | undefined {
-  return volume?.outcomes.findLast(
-    ({ kind, error }) => error === undefined && kind !== 'backup' && kind !== 'standby',
-  )?.kind;
+type Commit = Partial<Pick<VolumeOutcome, 'kind' | 'isAutomatic'>>;
+
+function lastCommitOf(volume: Volume | undefined): Commit {
+  return (
+    volume?.outcomes.findLast(
+      ({ kind, error }) => error === undefined && kind !== 'backup' && kind !== 'standby',
+    ) ?? {}
+  );
 }
