@@ -13,7 +13,7 @@ import type {
   UpdateStatus,
   VirtualIp,
 } from '../types/objects.ts';
-import { ROUTE_PREFIX } from '../types/settings/http-table.ts';
+import { ROUTE_PREFIX, ROUTE_SETTINGS, splitRouteLabel } from '../types/settings/http-table.ts';
 import { SERVICE_SETTINGS } from '../types/settings/table.ts';
 import {
   type EndpointMode,
@@ -105,7 +105,17 @@ const CANARIES: Need = { release: '0.3.0', what: 'canaries of updates' };
 
 const SUSPEND_WORDS: Need = { release: '0.4.0', what: 'other words than true and false in labels' };
 const ROUTES: Need = { release: '0.4.0', what: 'HTTP routes' };
-const routeLabels = since(ROUTES, textMap, (labels) =>
+/** A node does not serve a route that has a key which it does not know. */
+const laterRouteKeys = Object.values(ROUTE_SETTINGS)
+  .filter((setting) => setting.since !== ROUTES.release)
+  .reduce(
+    (converter, { label, since: release }) =>
+      since({ release, what: `the label ${label}` }, converter, (labels) =>
+        Object.keys(labels).some((each) => splitRouteLabel(each)?.unnamed === label),
+      ),
+    textMap,
+  );
+const routeLabels = since(ROUTES, laterRouteKeys, (labels) =>
   Object.keys(labels).some((label) => label.startsWith(ROUTE_PREFIX)),
 );
 

@@ -3,6 +3,13 @@ import type { EndpointInfo, NodeAssignments, ServiceInfo } from '#proto/types/as
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { CERTIFICATE_PREFIX, DEFAULT_CERTIFICATE_KEY, routeFileKey } from '#proto/types/ingress/files.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
+import {
+  bypassKeyIn,
+  ERROR_STATUSES,
+  type ErrorPages,
+  errorConfigOf,
+  errorPageProblem,
+} from '#proto/types/ingress/pages.ts';
 import { authRouteOf, findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { CanaryRouting, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
@@ -61,6 +68,8 @@ function servedRoute(assigned: Assigned, service: ServiceInfo, route: HttpRoute)
   const canary = canaryRoutingOf(service, tasks);
   const users = textOf('secret', route.basicAuthSecret);
   const maintenancePage = textOf('config', route.maintenanceConfig);
+  const bypassKey = bypassKeyIn(textOf('secret', route.bypassSecret));
+  const errorPages = errorPagesOf(route, (name) => textOf('config', name));
   const authRoute = authRouteFor(assigned, service, route);
   return {
     serviceId: service.id,
@@ -71,7 +80,26 @@ function servedRoute(assigned: Assigned, service: ServiceInfo, route: HttpRoute)
     ...(users !== undefined && { users }),
     ...(authRoute && { authRoute }),
     ...(maintenancePage !== undefined && { maintenancePage }),
+    ...(bypassKey && { bypassKey }),
+    ...(errorPages && { errorPages }),
+    ...(service.preferLocal && !route.redirectTo && { localTaskIds: localTaskIdsOf(assigned, tasks) }),
   };
+}
+
+/** A page that HAProxy would reject is left out, since it would close its route. */
+function errorPagesOf(
+  route: HttpRoute,
+  textOf: (config: string | undefined) => string | undefined,
+): ErrorPages | undefined {
+  const pages = ERROR_STATUSES.flatMap((status) => {
+    const text = textOf(errorConfigOf(route, status));
+    return text === undefined || errorPageProblem(text) ? [] : [[status, text] as const];
+  });
+  return pages.length > 0 ? Object.fromEntries(pages) : undefined;
+}
+
+function localTaskIdsOf({ self, endpoints }: Assigned, tasks: readonly RouteTask[]): TaskId[] {
+  return tasks.map(({ id }) => id).filter((id) => endpoints.get(id)?.nodeId === self.nodeId);
 }
 
 /** As in the routing mesh, standby tasks get requests only if there is no active one. */

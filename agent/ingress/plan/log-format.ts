@@ -18,6 +18,9 @@ export const TERMINATION_VARIABLE = 'txn.log_termination';
 /** Is true if the answer is a WebSocket, server-sent events or gRPC. */
 export const STREAM_VARIABLE = 'txn.log_stream';
 
+export const REQUEST_ID_HEADER = 'x-request-id';
+export const REQUEST_ID_VARIABLE = 'txn.log_id';
+
 /** Names a route in log lines. Neither part contains a slash or white space. */
 export function routeKey(serviceId: ServiceId, routeName: string): string {
   return `${serviceId}/${routeName}`;
@@ -30,13 +33,15 @@ export const HELD_PREFIX = 'held ';
 export const REQUEST_MARK = 'request';
 
 /** HAProxy cuts longer lines. Escaping makes the client's texts up to six times as long. */
-export const LOG_LINE_BYTES_MAX = 10_240;
+export const LOG_LINE_BYTES_MAX = 12_288;
 
-/** The first rules of an HTTP frontend. They record what the client sent, before other rules change it. */
+/** The first rules of an HTTP frontend. They record what the client sent, before other rules change it, and give the request an id. */
 export const LOG_RULES: readonly string[] = [
   'http-request set-var(txn.log_host) req.fhdr(host),bytes(0,260)',
   'http-request set-var(txn.log_path) path,bytes(0,1024)',
   'http-request set-var(txn.log_agent) req.fhdr(user-agent),bytes(0,256)',
+  `http-request set-header ${REQUEST_ID_HEADER} %[uuid] if !{ req.fhdr(${REQUEST_ID_HEADER}) -m len gt 0 }`,
+  `http-request set-var(${REQUEST_ID_VARIABLE}) req.fhdr(${REQUEST_ID_HEADER}),bytes(0,200)`,
 ];
 
 /** `json` escapes tabs, line ends and every byte outside printable ASCII. */
@@ -72,6 +77,7 @@ export const HTTP_LOG_FORMAT = logFormat([
   ...[TERMINATION_VARIABLE, FAILED_TASK_VARIABLE, TASK_VARIABLE, STREAM_VARIABLE].map(
     (variable) => `%[var(${variable})]`,
   ),
+  escaped(REQUEST_ID_VARIABLE),
 ]);
 
 /** The protocol in the lines of connections that are passed through. */

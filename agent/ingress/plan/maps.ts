@@ -1,5 +1,6 @@
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { IngressSettings, IngressState, ServedRoute } from '#proto/types/ingress/state.ts';
+import { localTaskEntries } from './config/local-tasks.ts';
 import { DRAINED, MAPS, TERMINATED } from './config/names.ts';
 import type { BackendAssignment, IngressPlan } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
@@ -27,6 +28,7 @@ export function mapsOf(
     [MAPS.challenges, challenges(routes, settings)],
     [MAPS.containers, new Map(containerSubnets.map((subnet) => [subnet, 'true']))],
     [MAPS.health, new Map(settings.isLeaving ? [[DRAINED, 'true']] : [])],
+    [MAPS.localTasks, new Map([...routes].flatMap(([key, served]) => localTaskEntries(key, served)))],
     [MAPS.routes, prefixes(routes)],
     ...(passesTls ? [[MAPS.serverNames, serverNames(routes)] as const] : []),
   ]);

@@ -8,9 +8,9 @@ import { assignBackends, type DeclaredBackends } from './assignment.ts';
 import { POOL_OPTIONS } from './config/attempts.ts';
 import { backendSection, templateOf } from './config/backend.ts';
 import { configText } from './config/config.ts';
-import { pageFile } from './config/route-rules.ts';
+import { pageFilesOf } from './config/pages.ts';
 import { streamTimeoutMs } from './config/streams.ts';
-import type { BackendAssignment, IngressPlan, PlannedBackend, PlannedServer } from './ingress-plan.ts';
+import type { IngressPlan, PlannedBackend, PlannedServer } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
 import { LUA_FILE, LUA_SCRIPT } from './lua/script.ts';
 import { isPassed, mapsOf } from './maps.ts';
@@ -44,9 +44,10 @@ export function planIngress(
       CLIENT_TIMEOUT_MS_MIN,
     ),
   });
+  const pages = [...routes].flatMap(([key, served]) => pageFilesOf(served, assignment[key] ?? ''));
   return {
     config,
-    files: new Map([[LUA_FILE, LUA_SCRIPT], ...maintenancePages(routes, assignment)]),
+    files: new Map([[LUA_FILE, LUA_SCRIPT], ...pages]),
     backends: backendsOf(declared, routes),
     maps: mapsOf(routes, assignment, state),
     certificates,
@@ -58,7 +59,7 @@ export function planIngress(
 function defaultTemplate(): string {
   const [route] = routesOf({ labels: { [ROUTE_SETTINGS.hosts.label]: 'default.internal' } });
   assert(route !== undefined, 'a host alone is a route');
-  return backendSection(route, false);
+  return backendSection({ route });
 }
 
 const keyOf = memoize(new WeakMap<ServedRoute, string>(), ({ serviceId, route }) =>
@@ -73,17 +74,6 @@ function backendsOf(
   return new Map(
     [...backends].map(([name, { section }]) => [name, { section, servers: servers.get(name) ?? NO_SERVERS }]),
   );
-}
-
-function maintenancePages(
-  routes: ReadonlyMap<string, ServedRoute>,
-  assignment: BackendAssignment,
-): [string, string][] {
-  const pages: [string, string][] = [];
-  for (const [key, { route, maintenancePage }] of routes)
-    if (route.inMaintenance && maintenancePage !== undefined)
-      pages.push([pageFile(assignment[key] ?? ''), maintenancePage]);
-  return pages;
 }
 
 /** HAProxy's limit. */

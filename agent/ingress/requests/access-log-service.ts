@@ -70,5 +70,6 @@ function jsonOf({ serviceName, request }: Entry, node: string): string {
     cause: causeOf(request),
     failedTask: request.failedTaskId || undefined,
     userAgent: clientText(request.userAgent),
+    requestId: clientText(request.requestId) || undefined,
   });
 }

@@ -37,10 +37,11 @@ export interface RequestLine {
   readonly status: number | undefined;
   readonly protocol: string;
   readonly method: string;
-  /** These three are escaped: see `clientText`. */
+  /** These four are escaped: see `clientText`. */
   readonly host: string;
   readonly path: string;
   readonly userAgent: string;
+  readonly requestId: string;
 }
 
 /** HAProxy writes this for a value that is missing. */
@@ -64,7 +65,7 @@ export function parseLogLine(line: string): LogLine | undefined {
 function requestOf(fields: readonly string[]): RequestLine | undefined {
   const [, at, routeKey, server, client, ownTermination = '', retries, bytesIn, bytesOut] = fields;
   const [duration, transfer, answer, status, protocol, method, host, path, userAgent] = fields.slice(9);
-  const [luaTermination, failedTask, laterTask, stream] = fields.slice(18);
+  const [luaTermination, failedTask, laterTask, stream, requestId] = fields.slice(18);
   const termination = textIn(luaTermination) || ownTermination;
   const atMs = countIn(at);
   if (atMs === undefined || atMs > TIME_MS_MAX) return undefined;
@@ -93,6 +94,7 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
     host: textIn(host),
     path: textIn(path),
     userAgent: textIn(userAgent),
+    requestId: textIn(requestId),
   };
 }
 

@@ -126,7 +126,7 @@ function networkProblems(check: Check): RouteProblem[] {
 function fileProblems(check: Check): RouteProblem[] {
   const { view, written, staying, versions } = check;
   const files = new RouteFiles(view, check);
-  const specs = versions?.secret?.length ? [...written, ...staying] : written;
+  const specs = versions?.secret?.length || versions?.config?.length ? [...written, ...staying] : written;
   return ofEachRoute(specs, (spec, route) => files.newProblemOf(spec, route));
 }
 

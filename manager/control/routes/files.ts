@@ -1,5 +1,12 @@
 import { messageOf } from '#proto/base/errors.ts';
+import { servedTextOf } from '#proto/types/ingress/files.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
+import {
+  bypassKeyProblem,
+  ERROR_STATUSES,
+  errorConfigOf,
+  errorPageProblem,
+} from '#proto/types/ingress/pages.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
@@ -47,8 +54,25 @@ export class RouteFiles {
     return (
       this.#missing(spec, added) ??
       (checksCertificate ? this.#certificateProblem(spec, route) : undefined) ??
-      (changes('basicAuthSecret') ? this.#usersProblem(spec, route) : undefined)
+      (changes('basicAuthSecret') ? this.#usersProblem(spec, route) : undefined) ??
+      this.#bypassProblem(spec, route) ??
+      this.#errorPagesProblem(spec, route)
     );
+  }
+
+  #bypassProblem(spec: ServiceSpec, { bypassSecret }: HttpRoute): string | undefined {
+    const secret = this.#secret(spec, bypassSecret);
+    const problem = secret && bypassKeyProblem(servedTextOf(secret.data));
+    return problem && `secret ${secret.name} cannot be used to bypass maintenance: ${problem}`;
+  }
+
+  #errorPagesProblem(spec: ServiceSpec, route: HttpRoute): string | undefined {
+    for (const status of ERROR_STATUSES) {
+      const config = findNamedBy(this.#after.config, spec, errorConfigOf(route, status))?.spec;
+      const problem = config && errorPageProblem(servedTextOf(config.data));
+      if (problem) return `config ${config.name} cannot be an error page: ${problem}`;
+    }
+    return undefined;
   }
 
   #missing(spec: ServiceSpec, files: readonly RouteFile[]): string | undefined {

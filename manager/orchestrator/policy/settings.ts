@@ -116,6 +116,11 @@ const ROUTE: SettingRules<typeof ROUTE_SETTINGS> = {
   compresses: allowed,
   inMaintenance: allowed,
   maintenanceConfig: owned('a config'),
+  bypassSecret: owned('a secret'),
+  errorConfig: owned('a config'),
+  error502Config: owned('a config'),
+  error503Config: owned('a config'),
+  error504Config: owned('a config'),
   allowsUnencrypted: allowed,
 };
 

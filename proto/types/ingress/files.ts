@@ -1,3 +1,4 @@
+import { decodeText } from '../../base/text.ts';
 import type { LabelMap } from '../specs.ts';
 import { STACK_LABEL } from '../stacks.ts';
 
@@ -18,10 +19,29 @@ export function routeFileKey(kind: 'secret' | 'config', name: string, labels: La
   return `${kind}/${JSON.stringify([labels?.[STACK_LABEL], name])}`;
 }
 
+/** The settings of a route that name a secret or config which ingress nodes get as it is. */
+export const SERVED_FILES = [
+  ['secret', 'basicAuthSecret'],
+  ['config', 'maintenanceConfig'],
+  ['secret', 'bypassSecret'],
+  ['config', 'errorConfig'],
+  ['config', 'error502Config'],
+  ['config', 'error503Config'],
+  ['config', 'error504Config'],
+] as const;
+
 /** The settings of a route that name a secret or config. */
 export const ROUTE_FILES = [
   ['secret', 'certificateSecret'],
   ['secret', 'keySecret'],
-  ['secret', 'basicAuthSecret'],
-  ['config', 'maintenanceConfig'],
+  ...SERVED_FILES,
 ] as const;
+
+/** Bytes of an unknown encoding are replaced, so that the rest of a page or of a list of users still works. */
+export function servedTextOf(data: Uint8Array): string {
+  try {
+    return decodeText(data);
+  } catch {
+    return new TextDecoder().decode(data);
+  }
+}

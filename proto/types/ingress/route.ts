@@ -24,7 +24,7 @@ export interface ForwardAuth {
 }
 
 export interface RateLimit {
-  /** From one client address, at one node. */
+  /** From one IPv4 address or IPv6 /64, at one node. */
   readonly requests: number;
   readonly periodMs: number;
 }
@@ -73,6 +73,13 @@ export interface HttpRoute {
   readonly inMaintenance: boolean;
   /** The config with the maintenance page, in HTML. Absent for a plain one. */
   readonly maintenanceConfig?: string;
+  /** The secret with the key that lets staff past the maintenance page. */
+  readonly bypassSecret?: string;
+  /** The configs with error pages, in HTML. See `errorConfigOf`. */
+  readonly errorConfig?: string;
+  readonly error502Config?: string;
+  readonly error503Config?: string;
+  readonly error504Config?: string;
   /** Requests may travel unencrypted between nodes, although the service is on an encrypted network. */
   readonly allowsUnencrypted?: true;
 }

@@ -1,4 +1,5 @@
 import type { ServiceId, TaskId } from '../ids.ts';
+import type { ErrorPages } from './pages.ts';
 import type { Header, HttpRoute } from './route.ts';
 
 /** Everything that one ingress node serves. It follows from the node's assignments, and refers to nothing else. */
@@ -43,6 +44,11 @@ export interface ServedRoute {
   readonly authRoute?: { readonly serviceId: ServiceId; readonly name: string };
   /** The content of `maintenanceConfig`. */
   readonly maintenancePage?: string;
+  /** The valid key in `bypassSecret`. */
+  readonly bypassKey?: string;
+  readonly errorPages?: ErrorPages;
+  /** The tasks on this node. Present if the service has the label `shoal.network.prefer=local`. */
+  readonly localTaskIds?: readonly TaskId[];
 }
 
 export interface RouteTask {

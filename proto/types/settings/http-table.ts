@@ -132,7 +132,7 @@ export const ROUTE_SETTINGS = {
   rateLimit: {
     label: 'shoal.http.rate-limit',
     type: http.RATE_LIMIT,
-    help: 'Further requests of one client address at one node get status 429.',
+    help: 'Further requests of one IPv4 address or IPv6 /64 at one node get status 429.',
     ...ROUTE,
   },
   bodyBytesMax: {
@@ -180,6 +180,41 @@ export const ROUTE_SETTINGS = {
     type: http.nameOfA('config'),
     help: 'This config has the maintenance page, in HTML.',
     ...ROUTE,
+  },
+  bypassSecret: {
+    label: 'shoal.http.maintenance-bypass',
+    type: http.nameOfA('secret'),
+    help: 'This secret has a key. Browsers that have opened the route with `?shoal-bypass=KEY` get past the maintenance page.',
+    ...ROUTE,
+    since: '0.6.0',
+  },
+  errorConfig: {
+    label: 'shoal.http.error-page',
+    type: http.nameOfA('config'),
+    help: 'This config has the HTML page for the statuses 502, 503 and 504 that Shoal sends in place of a task.',
+    ...ROUTE,
+    since: '0.6.0',
+  },
+  error502Config: {
+    label: 'shoal.http.error-page-502',
+    type: http.nameOfA('config'),
+    help: 'Like `error-page`, only for status 502: the task has failed.',
+    ...ROUTE,
+    since: '0.6.0',
+  },
+  error503Config: {
+    label: 'shoal.http.error-page-503',
+    type: http.nameOfA('config'),
+    help: 'Like `error-page`, only for status 503: no task runs.',
+    ...ROUTE,
+    since: '0.6.0',
+  },
+  error504Config: {
+    label: 'shoal.http.error-page-504',
+    type: http.nameOfA('config'),
+    help: 'Like `error-page`, only for status 504: the task has not responded in time.',
+    ...ROUTE,
+    since: '0.6.0',
   },
   allowsUnencrypted: {
     label: 'shoal.http.allow-unencrypted',

@@ -75,6 +75,11 @@ const VALUES: Record<keyof typeof ROUTE_SETTINGS, fc.Arbitrary<string>> = {
   compresses: flag,
   inMaintenance: flag,
   maintenanceConfig: name,
+  bypassSecret: name,
+  errorConfig: name,
+  error502Config: name,
+  error503Config: name,
+  error504Config: name,
   allowsUnencrypted: flag,
 };
 

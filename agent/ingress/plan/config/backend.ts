@@ -3,7 +3,9 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { ANSWER_RULES, attemptRules, CUT_RULES } from './attempts.ts';
+import { localTaskRules } from './local-tasks.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
+import type { RoutePages } from './pages.ts';
 import { routeRules, USER_LIST } from './route-rules.ts';
 import { BACKUP_SERVER, backupLines, firstPassLines } from './second-pass.ts';
 import { streamRules, streamTimeoutMs } from './streams.ts';
@@ -13,18 +15,24 @@ import { found, type Lines, noteRule, quoted, section, subnetAcl } from './synta
 
 /** Returns the section of a backend for the route, with BACKEND_NAME in place of its name. */
 export const templateOf = memoize(new WeakMap<ServedRoute, string>(), (served): string => {
-  const { route, users = '', maintenancePage } = served;
-  const backend = backendSection(route, maintenancePage !== undefined);
+  const { route, users = '' } = served;
+  const backend = backendSection(served);
   return route.basicAuthSecret === undefined ? backend : `${userList(users)}\n${backend}`;
 });
 
-export function backendSection(route: HttpRoute, hasPage: boolean): string {
+type BackendRoute = RoutePages & Pick<ServedRoute, 'localTaskIds'>;
+
+/** A cookie could name the backup server. */
+const USE_CHOSEN_TASK = "use-server %[var(txn.task)] if { var(txn.task) -m reg '^[^_]' }";
+
+export function backendSection(served: BackendRoute): string {
+  const { route } = served;
   const title = `backend ${BACKEND_NAME}`;
-  if (route.redirectTo !== undefined) return section(title, routeRules(route, hasPage));
+  if (route.redirectTo !== undefined) return section(title, routeRules(served));
   return section(title, [
     `timeout server ${route.timeoutMs}`,
     `timeout tunnel ${streamTimeoutMs(route.timeoutMs)}`,
-    ...(route.protocol === 'tls' ? tlsLines(route) : httpLines(route, hasPage)),
+    ...(route.protocol === 'tls' ? tlsLines(served) : httpLines(served)),
   ]);
 }
 
@@ -35,10 +43,11 @@ function userList(text: string): string {
   return section(`userlist ${USER_LIST}`, lines);
 }
 
-function httpLines(route: HttpRoute, hasPage: boolean): Lines {
+function httpLines(served: BackendRoute): Lines {
+  const { route, localTaskIds } = served;
   const isH2 = route.protocol === 'h2c';
   return [
-    ...routeRules(route, hasPage),
+    ...routeRules(served),
     ...holdRules('http-request', 'hold_request', route),
     'http-request lua.drop_held if { var(txn.is_held) -m bool }',
     ...attemptRules(isH2),
@@ -47,13 +56,13 @@ function httpLines(route: HttpRoute, hasPage: boolean): Lines {
     ...CUT_RULES,
     ...(route.compresses ? COMPRESSION_RULES : []),
     ...stickyRules(route),
+    ...(localTaskIds ? localTaskRules('http-request') : []),
     ...firstPassLines(isH2),
-    // A cookie could name the backup server.
-    "use-server %[var(txn.task)] if { var(txn.task) -m reg '^[^_]' }",
+    USE_CHOSEN_TASK,
   ];
 }
 
-function tlsLines(route: HttpRoute): Lines {
+function tlsLines({ route, localTaskIds }: BackendRoute): Lines {
   return [
     'mode tcp',
     'no option abortonclose',
@@ -62,7 +71,9 @@ function tlsLines(route: HttpRoute): Lines {
     ...subnetAcl('allowed', 'src', route.allow ?? []),
     route.allow && 'tcp-request content reject if !allowed',
     ...holdRules('tcp-request content', 'hold_connection', route),
+    ...(localTaskIds ? localTaskRules('tcp-request content') : []),
     ...backupLines(SOCKETS.admittedTls),
+    localTaskIds && USE_CHOSEN_TASK,
   ];
 }
 

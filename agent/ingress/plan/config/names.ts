@@ -19,6 +19,8 @@ export const MAPS = {
   containers: 'containers.map',
   /** Has the key DRAINED or SHUTS_DOWN while that is so. No plan has the second one. */
   health: 'health.map',
+  /** From a route to the number of the tasks that it prefers, and from `INDEX@ROUTE` to each of them. */
+  localTasks: 'local-tasks.map',
   /** From `HOST/PATH/` to a route. The longest prefix matches. */
   routes: 'routes.map',
   /** From a host to a route that passes TLS through, or to TERMINATED. */

@@ -1,5 +1,6 @@
 import type { Header, HttpRoute } from '#proto/types/ingress/route.ts';
-import { planPath } from '../plan-files.ts';
+import { REQUEST_ID_HEADER, REQUEST_ID_VARIABLE } from '../log-format.ts';
+import { onRequest, onResponse } from './first-pass.ts';
 import {
   BACKEND_NAME,
   CREDENTIALS_TABLE,
@@ -9,26 +10,20 @@ import {
   REDIRECT_TO_HTTPS,
   statusPage,
 } from './names.ts';
+import { errorPageLines, maintenanceRules, type RoutePages } from './pages.ts';
 import { found, type Lines, quoted, quotedFormat, subnetAcl } from './syntax.ts';
 
 /* The rules of a route in mode `http`, which admit, refuse or change a request and its answer. */
 
-/** A request that enters its backend a second time has passed the rules already. */
-const IS_FIRST_PASS = `!${found('var(txn.admitted)')}`;
-
-const MAINTENANCE_TEXT = 'This site is down for maintenance.\n';
-
 export const USER_LIST = `users_${BACKEND_NAME}`;
 
-export function pageFile(backend: string): string {
-  return `maintenance-${backend}.html`;
-}
-
-export function routeRules(route: HttpRoute, hasPage: boolean): Lines {
+export function routeRules(served: RoutePages): Lines {
+  const { route } = served;
   return [
+    ...errorPageLines(served.errorPages),
     ...redirectRules(route),
     ...allowRules(route),
-    ...(route.inMaintenance ? maintenanceRules(hasPage) : []),
+    ...maintenanceRules(served),
     ...rateLimitRules(route),
     ...bodyLimitRules(route),
     ...basicAuthRules(route),
@@ -37,15 +32,6 @@ export function routeRules(route: HttpRoute, hasPage: boolean): Lines {
     ...(route.requestHeaders ?? []).map((header) => onRequest(headerAction(header))),
     ...responseRules(route),
   ];
-}
-
-function onRequest(action: string, ...conditions: readonly string[]): string {
-  return ['http-request', action, 'if', ...conditions, IS_FIRST_PASS].join(' ');
-}
-
-/** Unlike `http-response`, this also applies to the answers of HAProxy itself. */
-function onResponse(action: string, ...conditions: readonly string[]): string {
-  return ['http-after-response', action, 'if', ...conditions, IS_FIRST_PASS].join(' ');
 }
 
 function redirectRules({ https, redirectTo, path }: HttpRoute): Lines {
@@ -66,16 +52,6 @@ function allowRules({ allow }: HttpRoute): Lines {
   return [...subnetAcl('allowed', 'src', allow), onRequest('deny deny_status 403', '!allowed')];
 }
 
-/** `return` takes only a page that fits into one buffer. */
-function maintenanceRules(hasPage: boolean): Lines {
-  if (!hasPage)
-    return [onRequest(`deny deny_status 503 content-type text/plain string ${quoted(MAINTENANCE_TEXT)}`)];
-  return [
-    onRequest(`set-var(txn.page) str(${planPath(pageFile(BACKEND_NAME))})`),
-    onRequest('use-service lua.maintenance_page'),
-  ];
-}
-
 /** Only admitted requests count, so a client that sends too many still gets its share. */
 function rateLimitRules({ rateLimit }: HttpRoute): Lines {
   if (rateLimit === undefined) return [];
@@ -84,7 +60,8 @@ function rateLimitRules({ rateLimit }: HttpRoute): Lines {
   const page = `content-type text/plain string ${quoted(statusPage(429))} ${retryAfter}`;
   return [
     `stick-table type ipv6 size 100k expire ${2 * periodMs} store gpc0,gpc0_rate(${periodMs})`,
-    onRequest('track-sc0 src'),
+    // A client of IPv6 can choose any address of its /64.
+    onRequest('track-sc0 src,ipmask(32,64)'),
     onRequest(`deny deny_status 429 ${page}`, `{ sc0_gpc0_rate ge ${requests} }`),
     onRequest('sc-inc-gpc0(0)'),
   ];
@@ -147,6 +124,10 @@ function headerAction({ name, value }: Header): string {
 
 function responseRules({ hsts, responseHeaders = [] }: HttpRoute): Lines {
   return [
+    onResponse(
+      `add-header ${REQUEST_ID_HEADER} %[var(${REQUEST_ID_VARIABLE})]`,
+      `!${found(`res.fhdr(${REQUEST_ID_HEADER})`)}`,
+    ),
     hsts && onResponse(headerAction({ name: 'strict-transport-security', value: hsts }), `!${IS_PLAIN}`),
     ...responseHeaders.map((header) => onResponse(headerAction(header))),
   ];

@@ -1,4 +1,6 @@
 import { STATUS_TEXTS } from '../config/names.ts';
+import { HTML_TYPE, pageFile } from '../config/pages.ts';
+import { planPath } from '../plan-files.ts';
 
 const TEXTS = Object.entries(STATUS_TEXTS).map(([status, text]) => `[${status}] = '${text}'`);
 
@@ -6,11 +8,21 @@ const TEXTS = Object.entries(STATUS_TEXTS).map(([status, text]) => `[${status}] 
 export const REFUSE = String.raw`
 local STATUS_TEXTS = { ${TEXTS.join(', ')} }
 
+-- Pages are in the run-time directory, so reading one does not block.
+local function read_page(path)
+  local file = io.open(path, 'rb')
+  if file == nil then return nil end
+  local page = file:read('a')
+  file:close()
+  return page
+end
+
 local function refuse(txn, status)
+  local page = read_page(string.format('${planPath(pageFile('%d', '%s'))}', status, txn.sf:be_name()))
   txn:done({
     status = status,
-    headers = { ['content-type'] = { 'text/plain' }, ['cache-control'] = { 'no-store' } },
-    body = status .. ' ' .. STATUS_TEXTS[status] .. '\n',
+    headers = { ['content-type'] = { page and '${HTML_TYPE}' or 'text/plain' }, ['cache-control'] = { 'no-store' } },
+    body = page or status .. ' ' .. STATUS_TEXTS[status] .. '\n',
   })
 end
 `;
@@ -26,14 +38,11 @@ core.register_action('force_canary', { 'http-req' }, function(txn)
 end)
 `;
 
-/** The page is in the run-time folder, so reading it does not block. */
 export const MAINTENANCE_PAGE = `
 core.register_service('maintenance_page', 'http', function(applet)
-  local file = assert(io.open(applet:get_var('txn.page'), 'rb'))
-  local page = file:read('a')
-  file:close()
+  local page = assert(read_page(applet:get_var('txn.page')))
   applet:set_status(503)
-  applet:add_header('content-type', 'text/html; charset=utf-8')
+  applet:add_header('content-type', '${HTML_TYPE}')
   applet:add_header('cache-control', 'no-store')
   applet:add_header('content-length', tostring(#page))
   applet:start_response()

@@ -1,7 +1,12 @@
 import { memoize } from '#proto/base/memoize.ts';
-import { decodeText } from '#proto/base/text.ts';
 import type { IngressFile } from '#proto/types/assignments.ts';
-import { CERTIFICATE_PREFIX, DEFAULT_CERTIFICATE_KEY, routeFileKey } from '#proto/types/ingress/files.ts';
+import {
+  CERTIFICATE_PREFIX,
+  DEFAULT_CERTIFICATE_KEY,
+  routeFileKey,
+  SERVED_FILES,
+  servedTextOf,
+} from '#proto/types/ingress/files.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -64,18 +69,9 @@ function referencedText(view: StoreView, key: string): string | undefined {
     const reference = referencesOf(service.spec).get(key);
     if (reference === undefined) continue;
     const found = findNamedBy(view[`${reference.kind}s`], reference.spec, reference.name);
-    return found && textOf(found.spec.data);
+    return found && servedTextOf(found.spec.data);
   }
   return undefined;
-}
-
-/** Bytes of an unknown encoding are replaced, so that the rest of a page or of a list of users still works. */
-function textOf(data: Uint8Array): string {
-  try {
-    return decodeText(data);
-  } catch {
-    return new TextDecoder().decode(data);
-  }
 }
 
 /** Secrets with certificates are not among these: the leader copies them into the table of certificates. */
@@ -84,9 +80,6 @@ const referencesOf = memoize(new WeakMap<ServiceSpec, ReadonlyMap<string, Refere
   const add = (kind: Reference['kind'], name: string | undefined): void => {
     if (name !== undefined) references.set(routeFileKey(kind, name, spec.labels), { kind, name, spec });
   };
-  for (const { basicAuthSecret, maintenanceConfig } of routesOf(spec)) {
-    add('secret', basicAuthSecret);
-    add('config', maintenanceConfig);
-  }
+  for (const route of routesOf(spec)) for (const [kind, key] of SERVED_FILES) add(kind, route[key]);
   return references;
 });

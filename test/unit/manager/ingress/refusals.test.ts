@@ -237,3 +237,33 @@ test('a route is refused while a worker runs release 0.3.0', async (t) => {
   await lab.write(node('w1', { engineVersion: '28.3.3+shoal.0.3.0' }));
   t.regex(await put(lab, routed('web', { host })), /w1 cannot read HTTP routes/);
 });
+
+test('a key that release 0.5.0 does not know is refused while a worker runs that, also in a named route', async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.write(node('w1', { engineVersion: '28.3.3+shoal.0.5.0' }));
+  await lab.call('POST', '/configs/create', file('page', '<p>Sorry'));
+  t.is(await put(lab, routed('web', { 'a.host': host })), 'ok');
+  t.regex(
+    await put(lab, routed('web', { 'a.host': host, 'a.error-page': 'page' })),
+    /w1 cannot read the label shoal.http.error-page/,
+  );
+});
+
+test('a long error page and a weak bypass key are refused, also in a rotation', async (t) => {
+  await using lab = await ApiLab.open();
+  const rotatePage = async (bytes: number) =>
+    outcomeOf(await lab.call('POST', '/configs/page/rotate', file('page', 'x'.repeat(bytes))));
+  const web = routed('web', { host, 'error-page-504': 'page', 'maintenance-bypass': 'key' });
+  await lab.call('POST', '/secrets/create', file('key', 'short'));
+  await lab.call('POST', '/configs/create', file('page', 'x'.repeat(24_577)));
+  t.regex(await put(lab, web), /secret key cannot be used to bypass maintenance: .* found 5 characters/);
+  await rotate(lab, 'key', '\ufeff0123456789abcdef\r\n');
+  t.regex(
+    await put(lab, web),
+    /config page cannot be an error page: expected at most 24576 bytes, found 24577/,
+  );
+  await rotatePage(24_576);
+  t.is(await put(lab, web), 'ok');
+  t.regex(await rotatePage(30_000), /^service shop_web: config page cannot be an error page/);
+  t.regex(await rotate(lab, 'key', '0123456789abcdef; Domain=test'), /found other characters/);
+});

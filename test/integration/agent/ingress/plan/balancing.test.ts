@@ -1,6 +1,7 @@
 import http from 'node:http';
 import https from 'node:https';
 import test from 'ava';
+import type { RouteTask } from '#proto/types/ingress/state.ts';
 import { freePort } from '#test/support/free-port.ts';
 import { type ListeningTask, PlanLab, type Question, taskAt } from '#test/support/ingress/plan-lab.ts';
 import { servedRoute } from '#test/support/ingress/served-route.ts';
@@ -14,7 +15,7 @@ const dropped: string[] = [];
 const stoppable = new Map<string, ListeningTask>();
 
 test.before(async () => {
-  for (const id of ['dying', 'restarting', 'one', 'two']) stoppable.set(id, await lab.echoTask(id));
+  for (const id of ['dying', 'restarting', 'one', 'two', 'near']) stoppable.set(id, await lab.echoTask(id));
   const own = (...ids: string[]): ListeningTask[] => ids.flatMap((id) => stoppable.get(id) ?? []);
   const [a, b, c] = [await lab.echoTask('a'), await lab.echoTask('b'), await lab.echoTask('c')];
   const canary = { ...(await lab.echoTask('canary')), isCanary: true };
@@ -22,7 +23,12 @@ test.before(async () => {
   const drops = await lab.listen('drops', dropping);
   const refusing = [taskAt('x', await freePort()), taskAt('y', await freePort())];
   const header = { name: 'X-Canary', value: 'always' };
+  const local = (...tasks: RouteTask[]) => ({ localTaskIds: tasks.map(({ id }) => id) });
   await lab.start([
+    servedRoute('local', [a, b, c], { sticky: 'task', https: 'off' }, local(b, c)),
+    servedRoute('local-none', [a, b], {}, local()),
+    servedRoute('local-dies', [a, ...own('near')], {}, local(...own('near'))),
+    servedRoute('local-canary', [a, canary], {}, local(a)),
     servedRoute('kept', [a]),
     servedRoute('own', [a]),
     servedRoute('refusing', [...refusing, a]),
@@ -150,4 +156,20 @@ test('canaries: the header forces one, against weight and cookie', async (t) => 
       ['a', 'a'],
     ],
   );
+});
+
+test("prefer=local: the node's own tasks share the requests, unless a cookie names another", async (t) => {
+  t.deepEqual([...new Set(await tasksOf(40, 'http://local.test/'))].sort(), ['b', 'c']);
+  t.deepEqual(await tasksOf(2, 'http://local.test/', { headers: { cookie: 'task=a' } }), ['a', 'a']);
+});
+
+test('prefer=local: all tasks get requests if none is local, and beside a canary', async (t) => {
+  t.deepEqual((await tasksOf(2, 'https://local-none.test/')).sort(), ['a', 'b']);
+  t.deepEqual((await tasksOf(2, 'https://local-canary.test/')).sort(), ['a', 'canary']);
+});
+
+test('prefer=local: if the local task dies, POSTs go to another node without a new plan', async (t) => {
+  t.deepEqual(await tasksOf(2, 'https://local-dies.test/', POST), ['near', 'near']);
+  stoppable.get('near')?.stop();
+  t.deepEqual(await tasksOf(2, 'https://local-dies.test/', POST), ['a', 'a']);
 });

@@ -55,6 +55,7 @@ test.before(async () => {
     servedRoute('stopped', [], { hold: '0s' }),
     servedRoute('auth-stopped', tasks, forward, askedOf('stopped')),
     servedRoute('rate', tasks, { 'rate-limit': '3/h' }),
+    servedRoute('once', tasks, { 'rate-limit': '1/h' }),
     servedRoute('small', tasks, { 'body-limit': '100000' }),
     servedRoute('down', tasks, { maintenance: 'true' }),
     servedRoute('page', [], { maintenance: 'true', 'maintenance-page': 'page' }, { maintenancePage: PAGE }),
@@ -270,4 +271,17 @@ test('maintenance: requests get status 503 and the page, and are not held', asyn
   t.deepEqual([status, headers['content-type'], `${body}` === PAGE], [503, 'text/html; charset=utf-8', true]);
   t.is(await lab.status('https://page.test/', { method: 'HEAD' }), 503);
   t.false(lab.logLines.includes('held page/'));
+});
+
+test('rate limit: the addresses of one IPv6 /64 share it, and IPv4 addresses do not', async (t) => {
+  for (const [client, status] of [
+    ['2001:db8:0:1::1', 200],
+    ['2001:db8:0:1:ffff::2', 429],
+    ['2001:db8:0:2::1', 200],
+    ['192.0.2.1', 200],
+    ['192.0.2.2', 200],
+    ['::ffff:192.0.2.3', 200],
+    ['::ffff:192.0.2.4', 200],
+  ] as const)
+    t.is(await lab.status('https://once.test/', proxied(client)), status, client);
 });

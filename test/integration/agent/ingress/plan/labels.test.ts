@@ -6,7 +6,13 @@ import { servedRoute } from '#test/support/ingress/served-route.ts';
 import { sized } from '#test/support/suite.ts';
 
 const HASH = '$2y$04$abcdefghijklmnopqrstuu0HtfOlPbTiymk5tcV.3TsFPDd3SYZqu';
-const FILES = { users: `password:${HASH}\ngroups:${HASH}\na.b@c+d:${HASH}`, maintenancePage: '<p>100%</p>' };
+const FILES = {
+  users: `password:${HASH}\ngroups:${HASH}\na.b@c+d:${HASH}`,
+  maintenancePage: '<p>100%</p>',
+  errorPages: { 502: '<p>100%\0</p>' },
+  bypassKey: '-+/=0123456789abc',
+  localTaskIds: [taskAt('a', 1).id],
+};
 
 test('HAProxy accepts the configuration for any valid labels', async (t) => {
   const routes = fc.array(fc.tuple(routeKeys, fc.boolean()), { minLength: 1, maxLength: 40, size: 'max' });
