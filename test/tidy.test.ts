@@ -73,6 +73,7 @@ const MODULES: Readonly<Record<string, Module>> = {
   'manager/control/certificates': { packages: X509 },
   'manager/dispatcher/plan': rules('proto/gen'),
   'manager/ingress/certificates': { packages: ['acme-client', ...X509] },
+  'manager/ingress/dns/providers': { packages: ['dns-packet'] },
   'manager/access/login': { packages: X509 },
   'manager/access/oidc': { packages: ['jose', 'openid-client'] },
   'manager/deployments/plan': rules(),

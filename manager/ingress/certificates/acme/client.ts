@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { invalid, messageOf } from '#proto/base/errors.ts';
-import { maybeParseJson } from '#proto/base/json.ts';
+import { maybeParseJson, textIn } from '#proto/base/json.ts';
 import type { OutgoingError } from '#proto/http/outgoing/send.ts';
 import type { AcmeAccount } from '#proto/types/ingress/certificate.ts';
 import type { SecretOrConfig } from '#proto/types/objects.ts';
@@ -81,11 +81,11 @@ export class AcmeClient {
     const reply = this.#checked(
       await this.#layers.api.createAccount({ termsOfServiceAgreed: true, contact }),
     );
-    const url = replies.textIn(reply.headers, 'location');
+    const url = textIn(reply.headers, 'location');
     // An existing account keeps its fields (RFC 8555, section 7.3.1).
     if (reply.status === 200) await this.#post(url, { contact });
     if (url === '') throw new AcmeError('unavailable', 'the answer of the authority is not an account');
-    const ordersUrl = replies.textIn(reply.data, 'orders');
+    const ordersUrl = textIn(reply.data, 'orders');
     return { directory: this.#opts.directory, url, ...(email && { email }), ...(ordersUrl && { ordersUrl }) };
   }
 
@@ -96,7 +96,7 @@ export class AcmeClient {
       (await this.hasAdvice()) && replacedChain ? await certificateIdOf(replacedChain) : undefined;
     try {
       const reply = this.#checked(await this.#layers.api.createOrder({ identifiers, replaces }));
-      return replies.orderOf(replies.textIn(reply.headers, 'location'), reply, this.#clock.wallMs());
+      return replies.orderOf(textIn(reply.headers, 'location'), reply, this.#clock.wallMs());
     } catch (error) {
       // The certificate may belong to an earlier account, or count as replaced by an earlier order.
       if (replaces === undefined || !isRefusal(error)) throw error;
@@ -148,12 +148,12 @@ export class AcmeClient {
   }
 
   async hasAdvice(): Promise<boolean> {
-    return replies.textIn(await this.#directory(), 'renewalInfo') !== '';
+    return textIn(await this.#directory(), 'renewalInfo') !== '';
   }
 
   /** Returns when the authority wants a certificate to be renewed; undefined if it does not say. */
   async advice(chain: string): Promise<Advice | undefined> {
-    const base = replies.textIn(await this.#directory(), 'renewalInfo');
+    const base = textIn(await this.#directory(), 'renewalInfo');
     const id = await certificateIdOf(chain);
     if (base === '' || id === undefined) return undefined;
     const reply = await this.#send(`${base.replace(/\/$/, '')}/${id}`, 'get');
@@ -162,7 +162,7 @@ export class AcmeClient {
 
   async #directory(): Promise<unknown> {
     const directory = await this.#layers.http.getDirectory().catch(throwAsGeneral);
-    if (replies.textIn(directory, 'newOrder') !== '') return directory;
+    if (textIn(directory, 'newOrder') !== '') return directory;
     const message = `${this.#opts.directory} is not an ACME directory: check the swarm's label shoal.acme.directory`;
     throw new AcmeError('unavailable', message, { isGeneral: true });
   }
@@ -196,7 +196,7 @@ export class AcmeClient {
     });
     const reply = { status, headers, data: maybeParseJson(body.toString()) ?? body.toString() };
     // The library repeats a request whose nonce was refused.
-    return replies.textIn(reply.data, 'type').endsWith(':badNonce') ? reply : this.#checked(reply);
+    return textIn(reply.data, 'type').endsWith(':badNonce') ? reply : this.#checked(reply);
   }
 }
 

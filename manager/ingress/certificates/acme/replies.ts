@@ -1,4 +1,4 @@
-import { isJsonObject } from '#proto/base/json.ts';
+import { fieldOf, listIn, textIn } from '#proto/base/json.ts';
 import type { Advice } from '../../../orchestrator/certificates/renewal.ts';
 import { AcmeError } from './errors.ts';
 
@@ -45,12 +45,6 @@ export interface Authorization {
 const GENERAL_LIMIT_MS_MAX = 60_000;
 /** The same request can succeed later. */
 const PASSING_PROBLEMS: readonly string[] = ['badNonce', 'orderNotReady'];
-
-/** Returns a field of a JSON object as text; empty if it is none. */
-export function textIn(value: unknown, field: string): string {
-  const found = fieldOf(value, field);
-  return typeof found === 'string' ? found : '';
-}
 
 export function textsIn(value: unknown, field: string): string[] {
   return listIn(value, field).filter((item) => typeof item === 'string');
@@ -129,13 +123,4 @@ function retryAfterMsOf({ headers }: Reply, nowMs: number): number | undefined {
   const text = textIn(headers, 'retry-after');
   const ms = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;
   return ms >= 0 ? Math.ceil(ms) : undefined;
-}
-
-function listIn(value: unknown, field: string): readonly unknown[] {
-  const found = fieldOf(value, field);
-  return Array.isArray(found) ? found : [];
-}
-
-function fieldOf(value: unknown, field: string): unknown {
-  return isJsonObject(value) ? value[field] : undefined;
 }

@@ -73,3 +73,16 @@ export function domainsOf(name: string): string[] {
   const labels = name.replace(/^\*\./, '').split('.');
   return labels.map((_, index) => labels.slice(index).join('.'));
 }
+
+/** Returns the innermost zone that contains the name, unless NS records in it delegate the name to other servers. */
+export async function zoneAmong(
+  zones: readonly Zone[],
+  name: string,
+  namesWithNs: (zone: Zone) => Promise<string[]>,
+): Promise<Zone | undefined> {
+  const domains = domainsOf(name);
+  const [zone] = domains.flatMap((domain) => zones.filter((each) => each.name === domain));
+  if (zone === undefined || zone.name === domains[0]) return zone;
+  const isDelegated = (await namesWithNs(zone)).some((cut) => cut !== zone.name && domains.includes(cut));
+  return isDelegated ? undefined : zone;
+}
