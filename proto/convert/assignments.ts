@@ -54,6 +54,7 @@ const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>(
   acmeHosts: optional(optionalTextList),
   proxyProtocolFrom: optional(optionalTextList),
   isLeaving: optional(flag),
+  hasSmallBuffers: optional(flag),
 });
 
 const ingressFile = messageConverter<IngressFile, wire.IngressFile>('ingress file', { key: text, text });

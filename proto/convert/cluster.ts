@@ -34,12 +34,18 @@ const externalCa = messageConverter<ExternalCa, wire.ExternalCa>('external CA', 
   caCert: optional(text),
 });
 
+const proxyLabels = since(
+  { release: '0.6.0', what: 'settings for the memory of routes' },
+  textMap,
+  (labels) => [INGRESS_SETTINGS.ingressBuffers].some(({ label }) => label in labels),
+);
+
 const clusterSpec = messageConverter<ClusterSpec, wire.ClusterSpec>('cluster spec', {
   name: text,
   labels: optional(
     since(
       { release: '0.5.0', what: 'load balancers with the PROXY protocol' },
-      textMap,
+      proxyLabels,
       (labels) => INGRESS_SETTINGS.proxyProtocolFrom.label in labels,
     ),
   ),

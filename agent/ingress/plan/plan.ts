@@ -5,6 +5,8 @@ import type { RouteProtocol } from '#proto/types/ingress/route.ts';
 import type { IngressState, ServedRoute } from '#proto/types/ingress/state.ts';
 import { ROUTE_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { assignBackends, type DeclaredBackends } from './assignment.ts';
+import { REUSE } from './before-3/added-servers.ts';
+import { buffersOf } from './buffers.ts';
 import { POOL_OPTIONS } from './config/attempts.ts';
 import { backendSection, templateOf } from './config/backend.ts';
 import { configText } from './config/config.ts';
@@ -12,7 +14,7 @@ import { pageFilesOf } from './config/pages.ts';
 import { streamTimeoutMs } from './config/streams.ts';
 import type { IngressPlan, PlannedBackend, PlannedServer } from './ingress-plan.ts';
 import { routeKey } from './log-format.ts';
-import { LUA_FILE, LUA_SCRIPT } from './lua/script.ts';
+import { LUA_FILE, luaScript } from './lua/script.ts';
 import { isPassed, mapsOf } from './maps.ts';
 
 const ALL_ADDRESSES = ['0.0.0.0', '::'];
@@ -47,7 +49,7 @@ export function planIngress(
   const pages = [...routes].flatMap(([key, served]) => pageFilesOf(served, assignment[key] ?? ''));
   return {
     config,
-    files: new Map([[LUA_FILE, LUA_SCRIPT], ...pages]),
+    files: new Map([[LUA_FILE, luaScript(buffersOf(settings))], ...pages]),
     backends: backendsOf(declared, routes),
     maps: mapsOf(routes, assignment, state),
     certificates,
@@ -85,12 +87,6 @@ const WEIGHT_MAX = 256;
  */
 const HEALTH =
   'check observe layer4 error-limit 1 on-error mark-down rise 1 fall 1 inter 24h fastinter 250ms downinter 250ms';
-
-/**
- * HAProxy 2.6 has this default only for the servers of its configuration: added ones would get a connection for each request.
- * With HTTP/2 they do anyway, because `add server` refuses `max-reuse`.
- */
-const REUSE = 'pool-max-conn -1';
 
 const OPTIONS: Readonly<Record<RouteProtocol, string>> = {
   http: `${HEALTH} ${REUSE} ${POOL_OPTIONS}`,

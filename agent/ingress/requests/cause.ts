@@ -1,7 +1,11 @@
-import { HEADER_BYTES_MAX } from '../plan/config/names.ts';
+import { buffersOf } from '../plan/buffers.ts';
 import type { RequestLine } from './log-line.ts';
 
-const HEAD_LIMIT = `${HEADER_BYTES_MAX / 1_024} KiB`;
+const [LARGE_KIB, SMALL_KIB] = [false, true].map(
+  (hasSmallBuffers) => buffersOf({ hasSmallBuffers }).headerBytesMax / 1_024,
+);
+/** A line does not say which setting applied at its time. */
+const HEAD_LIMIT = `${LARGE_KIB} KiB (${SMALL_KIB} KiB with shoal.ingress.buffers=small)`;
 /** Stands for the method of a request that HAProxy could not read. */
 const UNREAD = '<BADREQ>';
 const LONG_HEAD = `the address and headers of the request have more than ${HEAD_LIMIT}`;

@@ -99,6 +99,7 @@ const ROUTE: SettingRules<typeof ROUTE_SETTINGS> = {
   https: allowed,
   redirectTo: allowed,
   timeoutMs: allowed,
+  reuse: allowed,
   holdMs: allowed,
   certificateSecret: owned('a secret'),
   keySecret: owned('a secret'),

@@ -26,6 +26,12 @@ const EXCLUSIONS: readonly Exclusion[] = [
     because: 'connections are passed on undecrypted',
   },
   {
+    cause: 'protocol',
+    applies: ({ protocol }) => protocol === 'h2c',
+    excluded: ['reuse'],
+    because: 'HTTP/2 treats all methods alike',
+  },
+  {
     cause: 'redirectTo',
     applies: ({ redirectTo }) => redirectTo !== undefined,
     excluded: allExcept(['hosts', 'path', 'redirectTo', 'https', ...OF_HTTPS]),

@@ -47,6 +47,8 @@ export interface HttpRoute {
   readonly timeoutMs: number;
   /** How long a request waits while the service has no task that runs. */
   readonly holdMs: number;
+  /** Which requests use kept connections to tasks. `safe`, or absent: those that may be repeated. */
+  readonly reuse?: 'safe' | 'all';
   /** The secret with the chain and key, in PEM. Absent if Shoal gets the certificates. */
   readonly certificateSecret?: string;
   /** The secret with the key, if `certificateSecret` has only the chain. */

@@ -25,6 +25,7 @@ export interface IngressSettings {
   /** The node is drained. It still serves, but tells load balancers to use others. */
   readonly isLeaving?: boolean;
   readonly accessLog: boolean;
+  readonly hasSmallBuffers?: boolean;
   /** The thumbprint of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
   readonly acmeThumbprint?: string;
   /** The hosts of the managers' port for users, whose challenges are answered although they have no route. */

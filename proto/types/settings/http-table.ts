@@ -75,6 +75,13 @@ export const ROUTE_SETTINGS = {
     help: 'While no task runs, a request waits this long for one.',
     ...ROUTE,
   },
+  reuse: {
+    label: 'shoal.http.reuse',
+    type: types.oneOf('safe', 'all'),
+    help: 'With `all`, POSTs use kept connections to tasks, too. That is faster, but one gets status 502 if its task closes the connection just then. Default: `safe`.',
+    ...ROUTE,
+    since: '0.6.0',
+  },
   certificateSecret: {
     label: 'shoal.http.certificate',
     type: http.nameOfA('secret'),
@@ -266,6 +273,13 @@ export const INGRESS_SETTINGS = {
     fallback: 'true',
     help: 'Ingress nodes keep a log of requests.',
     ...SWARM,
+  },
+  ingressBuffers: {
+    label: 'shoal.ingress.buffers',
+    type: types.oneOf('large', 'small'),
+    fallback: 'large',
+    help: 'Small buffers need less CPU and memory, but limit the headers of a request to 24 KiB instead of 64 KiB.',
+    since: '0.6.0',
   },
   acmeAcceptsTerms: {
     label: 'shoal.acme.accept-terms',

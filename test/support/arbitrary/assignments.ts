@@ -34,7 +34,13 @@ const nodeSelf = object<NodeSelf>(
     endsBoot: text,
     ingress: object<IngressSettings>(
       { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
-      { acmeThumbprint: text, acmeHosts: texts, proxyProtocolFrom: texts, isLeaving: flag },
+      {
+        acmeThumbprint: text,
+        acmeHosts: texts,
+        proxyProtocolFrom: texts,
+        isLeaving: flag,
+        hasSmallBuffers: flag,
+      },
     ),
   },
 );

@@ -48,7 +48,8 @@ export class Executions {
   task(): Server {
     return createServer((socket) =>
       socket.on('data', (bytes) => {
-        const [, name = '', id = ''] = /^[A-Z]+ \/([a-z-]+)\/(\S*) HTTP/.exec(bytes.toString('latin1')) ?? [];
+        // On a kept connection, a request may follow the rest of an earlier body.
+        const [, name = '', id = ''] = /[A-Z]+ \/([a-z-]+)\/(\S*) HTTP/.exec(bytes.toString('latin1')) ?? [];
         if (bytes.includes('GET /favicon')) socket.write(WHOLE);
         if (!(name in BEHAVIOURS)) return;
         this.#open.set(id, [...(this.#open.get(id) ?? []), socket]);

@@ -22,6 +22,7 @@ import {
   serverArguments,
 } from '#agent/ingress/plan/plan-files.ts';
 import { parseLogLine, type RequestLine } from '#agent/ingress/requests/log-line.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { IngressSettings, IngressState, RouteTask, ServedRoute } from '#proto/types/ingress/state.ts';
 import { freePort } from '../free-port.ts';
@@ -64,7 +65,7 @@ export interface ListeningTask extends RouteTask {
 export class PlanLab implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), 'shoal-plan-'));
   readonly logLines: string[] = [];
-  program = process.env['SHOAL_TEST_HAPROXY'] ?? '/usr/sbin/haproxy';
+  program = process.env['SHOAL_TEST_HAPROXY'] ?? findProgram('haproxy') ?? 'haproxy';
   httpPort = 0;
   httpsPort = 0;
   readonly #stack = new AsyncDisposableStack();

@@ -53,6 +53,7 @@ const VALUES: Record<keyof typeof ROUTE_SETTINGS, fc.Arbitrary<string>> = {
     .tuple(fc.constantFrom('', 'http://'), host, fc.constantFrom('', ':81'), path)
     .map((parts) => parts.join('')),
   timeoutMs: fc.constantFrom('1s', '1.0005s', '24h'),
+  reuse: fc.constantFrom('safe', 'all'),
   holdMs: fc.constantFrom('0s', '1ms', '0.5ms', '10m'),
   certificateSecret: name,
   keySecret: name,

@@ -1,4 +1,6 @@
-import { found, type Lines, noteRule } from './syntax.ts';
+import type { HttpRoute } from '#proto/types/ingress/route.ts';
+import { awaitingRules } from '../before-3/await-answer.ts';
+import { found, type Lines } from './syntax.ts';
 
 /*
  * How often a request is sent to a task, and what happens if the task gives no answer.
@@ -24,8 +26,9 @@ const MAY_REPEAT = found('var(txn.may_repeat)');
  */
 export const POOL_OPTIONS = 'sni var(txn.pool) pool-purge-delay 500ms pool-low-conn 1024';
 
-/** These come after the rules that may refuse or hold a request. `isH2`: the tasks speak HTTP/2. */
-export function attemptRules(isH2: boolean): Lines {
+/** These come after the rules that may refuse or hold a request. */
+export function attemptRules({ protocol, reuse }: HttpRoute): Lines {
+  const isH2 = protocol === 'h2c';
   return [
     // On a shared HTTP/2 connection, one slow client would delay the others.
     `http-reuse ${isH2 ? 'safe' : 'always'}`,
@@ -33,7 +36,7 @@ export function attemptRules(isH2: boolean): Lines {
     ...continueRules(),
     `http-request set-var(txn.may_repeat) bool(true) if ${IS_REPEATABLE} !${IS_UPGRADE} !${found('var(txn.last_pass)')}`,
     `http-request disable-l7-retry if !${MAY_REPEAT}`,
-    ...(isH2 ? [] : poolRules()),
+    ...(isH2 ? [] : poolRules(reuse === 'all')),
   ];
 }
 
@@ -48,45 +51,30 @@ function continueRules(): Lines {
 
 /**
  * A task may close a kept connection at any moment, as a worker does that is replaced, and then it is unknown whether it has read
- * the request that crossed this. So a request that cannot be repeated gets a connection of its own.
+ * the request that crossed this. So a request that cannot be repeated gets a connection of its own, unless the route accepts
+ * status 502 in that case.
  */
-function poolRules(): Lines {
+function poolRules(reusesForAll: boolean): Lines {
   return [
-    `http-request set-var(txn.pool) date if ${MAY_REPEAT}`,
+    `http-request set-var(txn.pool) date${reusesForAll ? '' : ` if ${MAY_REPEAT}`}`,
     `http-request set-var(txn.pool) uuid if ${IS_UPGRADE}`,
-    `http-request set-header connection close if !${MAY_REPEAT} !${IS_UPGRADE}`,
+    !reusesForAll && `http-request set-header connection close if !${MAY_REPEAT} !${IS_UPGRADE}`,
   ];
 }
 
-const IS_WAITING = `!${found('var(txn.answered)')}`;
-const IS_UNANSWERED = found('var(txn.unanswered)');
-/** Lua cannot see that the task has sent something else than HTTP, so the rules look for that after its first waits. */
-const WAITS = 3;
-const NOTE_END = noteRule('txn.has_ended', `${IS_WAITING} !${found('status')}`);
-
-/** Before version 3.0, rules `tcp-response` after these see the head of the task's answer. */
-export const ANSWER_RULES: Lines = [
-  // The timeout of the server ends the wait. This is the longest delay that HAProxy takes.
-  'tcp-response inspect-delay 24d',
-  `tcp-response content set-var(txn.sent_ms) date(0,ms) if !${found('var(txn.sent_ms)')}`,
-  '.if version_atleast(3.0)',
-  'tcp-response content accept if { status ge 200 }',
-  '.endif',
-  ...Array.from({ length: WAITS }).flatMap(() => [
-    NOTE_END,
-    `tcp-response content lua.await_news if ${IS_WAITING}`,
-  ]),
-  NOTE_END,
-  `tcp-response content lua.await_answer if ${IS_WAITING}`,
-  `tcp-response content set-var-fmt(txn.retries) %rc if ${IS_UNANSWERED}`,
-  `tcp-response content lua.repeat_request if ${IS_UNANSWERED}`,
+const FAILURE_RULES = [
+  'tcp-response content set-var-fmt(txn.retries) %rc',
+  'tcp-response content lua.no_answer',
 ];
 
-/** See ../lua/cut-messages.ts. */
-export const CUT_RULES: Lines = [
-  '.if !version_atleast(3.0)',
-  'filter lua.cut_messages',
-  'http-after-response set-var(txn.replied) bool(true) if { status ge 200 } || { status 101 }',
-  'http-request set-var(txn.is_h2) bool(true) if { req.ver 2.0 }',
-  '.endif',
-];
+/** Lua runs only after a failure or an interim response. `compressedTypes` is empty if the route compresses nothing. */
+export function answerRules(compressedTypes: readonly string[]): Lines {
+  return [
+    // The timeout of the server ends the wait. This is the longest delay that HAProxy takes.
+    'tcp-response inspect-delay 24d',
+    `tcp-response content set-var(txn.sent_ms) date(0,ms) if !${found('var(txn.sent_ms)')}`,
+    ...awaitingRules(FAILURE_RULES, compressedTypes),
+    'tcp-response content accept if { status ge 200 } || { status 101 }',
+    ...FAILURE_RULES,
+  ];
+}

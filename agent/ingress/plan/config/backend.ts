@@ -2,14 +2,15 @@ import { memoize } from '#proto/base/memoize.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
-import { ANSWER_RULES, attemptRules, CUT_RULES } from './attempts.ts';
+import { CUT_RULES } from '../before-3/cut-messages.ts';
+import { answerRules, attemptRules } from './attempts.ts';
 import { localTaskRules } from './local-tasks.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
 import type { RoutePages } from './pages.ts';
 import { routeRules, USER_LIST } from './route-rules.ts';
 import { BACKUP_SERVER, backupLines, firstPassLines } from './second-pass.ts';
 import { streamRules, streamTimeoutMs } from './streams.ts';
-import { found, type Lines, noteRule, quoted, section, subnetAcl } from './syntax.ts';
+import { found, type Lines, quoted, section, subnetAcl } from './syntax.ts';
 
 /* The section of a route's backend. It names no host and no task, so routes with equal options have equal templates. */
 
@@ -50,9 +51,9 @@ function httpLines(served: BackendRoute): Lines {
     ...routeRules(served),
     ...holdRules('http-request', 'hold_request', route),
     'http-request lua.drop_held if { var(txn.is_held) -m bool }',
-    ...attemptRules(isH2),
+    ...attemptRules(route),
     ...streamRules(route.timeoutMs),
-    ...ANSWER_RULES,
+    ...answerRules(route.compresses ? COMPRESSED_TYPES : []),
     ...CUT_RULES,
     ...(route.compresses ? COMPRESSION_RULES : []),
     ...stickyRules(route),
@@ -114,29 +115,7 @@ const COMPRESSED_TYPES = [
   'image/svg+xml',
 ];
 
-const MAY_BE_STREAM = [
-  `{ res.fhdr(content-type) -i -m beg ${COMPRESSED_TYPES.join(' ')} }`,
-  `!${found('res.fhdr(content-length)')}`,
-  `!${found('var(txn.has_body)')}`,
-].join(' ');
-/** WAIT_END holds once the answer has ended or fills the buffer. */
-const LOOK_AT_BODY = noteRule('txn.has_body', 'WAIT_END');
-
-/**
- * Before version 2.9, HAProxy keeps the last bytes of each part until the next one comes. So it must not compress an answer
- * that is sent slowly.
- */
-const SLOW_ANSWER_RULES: Lines = [
-  '.if !version_atleast(2.9)',
-  LOOK_AT_BODY,
-  `tcp-response content lua.await_body if ${MAY_BE_STREAM}`,
-  LOOK_AT_BODY,
-  `tcp-response content lua.keep_uncompressed if ${MAY_BE_STREAM}`,
-  '.endif',
-];
-
 const COMPRESSION_RULES: Lines = [
-  ...SLOW_ANSWER_RULES,
   'filter compression',
   'compression algo gzip',
   `compression type ${COMPRESSED_TYPES.join(' ')}`,

@@ -1,3 +1,4 @@
+import { buffersOf } from '../buffers.ts';
 import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
 import { LUA_FILE } from '../lua/script.ts';
 import { LOG_SOCKET, planPath, relaySocket, VERSION_VARIABLE } from '../plan-files.ts';
@@ -6,23 +7,18 @@ import {
   BALANCERS_TABLE,
   CREDENTIALS_TABLE,
   HELD_TABLE,
-  READ_HEAD_BYTES_MAX,
   RETRIES_MAX,
   STATUS_TEXTS,
   STREAMS_TABLE,
 } from './names.ts';
 import { quoted, section } from './syntax.ts';
 
-/** For the headers that routes and forward authentication add. */
-const ADDED_HEADER_BYTES_MAX = 8_192;
 /** Log lines wait here while the daemon is busy: about 50,000 of them. */
 const LOG_RING_BYTES = 8 * 1_024 * 1_024;
 
-const GLOBAL = section('global', [
+const GLOBAL_LINES = [
   `log ring@requests len ${LOG_LINE_BYTES_MAX} format raw local0`,
   `lua-load-per-thread ${planPath(LUA_FILE)}`,
-  `tune.bufsize ${READ_HEAD_BYTES_MAX + ADDED_HEADER_BYTES_MAX}`,
-  `tune.maxrewrite ${ADDED_HEADER_BYTES_MAX}`,
   // By HTTP/2, browsers send each cookie as a header.
   'tune.http.maxhdr 1024',
   // With the default of 64 KiB, an upload over 50 ms of latency reaches only 1.3 MB/s.
@@ -30,7 +26,16 @@ const GLOBAL = section('global', [
   'ssl-default-bind-options ssl-min-ver TLSv1.2',
   'ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20',
   'ssl-load-extra-files none',
-]);
+];
+
+function globalSection({ settings }: FrontendOpts): string {
+  const { bytes, readBytesMax } = buffersOf(settings);
+  return section('global', [
+    `tune.bufsize ${bytes}`,
+    `tune.maxrewrite ${bytes - readBytesMax}`,
+    ...GLOBAL_LINES,
+  ]);
+}
 
 const RELAY_ADDRESS = `"unix@${relaySocket(`$\{${VERSION_VARIABLE}-only}`)}"`;
 
@@ -95,5 +100,7 @@ const TABLES = [
 
 /** Returns the configuration without the backends of routes. */
 export function configText(opts: FrontendOpts): string {
-  return [GLOBAL, LOG_RING, DEFAULTS, LOG_RELAY, ...TABLES, ...frontendSections(opts)].join('\n');
+  return [globalSection(opts), LOG_RING, DEFAULTS, LOG_RELAY, ...TABLES, ...frontendSections(opts)].join(
+    '\n',
+  );
 }

@@ -1,12 +1,12 @@
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
+import { CUT_RULES } from '../before-3/cut-messages.ts';
+import { type Buffers, buffersOf } from '../buffers.ts';
 import { HTTP_LOG_FORMAT, LOG_RULES, ROUTE_VARIABLE, TLS_LOG_FORMAT, TLS_LOG_RULE } from '../log-format.ts';
 import { CERTIFICATE_LIST, planPath } from '../plan-files.ts';
-import { CUT_RULES } from './attempts.ts';
 import { type Entrance, forwardedRules } from './forwarded.ts';
 import {
   BALANCERS_TABLE,
   DRAINED,
-  HEADER_BYTES_MAX,
   IS_PLAIN,
   MAPS,
   ofRoute,
@@ -57,10 +57,12 @@ const CANARY_RULES = [
   `http-request lua.force_canary if ${found('var(txn.canaries)')}`,
 ];
 
-const HEAD_LIMIT_RULES = [
-  `http-request set-var(txn.url_bytes) url,length`,
-  `http-request ${returnStatus(431)} if { req.hdrs,length,add(txn.url_bytes) gt ${HEADER_BYTES_MAX} }`,
-];
+function headerLimitRules({ headerBytesMax }: Buffers): Lines {
+  return [
+    `http-request set-var(txn.url_bytes) url,length`,
+    `http-request ${returnStatus(431)} if { req.hdrs,length,add(txn.url_bytes) gt ${headerBytesMax} }`,
+  ];
+}
 
 export function frontendSections(opts: FrontendOpts): string[] {
   const { httpPort, httpsPort } = opts.settings;
@@ -123,7 +125,7 @@ function publicSections(entrance: Entrance, binds: Lines, opts: FrontendOpts): s
     ...HEALTH_RULES,
     ...LOG_RULES,
     ...forwardedRules(entrance, opts.settings.trustedProxies),
-    ...HEAD_LIMIT_RULES,
+    ...headerLimitRules(buffersOf(opts.settings)),
     // After either kind of switch, the client could send requests that pass no rule.
     'http-request deny deny_status 405 if { method CONNECT }',
     'http-request del-header upgrade if { req.hdr(upgrade) -i h2c }',

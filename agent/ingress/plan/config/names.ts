@@ -84,11 +84,6 @@ export const REDIRECT_TO_HTTPS =
 /** Stands for the name of a backend in its template. `quoted` escapes this character in the texts of users. */
 export const BACKEND_NAME = '\0';
 
-/** For the first line and the headers of a message. */
-export const HEADER_BYTES_MAX = 65_536;
-/** HAProxy reads this much of a head. It can answer 431 only for a head that it has read, and says 400 for longer ones. */
-export const READ_HEAD_BYTES_MAX = HEADER_BYTES_MAX + 40_960;
-
 /** How often a request is sent again, for all reasons together. */
 export const RETRIES_MAX = 5;
 

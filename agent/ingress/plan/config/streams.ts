@@ -1,3 +1,4 @@
+import { sinceVersion } from '../before-3/syntax.ts';
 import { STREAM_VARIABLE } from '../log-format.ts';
 import { STREAMS_TABLE } from './names.ts';
 import { found, type Lines } from './syntax.ts';
@@ -19,9 +20,7 @@ export function streamRules(routeTimeoutMs: number): Lines {
   const isGrpc = '{ req.fhdr(content-type) -i -m beg application/grpc }';
   return [
     `http-request ${action} if ${asksForEvents} || ${isGrpc}`,
-    '.if version_atleast(2.9)',
-    `http-response ${action} if ${IS_STREAM_TYPE}`,
-    '.endif',
+    ...sinceVersion('2.9', [`http-response ${action} if ${IS_STREAM_TYPE}`]),
     `http-response set-var(${STREAM_VARIABLE}) bool(true) if { status 101 } || ${IS_STREAM_TYPE}`,
     `http-response track-sc2 srv_name table ${STREAMS_TABLE} if ${found(`var(${STREAM_VARIABLE})`)}`,
   ];

@@ -32,11 +32,3 @@ export function found(expression: string): string {
 export function subnetAcl(name: string, address: string, subnets: readonly string[]): string[] {
   return subnets.map((subnet) => `acl ${name} ${address} ${subnet}`);
 }
-
-/**
- * Returns a rule `tcp-response` that sets a variable if a condition is known to hold. A plain rule would wait until that is
- * known. Here the last part ends the wait, and the second runs only after the first has held.
- */
-export function noteRule(variable: string, condition: string): string {
-  return `tcp-response content unset-var(txn.unused) if ${condition} ${found(`bool(true),set-var(${variable})`)} || TRUE`;
-}

@@ -50,18 +50,6 @@ core.register_service('maintenance_page', 'http', function(applet)
 end)
 `;
 
-/** How long an answer without a length may take to end, or to fill the buffer, and still be compressed. */
-const BODY_WAIT_MS = 20;
-
-/** HAProxy does not compress an answer with `no-transform`. */
-export const SLOW_ANSWERS = `
-core.register_action('await_body', { 'tcp-res' }, function() core.msleep(${BODY_WAIT_MS}) end)
-
-core.register_action('keep_uncompressed', { 'tcp-res' }, function(txn)
-  txn.http:res_add_header('cache-control', 'no-transform')
-end)
-`;
-
 /** HAProxy 3.0 notices only with its next line that the daemon's socket for the log has closed, and loses that line. */
 export const WAKE_LOG = 'wake log';
 export const WAKE_LOG_COMMAND = `

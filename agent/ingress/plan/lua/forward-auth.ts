@@ -1,12 +1,9 @@
-import { READ_HEAD_BYTES_MAX, SOCKETS } from '../config/names.ts';
-
-/** Headers and body of the service's answer. One that goes to the client must fit into a buffer of HAProxy. */
-const ANSWER_BYTES_MAX = READ_HEAD_BYTES_MAX;
+import { SOCKETS } from '../config/names.ts';
 
 /**
  * Asks another service whether a request is admitted, with the headers that Authelia and oauth2-proxy expect. The question
  * passes the frontend `auth`, which balances, retries and holds it like any request. The PROXY header names the route in
- * its field for a unique id (sections 2.2 and 2.2.5 of that protocol).
+ * its field for a unique id (sections 2.2 and 2.2.5 of that protocol). A response for the client must fit into one buffer.
  */
 export const FORWARD_AUTH = String.raw`
 local NOT_COPIED = {
@@ -79,7 +76,7 @@ core.register_action('forward_auth', { 'http-req' }, function(txn, path, copied_
   if not socket:connect('${SOCKETS.auth}') then return end
   socket:send(proxy_header(txn:get_var('txn.auth_route')) .. question(txn, path))
   local status, headers, head_bytes = read_head(socket)
-  local body = status and status >= 300 and read_body(socket, headers, ${ANSWER_BYTES_MAX} - head_bytes)
+  local body = status and status >= 300 and read_body(socket, headers, READ_BYTES_MAX - head_bytes)
   socket:close()
   if status == nil then return end
   if status < 300 then return admit(txn, headers, copied_names) end

@@ -1,8 +1,8 @@
-import { READ_HEAD_BYTES_MAX, RETRIES_MAX } from '../config/names.ts';
+import { RETRIES_MAX } from '../config/names.ts';
 import { FAILED_TASK_VARIABLE, TERMINATION_VARIABLE } from '../log-format.ts';
 
-/** Leaves room for the 8 bytes that HAProxy stores beside each header and part of a body. */
-const NOT_FULL_BYTES_MAX = READ_HEAD_BYTES_MAX - 16_384;
+/** For the 8 bytes that HAProxy stores beside each header and part of a body. */
+const OVERHEAD_BYTES_MAX = 16_384;
 /** The two clocks that measure a timeout may be read this far apart. */
 const CLOCK_SLACK_MS = 20;
 
@@ -13,7 +13,7 @@ const CLOCK_SLACK_MS = 20;
  */
 export const GIVE_UP = `
 local function has_client_left(txn)
-  return not txn.req:may_recv() and txn.req:input() + txn.req:output() < ${NOT_FULL_BYTES_MAX}
+  return not txn.req:may_recv() and txn.req:input() + txn.req:output() < READ_BYTES_MAX - ${OVERHEAD_BYTES_MAX}
 end
 
 local function give_up(txn, termination, status)
@@ -30,9 +30,8 @@ const WAKE_MS = 30_000;
 const FIRST_LINE_BYTES_MAX = 60;
 
 /**
- * `await_news` waits once, and `await_answer` until the task has begun its final answer or its connection has ended. A condition
- * cannot wait in their place: HAProxy 2.6 would pass the end of the connection on to the client. If `repeat_request` returns,
- * HAProxy sends the request again.
+ * Ends a request that its task has left without a final response. If the action returns without one, HAProxy sends the request
+ * again.
  *
  * HAProxy shows only the first head in its buffer. After an interim one, such as 103, the length tells whether another has come.
  */
@@ -56,28 +55,20 @@ local function await_change()
 end
 
 local function may_answer(txn)
-  return txn.res:may_recv() and not txn:get_var('txn.has_ended') and not has_answer(txn)
+  return txn.res:may_recv() and not has_answer(txn)
 end
 
-core.register_action('await_news', { 'tcp-res' }, function(txn)
-  if may_answer(txn) then await_change() end
-  if has_answer(txn) then txn:set_var('txn.answered', true) end
-end)
-
-core.register_action('await_answer', { 'tcp-res' }, function(txn)
-  while may_answer(txn) do await_change() end
+core.register_action('no_answer', { 'tcp-res' }, function(txn)
+  while txn.f:status() and may_answer(txn) do await_change() end
   if has_answer(txn) then return end
   if has_client_left(txn) then give_up(txn, 'CH') end
   local waited_ms = txn.f:date(0, 'ms') - txn:get_var('txn.sent_ms')
   if waited_ms >= txn.f:cur_server_timeout() - ${CLOCK_SLACK_MS} then give_up(txn, 'sH', 504) end
   if txn.f:status() or not txn:get_var('txn.may_repeat') then give_up(txn, 'SH', 502) end
-  txn:set_var('txn.unanswered', true)
-end)
-
-core.register_action('repeat_request', { 'tcp-res' }, function(txn)
   if tonumber(txn:get_var('txn.retries')) >= ${RETRIES_MAX} then give_up(txn, 'SH', 502) end
   txn:set_var('${FAILED_TASK_VARIABLE}', txn.f:srv_name())
-  for _, name in ipairs({ 'may_repeat', 'unanswered', 'has_ended', 'sent_ms' }) do txn:unset_var('txn.' .. name) end
+  txn:unset_var('txn.may_repeat')
+  txn:unset_var('txn.sent_ms')
   -- No kept connection has this value.
   txn:set_var('txn.pool', txn.f:uuid())
 end)

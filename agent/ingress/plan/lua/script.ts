@@ -1,5 +1,6 @@
-import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, SLOW_ANSWERS, WAKE_LOG_COMMAND } from './answers.ts';
-import { CUT_MESSAGES } from './cut-messages.ts';
+import { BEFORE_3 } from '../before-3/script.ts';
+import type { Buffers } from '../buffers.ts';
+import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, WAKE_LOG_COMMAND } from './answers.ts';
 import { FORWARD_AUTH } from './forward-auth.ts';
 import { READ_FORWARDED } from './forwarded.ts';
 import { HOLD } from './hold.ts';
@@ -8,8 +9,7 @@ import { NORMALIZE_PATH } from './normalize-path.ts';
 
 export const LUA_FILE = 'actions.lua';
 
-/** For Lua 5.3 and 5.4. Each thread of HAProxy has its own copy. */
-export const LUA_SCRIPT = [
+const PARTS = [
   REFUSE,
   GIVE_UP,
   READ_FORWARDED,
@@ -19,7 +19,11 @@ export const LUA_SCRIPT = [
   FORWARD_AUTH,
   HOLD,
   NO_ANSWER,
-  CUT_MESSAGES,
-  SLOW_ANSWERS,
   WAKE_LOG_COMMAND,
+  BEFORE_3,
 ].join('');
+
+/** Returns the script, for Lua 5.3 and 5.4. Each thread of HAProxy has its own copy. */
+export function luaScript({ readBytesMax }: Buffers): string {
+  return `local READ_BYTES_MAX = ${readBytesMax}\n${PARTS}`;
+}

@@ -9,6 +9,7 @@ import { hasOpenCanaries } from '../../../orchestrator/updates/canaries.ts';
 import { hasRoutes } from '../../../store/row-tables.ts';
 import type { RowEvent, StoreEvent, StoreView } from '../../../store/view.ts';
 import { certificateKey, fileKeysFor, fileKeysOf } from './files.ts';
+import { labelledSettingsOf } from './nodes.ts';
 import { routeLabelsOf } from './rows.ts';
 
 /*
@@ -59,10 +60,7 @@ function addedServices(event: StoreEvent): number {
 }
 
 function settingsIn(cluster: Cluster | undefined): object {
-  const { ingressNodes, httpPort, httpsPort, trustedProxies, proxyProtocolFrom, accessLog } = swarmSettingsOf(
-    cluster?.spec,
-  );
-  return { ingressNodes, httpPort, httpsPort, trustedProxies, proxyProtocolFrom, accessLog };
+  return { nodes: swarmSettingsOf(cluster?.spec).ingressNodes, ...labelledSettingsOf(cluster) };
 }
 
 function changedFiles(event: StoreEvent, view: StoreView): string[] {

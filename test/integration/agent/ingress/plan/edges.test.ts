@@ -76,7 +76,10 @@ test('heads: a longer one gets 431, and its log line says why', async (t) => {
     const line = await lab.lineOf(path);
     t.deepEqual(
       [line.host, causeOf(line)],
-      ['web.test', 'the address and headers of the request have more than 64 KiB'],
+      [
+        'web.test',
+        'the address and headers of the request have more than 64 KiB (24 KiB with shoal.ingress.buffers=small)',
+      ],
     );
   }
 });
@@ -85,6 +88,27 @@ test('heads: the log also explains one that HAProxy cannot read whole', async (t
   await lab.status('https://web.test/', { headers: { cookie: cookieOf(200_000) } }).catch(() => undefined);
   const line = await waitFor('the line', () => lab.linesOf('').find(({ status }) => status === 400));
   t.regex(causeOf(line) ?? '', /more than 64 KiB/);
+});
+
+test('heads: with small buffers, a request may have 24 KiB', async (t) => {
+  await using lab = new PlanLab();
+  const server = http.createServer({ maxHeaderSize: 100_000 }, (_request, response) => response.end());
+  await lab.start([servedRoute('web', [await lab.listen('a', server)])], { hasSmallBuffers: true });
+  const statusWith = (bytes: number) =>
+    lab.status('https://web.test/', { headers: { cookie: 'x'.repeat(bytes) } });
+  t.deepEqual([await statusWith(24_000), await statusWith(25_000)], [200, 431]);
+});
+
+test('reuse: POSTs share connections to a task only with reuse=all', async (t) => {
+  await using lab = new PlanLab();
+  const tasks = [await lab.echoTask('a')];
+  await lab.start([servedRoute('safe', tasks), servedRoute('all', tasks, { reuse: 'all' })]);
+  const ports = new Set<number>();
+  await waitFor('a connection is used again', async () => {
+    const { peerPort } = await lab.echo('https://all.test/', { method: 'POST', body: 'order' });
+    return ports.size === ports.add(peerPort).size;
+  });
+  t.like(await lab.echo('https://safe.test/', { method: 'POST' }), { headers: { connection: 'close' } });
 });
 
 test('heads: an answer may have 64 KiB in many headers', async (t) => {

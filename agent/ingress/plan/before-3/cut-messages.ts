@@ -1,4 +1,11 @@
 import { STREAM_VARIABLE, TERMINATION_VARIABLE } from '../log-format.ts';
+import { beforeVersion } from './syntax.ts';
+
+export const CUT_RULES = beforeVersion('3.0', [
+  'filter lua.cut_messages',
+  'http-after-response set-var(txn.replied) bool(true) if { status ge 200 } || { status 101 }',
+  'http-request set-var(txn.is_h2) bool(true) if { req.ver 2.0 }',
+]);
 
 /**
  * Corrects two faults of HAProxy 2.6 when a task ends in the middle of a message. No rule runs then, but filters do.
