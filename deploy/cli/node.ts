@@ -5,6 +5,7 @@ import { refused } from '#proto/base/errors.ts';
 import { conditionsIn, conditionText, type NodeCondition } from '#proto/types/conditions.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { clientFor, collectValues, parseKeyValues, runForEachName } from './context.ts';
+import { awaitLeftDns } from './dns/departure.ts';
 import type { EngineClient } from './engine-client.ts';
 import { addServerCommands } from './fleet/commands.ts';
 import { addList, type ListOpts, printList } from './list.ts';
@@ -49,7 +50,7 @@ function addChanges(node: Command): void {
     .addOption(new Option('--role <role>').choices(['worker', 'manager']))
     .option('--label-add <key=value>', 'add or change a label', collectValues, [])
     .option('--label-rm <key>', 'remove a label', collectValues, [])
-    .option('-d, --detach', 'do not wait for the jobs and volumes of a drained node', false)
+    .option('-d, --detach', 'do not wait for the jobs, volumes and DNS records of a drained node', false)
     .action(async (name: string, opts: UpdateOpts & { detach: boolean }, command: Command) => {
       const client = clientFor(command);
       const id = opts.availability === 'drain' ? (await find(client, name)).ID : undefined;
@@ -60,6 +61,9 @@ function addChanges(node: Command): void {
       for (const line of tied) console.error(`Warning: ${line}`);
       if (id && !opts.detach) await followSteps(client, id);
       if (volumes.length > 0) await followDrain(client, volumes);
+      const names = id && !opts.detach ? await awaitLeftDns(client, id) : [];
+      if (names.length > 0)
+        console.error(`Warning: the address of ${name} stays in DNS for ${names.join(', ')}`);
       if (tied.length > 0 && !opts.detach)
         throw refused(`${name} is drained, but host folders keep services there`);
     });

@@ -69,6 +69,10 @@ export const COMMANDS: Readonly<Record<string, Readonly<Record<string, CommandEn
       about: 'Manage the certificates of routes',
       load: async () => (await import('../cli/certificate/certificate.ts')).certificateCommand,
     },
+    dns: {
+      about: 'Keep the DNS records of routes at the healthy nodes',
+      load: async () => (await import('../cli/dns/dns.ts')).dnsCommand,
+    },
     network: {
       about: 'Manage networks',
       load: async () => (await import('../cli/network/network.ts')).networkCommand,

@@ -1,13 +1,14 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
+import { DNS } from '#proto/types/dns.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Cluster } from '#proto/types/objects.ts';
 import { checkSettings } from '#proto/types/settings/check.ts';
 import type { ExportSettings } from '#proto/types/settings/export.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
-import type { ClusterSpec } from '#proto/types/specs.ts';
+import type { ClusterSpec, LabelMap } from '#proto/types/specs.ts';
 import type { NodeRole } from '#proto/types/states.ts';
 import { refuseReadOnly } from '#proto/types/trial.ts';
 import { isOlderEngine } from '#proto/types/version.ts';
@@ -186,6 +187,7 @@ export class ClusterSettings {
     const defaults = { ...CLUSTER_DEFAULTS, ...(forceRotate !== undefined && { forceRotate }) };
     const spec = mergedSpec(defaults, requested, cluster.spec);
     for (const setting of newerSettings(spec, cluster.spec)) requireUpgradedManagers(store.view(), setting);
+    requireDnsRelease(store.view(), spec.labels);
     const joinSecrets = rotatedSecrets(cluster, rotate.tokens, random);
     const { unlockKey: _key, settingsVersion: _version, ...rest } = withoutStoredFields(cluster);
     const unlockKey = unlockKeyFor({ ...cluster, spec }, rotate.unlockKey, random);
@@ -227,7 +229,7 @@ function checkWireguardPort({ wireguard, dataPathPort }: Cluster, port: number):
     throw refused(`WireGuard is in use on port ${wireguard?.port}: switch it off before you change the port`);
 }
 
-function requireCluster({ cluster }: StoreView): Cluster {
+export function requireCluster({ cluster }: StoreView): Cluster {
   if (cluster === undefined) throw new ShoalError('UNAVAILABLE', 'the swarm has no settings yet');
   return cluster;
 }
@@ -246,12 +248,19 @@ function newerSettings(spec: ClusterSpec, stored: ClusterSpec): string[] {
   ];
 }
 
-function requireUpgradedManagers({ nodes }: StoreView, setting: string): void {
+/** Throws FAILED_PRECONDITION if the labels turn DNS or the address hook on, and a manager would ignore that as the leader. */
+export function requireDnsRelease(view: StoreView, labels: LabelMap = {}): void {
+  for (const { label } of [SWARM_SETTINGS.dnsProvider, SWARM_SETTINGS.addressHook])
+    if (labels[label] && !view.cluster?.spec.labels?.[label])
+      requireUpgradedManagers(view, label, DNS.release);
+}
+
+function requireUpgradedManagers({ nodes }: StoreView, setting: string, release = '0.4.0'): void {
   const older = [...nodes.managers.all()]
-    .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', '0.4.0'))
+    .filter(({ description }) => isOlderEngine(description?.engine.version ?? '', release))
     .map(({ id, description }) => description?.hostname ?? id);
   if (older.length === 0) return;
-  throw refused(`${setting} needs Shoal 0.4.0 on all managers: upgrade ${older.join(', ')} first`);
+  throw refused(`${setting} needs Shoal ${release} on all managers: upgrade ${older.join(', ')} first`);
 }
 
 const HOUR_NS = 3_600_000 * NS_PER_MS;

@@ -6,6 +6,7 @@ import type { Random } from '#proto/base/random.ts';
 import { newId, type SecretOrConfigId, type ServiceId } from '#proto/types/ids.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { secretVariableEntry } from '#proto/types/secret-variables.ts';
+import { DNS_SETTINGS } from '#proto/types/settings/dns-table.ts';
 import type {
   ContainerSpec,
   SecretOrConfigReference,
@@ -95,6 +96,8 @@ export class SecretsAndConfigs {
       const backups = this.#kind === 'secret' ? whyBackupsNeed(view, object) : undefined;
       if (backups !== undefined) throw invalid(`secret '${spec.name}' is in use by ${backups}`);
       const label = acmeFilesOf(view).get(id);
+      if (label === DNS_SETTINGS.dnsSecret.label)
+        throw invalid(`secret '${spec.name}' is in use as the login for DNS: run "shoal dns disable" first`);
       if (label !== undefined)
         throw invalid(
           `${this.#kind} '${spec.name}' is in use by the swarm's certificates: run "shoal swarm update --label-rm ${label}" first`,
@@ -159,7 +162,7 @@ export function checkSecretOrConfigSpec(
  * Returns the names of the services whose tasks or routes use a secret or config. As in Docker, previous specs do not count: a rollback to
  * such a spec fails with an error that names the missing secret or config.
  */
-function usersOf(view: StoreView, id: SecretOrConfigId): string[] {
+export function usersOf(view: StoreView, id: SecretOrConfigId): string[] {
   const names: string[] = [];
   for (const { spec, pendingDelete } of view.services.all())
     if (!pendingDelete && [...secretAndConfigIdsOf(spec.task), ...routeFileIdsOf(view, spec)].includes(id))

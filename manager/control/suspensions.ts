@@ -1,6 +1,8 @@
 import type { SuspendedView } from '#proto/api/managers.ts';
 import { formatDurationOrDays } from '#proto/base/duration.ts';
 import type { Stack } from '#proto/types/deployment.ts';
+import type { AddressList } from '#proto/types/dns.ts';
+import { isTrial } from '#proto/types/trial.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { confirmed } from '../orchestrator/volumes/data.ts';
 import { nodeLossPolicyOf } from '../orchestrator/volumes/operations/lost-nodes.ts';
@@ -33,6 +35,14 @@ export function suspendingChanges(
   ];
 }
 
+/** A cluster from a backup must not take the visitors before it has its data, or while the original still runs. */
+export function suspendingDns({ addressLists }: Pick<StoreView, 'addressLists'>): Change[] {
+  return [...addressLists.all()].map(({ id }) => ({
+    kind: 'putAddressList',
+    addressList: { id, nodes: [], isSuspended: true },
+  }));
+}
+
 /** A dump may have been loaded since. Without `triedWith`, the node is asked before anything is downloaded again. */
 function unconfirmed({ pendingLoad, ...data }: VolumeData): VolumeData {
   return {
@@ -59,6 +69,7 @@ export function resumption(view: StoreView, nowMs: number): { expects: Expectati
     ],
     changes: [
       ...stacks.map(resumed),
+      ...suspendedLists(view).map(({ id }): Change => ({ kind: 'delete', table: 'addressList', id })),
       ...volumes.flatMap((row) => (row.data ? put({ ...row, data: confirmed(row.data) }) : [])),
     ],
   };
@@ -66,6 +77,11 @@ export function resumption(view: StoreView, nowMs: number): { expects: Expectati
 
 function suspendedStacks({ stacks }: StoreView): Stack[] {
   return [...stacks.all()].filter(({ isSuspended }) => isSuspended);
+}
+
+/** A trial's list stays suspended, so that the end of the trial alone moves no visitors. */
+function suspendedLists({ addressLists, cluster }: StoreView): AddressList[] {
+  return [...addressLists.all()].filter(({ isSuspended }) => isSuspended && !isTrial(cluster));
 }
 
 function heldVolumes(view: StoreView): Volume[] {
@@ -84,7 +100,8 @@ export function suspendedView(view: StoreView): SuspendedView {
     (row) =>
       `on-node-loss=${nodeLossPolicyOf(view, row).action} of volume ${row.id}, until its node reports the data`,
   );
-  return { Suspended: [...ofStacks, ...ofVolumes], Cancelled: cancelledOperations(view) };
+  const ofDns = suspendedLists(view).map(() => 'the updates of DNS, which send all visitors to this cluster');
+  return { Suspended: [...ofStacks, ...ofVolumes, ...ofDns], Cancelled: cancelledOperations(view) };
 }
 
 /** Backups and standby copies begin again by themselves. */

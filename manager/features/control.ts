@@ -23,6 +23,8 @@ import { Deployments } from '../deployments/control/deployments.ts';
 import { BuiltImages } from '../deployments/history/built-images.ts';
 import { StackRollbacks } from '../deployments/history/rollbacks.ts';
 import { Certificates } from '../ingress/certificates/control.ts';
+import { DnsSettings } from '../ingress/dns/control.ts';
+import { providerOf } from '../ingress/dns/login.ts';
 import { AlertSettings } from '../observe/alerts/settings.ts';
 import { guardedStore } from '../projects/guard.ts';
 import { RestoreTests } from '../restore-tests/control.ts';
@@ -36,7 +38,7 @@ export interface ControlModules {
   readonly images: ImageResolver;
   /** This manager's identity, with which it authenticates to external CAs. */
   readonly identity: Pick<IdentitySource, 'current'>;
-  readonly clock: Pick<Clock, 'timer' | 'wallMs' | 'monotonicMs'>;
+  readonly clock: Clock;
   /** Without it, providers of single sign-on are reached without a proxy. */
   readonly sendHttp?: SendHttp;
   readonly random: Random;
@@ -51,6 +53,7 @@ export interface WholeControl extends Control, AccessControl, DeploymentControl 
   readonly volumes: Volumes;
   readonly restoreTests: RestoreTests;
   readonly certificates: Certificates;
+  readonly dns: DnsSettings;
   readonly alerts: AlertSettings;
 }
 
@@ -66,7 +69,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): WholeC
   };
   // Taken while `mutex` is held, never the other way round.
   const guarded = new Mutex({ callsMax: CHANGES_WAITING_MAX });
-  const { store, clock } = modules;
+  const { store, clock, sendHttp = httpSender({}, clock) } = modules;
   const logins = new Logins(modules);
   const control: WholeControl = {
     ...controlOfObjects(opts, shared),
@@ -79,6 +82,7 @@ export function openControl(opts: ServicesOpts, modules: ControlModules): WholeC
     oidc: oidcOnDemand(modules, logins),
     projects: new Projects({ store, mutex: guarded }),
     alerts: new AlertSettings(modules),
+    dns: new DnsSettings({ ...shared, providerOf: (view) => providerOf(view, { clock, sendHttp }) }),
     checkDeployment: () => [],
     for(requester) {
       const own = guardedStore(store, requester, guarded);

@@ -1,7 +1,7 @@
 import type { Log } from '#proto/base/log.ts';
 import type { Metrics } from '#proto/base/metrics.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { SendHttp } from '#proto/http/outgoing/send.ts';
+import { httpSender, type SendHttp } from '#proto/http/outgoing/send.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import { removeExpiredCredentials } from '../access/login/expiry.ts';
 import type { Consensus, Leadership, Membership } from '../consensus/consensus.ts';
@@ -11,6 +11,9 @@ import { ImageKeeper } from '../deployments/images/keeper.ts';
 import { deploymentResultRecorder } from '../deployments/results-metric.ts';
 import type { RunningDispatcher } from '../dispatcher/open.ts';
 import { keepCertificates } from '../ingress/certificates/keeper.ts';
+import { type DnsModules, keepDns } from '../ingress/dns/keeper.ts';
+import { providerOf } from '../ingress/dns/login.ts';
+import { servesRoutes } from '../ingress/dns/probe.ts';
 import { afterTrial } from '../leader/after-trial.ts';
 import { ClockSteps } from '../leader/clock-steps.ts';
 import { runDuty } from '../leader/duty.ts';
@@ -119,10 +122,21 @@ function dutiesOfTerm(
       modules.keepBackedUp?.(signal),
       afterTrial(() => keepAlerts(alerting, signal), alerting, signal),
       keepCertificates({ ...modules, store, appliedVersions: dispatcher.appliedVersions }, signal),
+      keepDns(dnsModules(store, given), signal),
       removeExpiredCredentials({ ...modules, store }, signal),
       advanceRootRotations({ ...modules, store }, signal),
       rotateNetworkKeys({ ...modules, store, appliedVersions: () => dispatcher.appliedVersions }, signal),
     ]).finally(unsubscribe);
+  };
+}
+
+function dnsModules(store: ReplicatedStore, given: LeaderModules): DnsModules {
+  const modules = { ...given, store, clock: store.clock };
+  const direct = { ...given, sendHttp: httpSender({}, store.clock) };
+  return {
+    ...modules,
+    providerOf: (view) => providerOf(view, modules),
+    servesRoutes: (node, port) => servesRoutes(node, port, direct),
   };
 }
 

@@ -22,6 +22,7 @@ import { planRoutes } from '../deployments/forecast/routes.ts';
 import { stackHistoryRoutes } from '../deployments/history/routes.ts';
 import { nodeImagesRoute } from '../deployments/images/kept.ts';
 import { certificateRoutes } from '../ingress/certificates/routes.ts';
+import { dnsRoutes } from '../ingress/dns/routes.ts';
 import { httpRouteListRoutes } from '../ingress/list.ts';
 import type { AlertManager } from '../observe/alerts/routes.ts';
 import { alertRoutes } from '../observe/alerts/routes.ts';
@@ -109,6 +110,7 @@ function routesOf(handlers: Handlers<WholeManager>, modules: FeatureModules): Ro
     ...fleetRoutes(handlers, modules.clock),
     nodeImagesRoute(handlers),
     ...certificateRoutes(handlers, modules.clock),
+    ...dnsRoutes(handlers, modules.clock),
     ...accessRoutes(handlers, modules),
     ...sessionRoutes(handlers, modules),
     ...projectRoutes(handlers),

@@ -10,7 +10,7 @@ import { unlockKeyFor } from '../ca/unlock-key.ts';
 import { mergedSpec } from '../control/cluster.ts';
 import { CLUSTER_DEFAULTS } from '../control/cluster-defaults.ts';
 import type { SuppliedRoot } from '../control/root.ts';
-import { suspendingChanges } from '../control/suspensions.ts';
+import { suspendingChanges, suspendingDns } from '../control/suspensions.ts';
 import type { Change } from '../store/changes.ts';
 import { withoutStoredFields } from '../store/unstored.ts';
 import type { StoreView } from '../store/view.ts';
@@ -24,7 +24,10 @@ const S_MS = 1_000;
 const EPOCH_MAX = 2 ** 32 - 1;
 const LINE_ID_BYTES = 4;
 
-type ContinuedView = Pick<StoreView, 'cluster' | 'nodes' | 'volumes' | 'stacks' | 'services'>;
+type ContinuedView = Pick<
+  StoreView,
+  'cluster' | 'nodes' | 'volumes' | 'stacks' | 'services' | 'addressLists'
+>;
 
 /** The backup with which a cluster continues. */
 export interface Source extends Pick<Ancestor, 'stateAtMs' | 'isReplaced'>, Pick<Line, 'isChosen'> {
@@ -101,6 +104,7 @@ export function forceNewClusterChanges(
       ? [...others.map(forget), ...[...view.services.all()].flatMap((service) => endRun(service, nowMs))]
       : [...others.flatMap(demote), ...others.flatMap((node) => doubt(node, nowMs))]),
     ...suspendingChanges(view, nowMs),
+    ...(how.source ? suspendingDns(view) : []),
   ];
 }
 
@@ -137,9 +141,9 @@ export function forceNewClusterWithSettings(
   random: Pick<Random, 'bytes'>,
 ): Change[] {
   const cluster = view.cluster && withSpec(view.cluster, settings.spec, random);
-  const { nodes, volumes, stacks, services } = view;
+  const { nodes, volumes, stacks, services, addressLists } = view;
   const changes = forceNewClusterChanges(
-    { nodes, volumes, stacks, services, cluster },
+    { nodes, volumes, stacks, services, addressLists, cluster },
     { self, nowMs },
     random,
   );

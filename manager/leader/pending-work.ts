@@ -23,7 +23,14 @@ import { RequeueTimers } from './requeue-timers.ts';
 import { WorkQueue } from './work-queue.ts';
 
 /** Changes of these tables need no pass. */
-const IGNORED_TABLES: ReadonlySet<TableName> = new Set(['revision', 'secret', 'config', 'hostname']);
+const IGNORED_TABLES: ReadonlySet<TableName> = new Set([
+  'revision',
+  'secret',
+  'config',
+  'hostname',
+  'addressList',
+  'dnsName',
+]);
 /**
  * Scopes for a lost node's services are this many times larger: few of their slots need decoding, and every extra pass would
  * wait for a commit.

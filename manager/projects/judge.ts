@@ -62,6 +62,8 @@ const JUDGES: { readonly [Table in TableName]: Judge<Table> } = {
   spentToken: refuse,
   hostname: refuse,
   memoryEstimate: refuse,
+  addressList: refuse,
+  dnsName: refuse,
   accessPort: refuse,
   user: refuse,
   credential: refuse,

@@ -54,12 +54,14 @@ function volumeLabelsOf({ task }: ServiceSpec): LabelMap[] {
 
 /** Whether the swarm's settings name an object. It then belongs to the administrator, whatever its project. */
 export function isOfSwarm({ cluster, accessPorts }: StoreView, kind: RowKind, name: string): boolean {
-  const { acmeEabSecret, acmeRootConfig, acmeDnsHook } = swarmSettingsOf(cluster?.spec);
+  const { acmeEabSecret, acmeRootConfig, acmeDnsHook, dnsSecret, addressHook } = swarmSettingsOf(
+    cluster?.spec,
+  );
   const ofBackups = BACKUP_SECRETS.map((label) => cluster?.spec.labels?.[label]);
   const names: Record<RowKind, readonly (string | undefined)[]> = {
-    secret: [...ofBackups, acmeEabSecret, accessPorts.first()?.secretName],
+    secret: [...ofBackups, acmeEabSecret, dnsSecret, accessPorts.first()?.secretName],
     config: [acmeRootConfig],
-    service: [acmeDnsHook],
+    service: [acmeDnsHook, addressHook],
     network: [],
   };
   return names[kind].includes(name);

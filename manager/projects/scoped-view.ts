@@ -117,6 +117,8 @@ function otherTables(
     hostnames: rowsOf(view.hostnames, hidden),
     // No route lists these. A node's free memory, like its free reservations, depends on the tasks of all projects.
     memoryEstimates: view.memoryEstimates,
+    addressLists: rowsOf(view.addressLists, hidden),
+    dnsNames: rowsOf(view.dnsNames, hidden),
     spentTokens: rowsOf(view.spentTokens, hidden),
     accessPorts: rowsOf(view.accessPorts, hidden),
     users: rowsOf(view.users, hidden),

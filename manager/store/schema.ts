@@ -7,6 +7,7 @@ import { containerAttachment } from '#proto/convert/attachment.ts';
 import { CERTIFICATES, certificateIssuer, hostCertificate } from '#proto/convert/certificate.ts';
 import { cluster } from '#proto/convert/cluster.ts';
 import { deployment, EXPIRING_STACKS, stack } from '#proto/convert/deployment.ts';
+import { addressList, dnsName } from '#proto/convert/dns.ts';
 import { memoryEstimate } from '#proto/convert/load.ts';
 import { network } from '#proto/convert/network.ts';
 import { node } from '#proto/convert/node.ts';
@@ -22,6 +23,7 @@ import type { SpentToken, SsoProvider, TrustRule } from '#proto/types/access/oid
 import type { Project } from '#proto/types/access/project.ts';
 import type { Alert, AlertReceiver, AlertSilence } from '#proto/types/alert.ts';
 import type { Stack } from '#proto/types/deployment.ts';
+import { type AddressList, DNS, type DnsName } from '#proto/types/dns.ts';
 import type { KeptHostname } from '#proto/types/hostnames.ts';
 import type { CertificateIssuer, HostCertificate } from '#proto/types/ingress/certificate.ts';
 import type { MemoryEstimate } from '#proto/types/memory-estimate.ts';
@@ -227,6 +229,14 @@ export const SCHEMA = {
     waitsFor: 'managers',
     notifies: [],
   },
+  addressList: {
+    converter: addressList,
+    rows: RowTable<AddressList>,
+    since: DNS,
+    waitsFor: 'managers',
+    notifies: [],
+  },
+  dnsName: { converter: dnsName, rows: RowTable<DnsName>, since: DNS, waitsFor: 'managers', notifies: [] },
 } as const satisfies { readonly [Table in WireTable]: Declaration<NonNullable<SnapshotRecord[Table]>> };
 
 type Schema = typeof SCHEMA;

@@ -3,6 +3,7 @@ import type { ApiHandler, EmptyReply, JsonReply, Reply } from '../http/types.ts'
 import { ACCESS_ROUTES } from './access.ts';
 import { ALERT_ROUTES } from './alerts.ts';
 import { BUILD_ROUTES } from './builds.ts';
+import { DNS_ROUTES } from './dns.ts';
 import { FLEET_ROUTES } from './fleet.ts';
 import { INGRESS_ROUTES } from './ingress.ts';
 import { MANAGER_ROUTES } from './managers.ts';
@@ -28,6 +29,7 @@ export const OWN_ROUTES = {
   ...RESTORE_ROUTES,
   ...RESTORE_TEST_ROUTES,
   ...INGRESS_ROUTES,
+  ...DNS_ROUTES,
   ...OBSERVING_ROUTES,
   ...WATCH_ROUTES,
   ...ALERT_ROUTES,

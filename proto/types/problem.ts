@@ -35,6 +35,7 @@ export const PROBLEM_KINDS = [
   'restore-test-failed',
   'suspended',
   'certificate',
+  'dns',
   'receiver-failing',
 ] as const;
 export type ProblemKind = (typeof PROBLEM_KINDS)[number];

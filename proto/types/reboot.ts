@@ -1,7 +1,7 @@
 /**
- * `queued`: other nodes come first. `checking`: waits until the quorum and the services can spare the node. `leaving`: its tasks
- * without data go elsewhere. `restarting`: until it reports another boot. `returning`: until its tasks run. `failed` stays until
- * the next request or a cancellation.
+ * `queued`: other nodes come first, or an earlier, long TTL has not passed. `checking`: waits until the quorum and the services can
+ * spare the node. `leaving`: its tasks without data and its visitors go elsewhere. `restarting`: until it reports another boot.
+ * `returning`: until its tasks run and it is in DNS. `failed` stays until the next request or a cancellation.
  */
 export type RebootStep = 'queued' | 'checking' | 'leaving' | 'restarting' | 'returning' | 'failed';
 
@@ -12,7 +12,7 @@ export interface NodeReboot {
   readonly sinceMs: number;
   /** The boot that is to end. */
   readonly bootId: string;
-  /** It does not wait for services that have replicas down. */
+  /** It does not wait for services that have replicas down, for a failing DNS provider, or for an earlier, long TTL. */
   readonly isForced?: boolean;
   readonly error?: string;
 }

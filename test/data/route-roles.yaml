@@ -228,6 +228,10 @@ administrator:
   - GET /shoal/folders/{name}/sent-files
   - POST /shoal/folders/{name}/set-aside
   - POST /shoal/volumes/{name}/merge
+  - DELETE /shoal/dns
+  - GET /shoal/dns
+  - POST /shoal/dns
+  - POST /shoal/dns/try
   - DELETE /shoal/export
   - GET /shoal/export
   - POST /shoal/export

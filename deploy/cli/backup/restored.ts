@@ -14,7 +14,9 @@ interface Opts {
 export function addRestoredCommands(swarm: Command): void {
   swarm
     .command('resume')
-    .description('Resume the expiries, removals and failovers that a restore or recovery has suspended')
+    .description(
+      'Resume the expiries, removals, failovers and DNS updates that a restore or recovery has suspended',
+    )
     .option('-y, --yes', 'do not ask', false)
     .action(resume);
   swarm

@@ -101,7 +101,11 @@ export function addServerCommands(node: Command): void {
   withConfirmation(node.command('reboot [node...]'))
     .description('Reboot the machines of nodes, one at a time; their tasks without data move first')
     .option('--needed', 'those whose system asks for a reboot', false)
-    .option('--force', 'do not wait for replicas that are down, or for operations on volumes', false)
+    .option(
+      '--force',
+      'do not wait for replicas that are down, operations on volumes, a failing DNS provider or an earlier, long TTL',
+      false,
+    )
     .addOption(
       new Option('--cancel', 'reboot no further node, and forget a failure')
         .default(false)

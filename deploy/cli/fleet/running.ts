@@ -4,8 +4,8 @@ import type { RolloutView } from '#proto/api/services.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
+import { awaitNothingMissing } from '../progress/polling.ts';
 import { harmless } from '../stack/terminal.ts';
-import { awaitNothingMissing } from './polling.ts';
 
 const START_MS_MAX = 30 * MINUTE_MS;
 /** A task may have started before its database, and end for that reason. */

@@ -7,13 +7,13 @@ import { askToConfirm } from '../confirm.ts';
 import { errorText, parseKeyValues } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printTable } from '../output.ts';
+import { awaitNothingMissing } from '../progress/polling.ts';
 import { withSshLabels } from '../ssh/node-labels.ts';
 import { changeNode } from './change-node.ts';
 import { type HostFacts, readHostFacts } from './host-facts.ts';
 import { allowPorts, aptInstall, restartDaemon, upload, writeSettings } from './install.ts';
 import { withReachableAddresses } from './nat.ts';
 import type { Packages } from './packages.ts';
-import { awaitNothingMissing } from './polling.ts';
 import { onEach, type Server } from './server.ts';
 import {
   findObstacles,

@@ -3,7 +3,7 @@ import type { WireguardView } from '#proto/api/fleet.ts';
 import { messageOf, refused } from '#proto/base/errors.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printJson, printTable } from '../output.ts';
-import { awaitNothingMissing } from './polling.ts';
+import { awaitNothingMissing } from '../progress/polling.ts';
 
 /** Enough for a handshake that fails, and for the detour through a manager. */
 const SETTLE_MS_MAX = 45_000;

@@ -13,8 +13,8 @@ import {
   keepInstalled,
   restartDaemon,
 } from '../fleet/install.ts';
-import { awaitNothingMissing } from '../fleet/polling.ts';
 import type { Server } from '../fleet/server.ts';
+import { awaitNothingMissing } from '../progress/polling.ts';
 import { withProgress } from '../progress/waiting.ts';
 import { readKnownVolumes } from '../volume/requests.ts';
 import { nodeOf } from './facts.ts';

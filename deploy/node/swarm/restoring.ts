@@ -83,8 +83,15 @@ export async function restore(
     nodeId,
     identity: { certificate: issued.certificate, key, roots: trustedRoots(cluster) },
     firstChanges: (now) => {
-      const { nodes, volumes, stacks, services } = now;
-      const restored = { nodes, volumes, stacks, services, cluster: withoutRunningBackup(cluster) };
+      const { nodes, volumes, stacks, services, addressLists } = now;
+      const restored = {
+        nodes,
+        volumes,
+        stacks,
+        services,
+        addressLists,
+        cluster: withoutRunningBackup(cluster),
+      };
       return withAdoptionsEnded(now, [
         ...forceNewClusterChanges(restored, { self: nodeId, nowMs, source }, modules.random),
         { kind: 'putNode', node },

@@ -9,6 +9,7 @@ import { ACCESS_PORT_ID, type AccessPort, DEFAULT_ACCESS_PORT } from '#proto/typ
 import { conditionsOf } from '#proto/types/conditions.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
+import { publicHostOf } from '../../orchestrator/dns/addresses.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isHostName } from './port-settings.ts';
 
@@ -57,12 +58,6 @@ export function publicHostsOf(view: StoreView): string[] {
   return hosts
     .filter((host) => (isIP(host) === 0 ? takesNames && isHostName(host) : !host.includes('%')))
     .sort();
-}
-
-function publicHostOf({ spec }: Node): string {
-  const { publicAddress, sshAddress = '' } = nodeSettingsOf(spec);
-  const host = publicAddress ?? URL.parse(sshAddress.replace(/^(ssh:\/\/)?/, 'ssh://'))?.hostname ?? '';
-  return host.replace(/^\[|\]$/g, '').toLowerCase();
 }
 
 export function sshAddressesOf(view: StoreView): string[] {

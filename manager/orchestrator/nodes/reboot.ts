@@ -4,6 +4,7 @@ import type { NodeReboot, RebootStep } from '#proto/types/reboot.ts';
 import type { Update } from '../../store/changes.ts';
 import { withoutStoredFields } from '../../store/unstored.ts';
 import type { StoreView } from '../../store/view.ts';
+import { whyLongCached, whyNotPublished, whyStillVisited } from '../dns/waits.ts';
 import { nodeNameOf } from '../slots.ts';
 import { whyNotBack, whyNotLeft, whyNotSpared } from './reboot-waits.ts';
 
@@ -37,8 +38,12 @@ export function rebootQueue(view: StoreView): Rebooting[] {
 /** Returns what the step of a node waits for; undefined if it is complete. */
 export function whyRebootWaits(view: StoreView, node: Rebooting, nowMs: number): string | undefined {
   const { step, bootId, sinceMs } = node.reboot;
+  if (step === 'queued') return whyLongCached(view, node, nowMs);
   if (step === 'checking') return whyNotSpared(view, node, nowMs);
-  if (step === 'leaving') return whyNotLeft(view, node, nowMs) ?? whyNotSpared(view, node, nowMs);
+  if (step === 'leaving')
+    return (
+      whyNotLeft(view, node, nowMs) ?? whyStillVisited(view, node, nowMs) ?? whyNotSpared(view, node, nowMs)
+    );
   if (step === 'restarting') {
     const isBack = node.status.state === 'ready' && node.description?.bootId !== bootId;
     return isBack ? undefined : 'the machine has not booted yet';
@@ -46,6 +51,7 @@ export function whyRebootWaits(view: StoreView, node: Rebooting, nowMs: number):
   if (step !== 'returning') return undefined;
   return (
     whyNotBack(view, node, nowMs) ??
+    whyNotPublished(view, node) ??
     (Math.abs(nowMs - sinceMs) < SETTLE_MS ? 'load balancers need a moment' : undefined)
   );
 }
@@ -60,7 +66,7 @@ export function nextRebootStep(view: StoreView, nowMs: number): Update | undefin
     const step = NEXT[reboot.step];
     return withReboots([[node, step && { ...reboot, step, sinceMs: nowMs }]]);
   }
-  const isLate = nowMs - reboot.sinceMs >= STEP_MS_MAX;
+  const isLate = reboot.step !== 'queued' && nowMs - reboot.sinceMs >= STEP_MS_MAX;
   const refusal =
     reboot.step === 'restarting' ? conditionMessage(node, ConditionKind.RebootFailed) : undefined;
   const error = refusal ?? (isLate ? `after ${STEP_MS_MAX / MINUTE_MS} minutes, ${reason}` : undefined);

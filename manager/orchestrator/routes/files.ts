@@ -3,8 +3,9 @@ import { ROUTE_FILES } from '#proto/types/ingress/files.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { findNamedBy } from '#proto/types/ingress/references.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
-import { INGRESS_SETTINGS, ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
+import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../../store/view.ts';
 import { routedSpecsOf } from './book.ts';
@@ -20,6 +21,7 @@ export interface RouteFile {
 
 const SWARM_FILES = [
   ['secret', 'acmeEabSecret'],
+  ['secret', 'dnsSecret'],
   ['config', 'acmeRootConfig'],
 ] as const;
 
@@ -37,12 +39,12 @@ export function routeFileIdsOf(view: StoreView, spec: ServiceSpec): SecretOrConf
     .flatMap(({ kind, name }) => findNamedBy(view[`${kind}s`], spec, name)?.id ?? []);
 }
 
-/** Returns the secrets and configs that ACME needs, each with the label of the swarm that names it. */
+/** Returns the secrets and configs that ACME and DNS need, each with the label of the swarm that names it. */
 export function acmeFilesOf(view: StoreView): Map<SecretOrConfigId, string> {
   const settings = swarmSettingsOf(view.cluster?.spec);
   const entries = SWARM_FILES.flatMap(([kind, key]) => {
     const id = findNamedBy(view[`${kind}s`], {}, settings[key])?.id;
-    return id === undefined ? [] : [[id, INGRESS_SETTINGS[key].label] as const];
+    return id === undefined ? [] : [[id, SWARM_SETTINGS[key].label] as const];
   });
   return new Map(entries);
 }

@@ -1,4 +1,5 @@
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
+import type { DnsName } from '#proto/types/dns.ts';
 import type { JobRun, Node, Service, Task } from '#proto/types/objects.ts';
 import type { Replacement, Rewind, Volume, VolumeOperation, WriteLoss } from '#proto/types/volumes/volume.ts';
 import type { ChangeOf } from '../changes.ts';
@@ -20,9 +21,20 @@ export function shiftTimes(writer: Writer, { byMs, afterMs }: ChangeOf<'shiftTim
     writer.change('deployment', id, (deployment) => shiftedDeployment(deployment, shift));
   for (const { id } of writer.tables.stacks.all())
     writer.change('stack', id, (stack) => shiftedStack(stack, shift));
+  for (const { id } of writer.tables.dnsNames.all())
+    writer.change('dnsName', id, (name) => shiftedName(name, shift));
   for (const { id, run } of writer.tables.restoreTests.all())
     if (run)
       writer.change('restoreTest', id, (row) => ({ ...row, run: { ...run, sinceMs: shift(run.sinceMs) } }));
+}
+
+function shiftedName(name: DnsName, shift: Shift): DnsName {
+  const { cached, unusedSinceMs } = name;
+  return {
+    ...name,
+    cached: cached.map((each) => ({ ...each, sinceMs: shift(each.sinceMs) })),
+    ...(unusedSinceMs !== undefined && { unusedSinceMs: shift(unusedSinceMs) }),
+  };
 }
 
 function shiftedTask(task: Task, shift: Shift): Task {

@@ -1,5 +1,5 @@
 import { formatAddress, parseAddress, parseAddress6 } from '../../base/ip.ts';
-import { nameOfA } from './http-types.ts';
+import { HOSTS, nameOfA } from './http-types.ts';
 import type { Setting } from './setting.ts';
 import * as types from './value-types.ts';
 
@@ -47,6 +47,12 @@ export const DNS_SETTINGS = {
     type: types.BOOLEAN,
     fallback: 'false',
     help: "The leader keeps the A and AAAA records of routes' hosts at the healthy ingress nodes. Otherwise the provider only serves certificates.",
+    since: '0.6.0',
+  },
+  dnsExcept: {
+    label: 'shoal.dns.except',
+    type: HOSTS,
+    help: 'The leader leaves the A and AAAA records of these hosts alone.',
     since: '0.6.0',
   },
   dnsTtlMs: {

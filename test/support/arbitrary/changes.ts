@@ -136,6 +136,26 @@ const puts: fc.Arbitrary<Change>[] = [
   fc
     .record({ id: fc.constantFrom('a', 'b'), bytes: fc.nat() })
     .map((row) => ({ kind: 'putMemoryEstimate', memoryEstimate: { ...row } })),
+  fc
+    .tuple(nodeId, fc.array(text), fc.boolean())
+    .map(([id, addresses, isSuspended]) => ({
+      kind: 'putAddressList',
+      addressList: { id: 'ingress', nodes: [{ id, addresses }], isSuspended },
+    })),
+  fc.tuple(name, text, fc.nat()).map(([id, address, sinceMs]) => ({
+    kind: 'putDnsName',
+    dnsName: {
+      ...{
+        id,
+        state: 'managed' as const,
+        addresses: [address],
+        ttlSeconds: 60,
+        foreign: [],
+        unusedSinceMs: sinceMs,
+      },
+      ...{ cached: [{ address, sinceMs, ttlSeconds: 300 }], failure: { sinceMs, error: address } },
+    },
+  })),
   anyAlert.map((row) => ({ kind: 'putAlert', alert: unstored(row) })),
   anyAlertReceiver.map((row) => ({ kind: 'putAlertReceiver', alertReceiver: unstored(row) })),
   anyAlertSilence.map((row) => ({ kind: 'putAlertSilence', alertSilence: unstored(row) })),

@@ -7,10 +7,10 @@ import { isLost } from '#proto/text/volumes.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { hostFoldersOf, hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import type { EngineClient } from '../../engine-client.ts';
+import { awaitNothingMissing } from '../../progress/polling.ts';
 import { waitForEnd } from '../../volume/follow.ts';
 import { readVolumes } from '../../volume/requests.ts';
 import { restoreLost } from '../../volume/restore.ts';
-import { awaitNothingMissing } from '../polling.ts';
 import { awaitRunning, lastingServices } from '../running.ts';
 import { isAbandoned, type Restoration, whyNotBack } from './decisions.ts';
 

@@ -9,6 +9,7 @@ import { printSuspended } from '../../backup/restored.ts';
 import { askToConfirm } from '../../confirm.ts';
 import { parseKeyValues } from '../../context.ts';
 import type { EngineClient } from '../../engine-client.ts';
+import { awaitNothingMissing } from '../../progress/polling.ts';
 import { withProgress } from '../../progress/waiting.ts';
 import { configuredTarget } from '../../ssh/ssh.ts';
 import { changeNode, removeNode } from '../change-node.ts';
@@ -16,7 +17,6 @@ import { type CreateOpts, maybeAcceptTerms } from '../create.ts';
 import { openAccess } from '../first-login.ts';
 import { withReachableAddresses } from '../nat.ts';
 import { Packages } from '../packages.ts';
-import { awaitNothingMissing } from '../polling.ts';
 import { openServers, type Server } from '../server.ts';
 import {
   agreeOnPlan,

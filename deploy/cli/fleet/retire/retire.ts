@@ -7,7 +7,9 @@ import { planLines } from '#proto/text/plans/plan-lines.ts';
 import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
 import { askToConfirm } from '../../confirm.ts';
 import { clientAt, errorText } from '../../context.ts';
+import { awaitLeftDns, readDns } from '../../dns/departure.ts';
 import type { EngineClient } from '../../engine-client.ts';
+import { awaitNothingMissing } from '../../progress/polling.ts';
 import { followSteps } from '../../progress/steps.ts';
 import { withProgress } from '../../progress/waiting.ts';
 import { patient } from '../../stack/retry.ts';
@@ -15,7 +17,6 @@ import { followDrain, volumesOn } from '../../volume/drain.ts';
 import { readVolumes } from '../../volume/requests.ts';
 import { changeNode, removeNode } from '../change-node.ts';
 import { readHostFacts } from '../host-facts.ts';
-import { awaitNothingMissing } from '../polling.ts';
 import { awaitRunning, hasAllTasks, lastingServices } from '../running.ts';
 import { Server } from '../server.ts';
 import { refuseFor, resumable } from '../setup.ts';
@@ -119,8 +120,10 @@ async function checkAndShowPlan(retiring: Retiring, nodes: readonly NodeJson[]):
   );
   const faults = [...dataFaults(judged, opts.discard, drain), ...placementFaults(node, drain)];
   refuseFor(faults.map((fault) => `${nameOf(node)}: ${fault}`));
+  const isInDns = (await readDns(client))?.Nodes.some(({ ID }) => ID === node.ID);
   const steps = [
     ['drain it', ...planLines(drain)].join('\n    '),
+    ...(isInDns ? ['remove its address from DNS, and wait for the TTL'] : []),
     ...(node.Spec.Role === 'manager' ? ['demote it'] : []),
     ...copies.filter(({ key }) => key && opts.discard.includes(key)).map(({ text }) => `GIVE UP: ${text}`),
     `uninstall Shoal on ${server.name}, and delete its containers, volumes, images, logs and keys there`,
@@ -128,7 +131,7 @@ async function checkAndShowPlan(retiring: Retiring, nodes: readonly NodeJson[]):
   ];
   console.log(`To retire ${nameOf(node)}:\n${steps.map((step) => `- ${step}`).join('\n')}`);
   console.log(
-    '\nIf DNS names its address, remove that first. A load balancer notices by its health check.\n',
+    `\nIf ${isInDns ? 'a DNS record that Shoal does not keep' : 'DNS'} names its address, remove that first. A load balancer notices by its health check.\n`,
   );
   for (const line of warningsOf(node, nodes, drain)) console.error(`Warning: ${line}`);
 }
@@ -143,6 +146,7 @@ async function forecastDrain({ client, node: { ID, Spec, Version } }: Retiring):
 async function empty(retiring: Retiring): Promise<void> {
   try {
     await drain(retiring);
+    await leaveDns(retiring);
     await demote(retiring);
     await checkNothingIsLeft(retiring);
   } catch (error) {
@@ -180,6 +184,14 @@ async function drain({ client, node }: Retiring): Promise<void> {
   await awaitNothingMissing('waiting until other nodes have its images', MOVE_MS_MAX, () =>
     imageFaults(client, node),
   );
+}
+
+async function leaveDns({ client, node }: Retiring): Promise<void> {
+  const names = await awaitLeftDns(client, node.ID);
+  if (names.length > 0)
+    throw refused(
+      `the address of ${nameOf(node)} stays in DNS for ${names.join(', ')}: see "shoal dns status"`,
+    );
 }
 
 async function imageFaults(client: EngineClient, { ID: id }: NodeJson): Promise<string[]> {

@@ -8,6 +8,7 @@ import { promiseOf } from '../../../orchestrator/volumes/promises/judge.ts';
 import { usageCount } from '../../../orchestrator/volumes/promises/usage.ts';
 import { certificateProblems } from './certificates.ts';
 import type { ProblemContext } from './context.ts';
+import { dnsProblems } from './dns.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
 import { exportProblems } from './export.ts';
 import { failoverProblems } from './failovers.ts';
@@ -61,6 +62,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...missingBackupProblems(context),
     ...repositoryProblems(context),
     ...certificateProblems(context),
+    ...dnsProblems(view),
     ...exportProblems(context),
     ...[...view.alertReceivers.all()].flatMap((receiver) => receiverProblemOf(receiver) ?? []),
   ];

@@ -1,7 +1,7 @@
 import { systemClock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { errorText } from '../context.ts';
-import { ProgressDisplay } from '../progress/display.ts';
+import { ProgressDisplay } from './display.ts';
 
 const POLL_MS = 250;
 /** A manager whose machine goes down may never answer. */

@@ -1,0 +1,55 @@
+import type { DnsNamePlanView } from '#proto/api/dns.ts';
+import { refused } from '#proto/base/errors.ts';
+import { isIpv6 } from '#proto/base/ip.ts';
+import {
+  ingressNodesOf,
+  isPublic,
+  labelledAddressesOf,
+  without,
+} from '../../../orchestrator/dns/addresses.ts';
+import {
+  addressesIn,
+  isListed,
+  isListFull,
+  listedNodes,
+  whyUnlisted,
+} from '../../../orchestrator/dns/list.ts';
+import { nodeNameOf } from '../../../orchestrator/slots.ts';
+import type { StoreView } from '../../../store/view.ts';
+import { goalOf } from './names.ts';
+
+const ADVICE =
+  'set the public addresses with "shoal node update --label-add shoal.ingress.addresses=IPV4,IPV6 NODE"';
+
+/** Returns the warnings about a plan. Throws FAILED_PRECONDITION if no node could get its visitors. */
+export function planWarnings(view: StoreView, names: readonly DnsNamePlanView[]): string[] {
+  const [nodes, wanted] = [ingressNodesOf(view), addressesIn(listedNodes(view))];
+  const unlisted = nodes
+    .filter((node) => !isListed(view, node) && !isListFull(view))
+    .map((node) => `node ${nodeNameOf(view.nodes, node.id)} gets no records now: ${whyUnlisted(view, node)}`);
+  if (wanted.length === 0) throw refused(['no ingress node can get visitors', ...unlisted].join('; '));
+  const guessed = without(
+    wanted,
+    nodes.flatMap((node) => labelledAddressesOf(node) ?? []),
+  ).filter((address) => !isPublic(address));
+  const exposed = names.find(({ State, Now }) => State === 'managed' && Now.some(isPublic));
+  if (exposed && guessed.length > 0)
+    throw refused(
+      `${exposed.Name} has public addresses, but the nodes advertise private ones (${guessed.join(', ')}): ${ADVICE}`,
+    );
+  const losesIpv6 = !wanted.some(isIpv6) && names.some(({ Remove }) => Remove.some(isIpv6));
+  return [
+    ...unlisted,
+    ...(guessed.length > 0
+      ? [`only a private network reaches ${guessed.join(', ')}. For visitors from the Internet, ${ADVICE}`]
+      : []),
+    ...(losesIpv6 ? [`AAAA records are removed, because no node has a known IPv6 address: ${ADVICE}`] : []),
+    ...names.flatMap((name) => takeoverWarning(view, name) ?? []),
+  ];
+}
+
+function takeoverWarning(view: StoreView, { Name, State, Now }: DnsNamePlanView): string | undefined {
+  const others = without(Now, goalOf(view, Name, 0).ofNodes);
+  if (State !== 'managed' || others.length === 0) return undefined;
+  return `${Name} is taken away from ${others.join(', ')}, which no node of this cluster has. To leave it alone, add --except '${Name}'`;
+}

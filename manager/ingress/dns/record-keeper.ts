@@ -1,0 +1,130 @@
+import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
+import { WakeSignal } from '#proto/base/wake.ts';
+import type { Duty, DutyModules } from '../../leader/duty.ts';
+import { keepsRecords, listedNodes } from '../../orchestrator/dns/list.ts';
+import type { StoreView } from '../../store/view.ts';
+import { findRecords } from './find.ts';
+import { goalOf, inputsOf, keptNames, tidyNames } from './plan/names.ts';
+import { planName } from './plan/records.ts';
+import { changing, emptyRow, failed, settled } from './plan/rows.ts';
+import { type Attempt, dueNames } from './plan/schedule.ts';
+import { type DnsProvider, DnsProviderError } from './providers/provider.ts';
+import { RowWriter } from './row-writer.ts';
+
+export interface RecordModules extends DutyModules {
+  readonly providerOf: (view: StoreView) => Promise<DnsProvider>;
+}
+
+const STEP_EVERY_MS = 2_000;
+/** A provider may name the time at which the whole limit is free again, while single requests succeed much earlier. */
+const LIMITED_MS_MAX = 5 * 60_000;
+
+/** Keeps the records of routes' hosts at the listed addresses. Each name has its own job, so that a slow one delays no other. */
+export class RecordKeeper implements Duty {
+  readonly name = 'dns-records';
+  readonly tables = ['cluster', 'addressList'] as const;
+  readonly wake = new WakeSignal();
+  readonly pauseMs = 100;
+  readonly #modules: RecordModules;
+  readonly #signal: AbortSignal;
+  readonly #startedMs: number;
+  readonly #attempts = new Map<string, Attempt>();
+  readonly #running = new Set<string>();
+  #limit: { readonly untilMs: number; readonly error: DnsProviderError } | undefined;
+
+  constructor(modules: RecordModules, signal: AbortSignal) {
+    this.#modules = modules;
+    this.#signal = signal;
+    this.#startedMs = modules.clock.monotonicMs();
+  }
+
+  async step(): Promise<number | undefined> {
+    const { store } = this.#modules;
+    const tidying = tidyNames(store.view(), this.#wallMs());
+    if (tidying.changes.length > 0) await store.update(tidying);
+    const view = store.view();
+    for (const name of this.#attempts.keys()) if (!view.dnsNames.get(name)) this.#attempts.delete(name);
+    if (!keepsRecords(view) || listedNodes(view) === undefined) return undefined;
+    const times = { wallMs: this.#wallMs(), nowMs: this.#nowMs() };
+    for (const name of dueNames(view, { ...times, attempts: this.#attempts, running: this.#running }))
+      void this.#attempt(name);
+    return STEP_EVERY_MS;
+  }
+
+  async #attempt(name: string): Promise<void> {
+    const { store, log } = this.#modules;
+    const writer = new RowWriter(name, store);
+    this.#running.add(name);
+    try {
+      await this.#reconcile(writer).catch((error: unknown) => this.#noteFailure(writer, error));
+      const failures = writer.row.failure ? (this.#attempts.get(name)?.failures ?? 0) + 1 : 0;
+      const inputs = inputsOf(store.view(), writer.row, this.#wallMs());
+      this.#attempts.set(name, { endedMs: this.#nowMs(), inputs, failures });
+      this.wake.up();
+    } catch (err) {
+      log.debug('the change of a DNS name was interrupted', { host: name, err });
+    } finally {
+      this.#running.delete(name);
+    }
+  }
+
+  async #reconcile(writer: RowWriter): Promise<void> {
+    const { store, providerOf, log } = this.#modules;
+    if (this.#limit && this.#nowMs() < this.#limit.untilMs) throw this.#limit.error;
+    const [view, nowMs, { row }] = [store.view(), this.#wallMs(), writer];
+    const provider = await providerOf(view);
+    const found = await findRecords(view, provider, row.id, this.#signal);
+    const { zone } = found;
+    if (zone === undefined && row.state === 'managed') throw refused('the login no longer has its zone');
+    const goal = goalOf(view, row.id, nowMs);
+    const ttlSeconds = Math.max(goal.ttlSeconds, provider.ttlSecondsMin);
+    const { state, foreign, before, after, changes } = planName(row, found, { ...goal, ttlSeconds });
+    const inputs = inputsOf(view, { ...row, state }, nowMs);
+    if (zone === undefined || state !== 'managed')
+      return await writer.put({ ...emptyRow(row.id), state, foreign, inputs });
+    const claimed = { ...row, zone, foreign, ...(row.state !== 'managed' && { isCreated: true }) };
+    const during = changing(changing(claimed, before), after);
+    for (const change of changes) {
+      await writer.put(during);
+      await this.#confirm(row.id, inputs);
+      await provider.change(zone, change, this.#signal);
+      log.info('DNS records changed', {
+        host: row.id,
+        added: change.add.join(),
+        removed: change.remove.join(),
+      });
+    }
+    await (goal.isExpired ? writer.remove() : writer.put(settled(during, after, inputs, this.#wallMs())));
+  }
+
+  /** Throws unless a quorum still follows this manager, and the plan is still current. */
+  async #confirm(id: string, inputs: string): Promise<void> {
+    const { store } = this.#modules;
+    await store.readBarrier(this.#signal);
+    this.#signal.throwIfAborted();
+    const view = store.view();
+    if (!keptNames(view).includes(id) || inputsOf(view, { id, state: 'managed' }, this.#wallMs()) !== inputs)
+      throw new ShoalError('OUT_OF_SEQUENCE', `the plan for ${id} is outdated`);
+  }
+
+  async #noteFailure(writer: RowWriter, error: unknown): Promise<void> {
+    if (this.#signal.aborted || codeOf(error) === 'OUT_OF_SEQUENCE') throw error;
+    if (error instanceof DnsProviderError && error.retryAfterMs !== undefined && error !== this.#limit?.error)
+      this.#limit = { untilMs: this.#nowMs() + Math.min(error.retryAfterMs, LIMITED_MS_MAX), error };
+    const { row } = writer;
+    if (!row.failure)
+      this.#modules.log.warn('cannot keep DNS records, retrying', { host: row.id, reason: messageOf(error) });
+    // After other failures the zone is looked up again: it may have been created anew, or at another provider.
+    const isPassing = error instanceof DnsProviderError && ['rate-limit', 'unreachable'].includes(error.kind);
+    const { zone: _, ...withoutZone } = row;
+    await writer.put(failed(isPassing ? row : withoutZone, messageOf(error), this.#wallMs()));
+  }
+
+  #wallMs(): number {
+    return Math.floor(this.#modules.clock.wallMs());
+  }
+
+  #nowMs(): number {
+    return this.#modules.clock.monotonicMs() - this.#startedMs;
+  }
+}
