@@ -62,7 +62,7 @@ async function readSecret(file: string): Promise<string> {
   return secret;
 }
 
-function giftsOf({ Names }: DnsPlanView): DnsGiftJson[] {
+export function giftsOf({ Names }: DnsPlanView): DnsGiftJson[] {
   return Names.filter(({ State }) => State === 'managed').map(({ Name, Now, Inherited }) => ({
     Name,
     Addresses: Inherited ? [] : Now,

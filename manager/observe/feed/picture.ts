@@ -26,7 +26,13 @@ type Candidates = Map<TaskId, Task | undefined>;
 const TASKS_MAX = 50_000;
 /** Tasks are too many to be counted. */
 const COUNTED_TABLES = TABLES.filter(
-  (table) => table !== 'task' && table !== 'revision' && table !== 'hostname' && table !== 'memoryEstimate' && table !== 'addressList' && table !== 'dnsName',
+  (table) =>
+    table !== 'task' &&
+    table !== 'revision' &&
+    table !== 'hostname' &&
+    table !== 'memoryEstimate' &&
+    table !== 'addressList' &&
+    table !== 'dnsName',
 );
 
 /** The nodes and tasks that viewers with equal rights have been told. All views must be scoped to these rights. */

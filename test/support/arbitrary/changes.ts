@@ -136,12 +136,10 @@ const puts: fc.Arbitrary<Change>[] = [
   fc
     .record({ id: fc.constantFrom('a', 'b'), bytes: fc.nat() })
     .map((row) => ({ kind: 'putMemoryEstimate', memoryEstimate: { ...row } })),
-  fc
-    .tuple(nodeId, fc.array(text), fc.boolean())
-    .map(([id, addresses, isSuspended]) => ({
-      kind: 'putAddressList',
-      addressList: { id: 'ingress', nodes: [{ id, addresses }], isSuspended },
-    })),
+  fc.tuple(nodeId, fc.array(text), fc.boolean()).map(([id, addresses, isSuspended]) => ({
+    kind: 'putAddressList',
+    addressList: { id: 'ingress', nodes: [{ id, addresses }], isSuspended },
+  })),
   fc.tuple(name, text, fc.nat()).map(([id, address, sinceMs]) => ({
     kind: 'putDnsName',
     dnsName: {

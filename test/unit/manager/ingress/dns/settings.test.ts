@@ -1,0 +1,72 @@
+import test from 'ava';
+import { DnsProviderError } from '#manager/ingress/dns/providers/provider.ts';
+import { node } from '../../api/lab.ts';
+import { A, B, C, DnsLab, FOREIGN, LOGIN, SHOP } from './lab.ts';
+
+test('dns enable: the trial shows the plan and leaves nothing, and the records then match the plan', async (t) => {
+  await using lab = await DnsLab.open();
+  lab.provider.set(SHOP, 'A', [A, FOREIGN], 3_600);
+  const { version } = lab.view;
+  t.like(await lab.call('POST', '/shoal/dns/try', LOGIN), {
+    Names: [{ Add: [B, C], Remove: [FOREIGN], TTLSeconds: 3_600 }],
+  });
+  t.deepEqual(
+    [lab.view.version, lab.records(), lab.provider.values(`_shoal-trial.${SHOP}`, 'TXT')],
+    [version, [FOREIGN, A], []],
+  );
+  t.regex((await lab.enable()).Warnings.join(), /shop.test is taken away from 198.51.100.9/);
+  t.deepEqual(lab.records(), [A, B, C]);
+  t.like(await lab.status(), { Names: [{ Name: SHOP, Pending: false }] });
+});
+
+test('dns enable: a wrong setting, or a login that only reads, changes nothing', async (t) => {
+  await using lab = await DnsLab.open();
+  const { version } = lab.view;
+  lab.provider.ttlSecondsMin = 60;
+  lab.provider.change = () => Promise.reject(new DnsProviderError('login', 'it may only read'));
+  for (const [more, message] of [
+    [{}, /may only read.*No setting was changed/],
+    [{ Provider: 'other' }, /expected cloudflare or/],
+    [{ Secret: undefined }, /--secret-file/],
+    [{ TTL: '5s' }, /at least 60s/],
+    [{ Zone: 'a b/c' }, /expected a name/],
+    [{ Zone: 'else.test' }, /no zone for else.test/],
+    [{ Except: [SHOP] }, /--zone/],
+  ] as const)
+    await t.throwsAsync(lab.enable({ ...LOGIN, ...more }), { message });
+  t.is(lab.view.version, version);
+});
+
+test('dns enable: refuses private addresses for a public name, and an older manager', async (t) => {
+  await using lab = await DnsLab.open();
+  lab.provider.set(SHOP, 'A', [A]);
+  await lab.api.write(node('a'), node('b'), node('c'));
+  await t.throwsAsync(lab.enable(), { message: /advertise private ones.*shoal.ingress.addresses/ });
+  await lab.api.write(node('m2', { role: 'manager', engineVersion: '28.3.3+shoal.0.5.0' }));
+  await t.throwsAsync(lab.enable(), { message: /upgrade m2 first/ });
+  await t.throwsAsync(lab.setLabels({ 'shoal.ingress.address-hook': 'web' }), {
+    message: /upgrade m2 first/,
+  });
+});
+
+test('dns enable: a login for certificates stays one when its token is replaced, and its secret cannot be removed', async (t) => {
+  await using lab = await DnsLab.open();
+  await lab.enable({ ...LOGIN, Records: false });
+  await lab.enable({ Secret: 'second' });
+  t.deepEqual(lab.records(), []);
+  t.deepEqual(
+    [...lab.view.secrets.all()].map(({ spec }) => Buffer.from(spec.data).toString()),
+    ['second'],
+  );
+  await t.throwsAsync(lab.call('DELETE', `/secrets/${lab.view.secrets.first()?.id}`), {
+    message: /shoal dns disable/,
+  });
+});
+
+test('dns disable: leaves the records, and nothing in the store', async (t) => {
+  await using lab = await DnsLab.enabled();
+  await lab.call('DELETE', '/shoal/dns');
+  await lab.power('off', 'b');
+  const { secrets, dnsNames, addressLists } = lab.view;
+  t.deepEqual([lab.records(), secrets.size + dnsNames.size + addressLists.size], [[A, B, C], 0]);
+});
