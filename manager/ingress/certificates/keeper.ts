@@ -86,7 +86,7 @@ interface LocalModules extends AuthorityModules {
   readonly log: Log;
 }
 
-/** Ends the work on a host's certificate. A DNS record stays in the row until the hook has removed it. */
+/** Ends the work on a host's certificate. A DNS record stays in the row until it is removed from DNS. */
 const SETTLED: CertificatePatch = { order: undefined, failure: undefined, isRenewalRequested: undefined };
 
 /** Takes steps that need only the store, in one transaction. Throws OUT_OF_SEQUENCE if one of their rows has changed. */

@@ -19,6 +19,8 @@ export interface AcmeSettings {
   readonly hook: Service | undefined;
   /** Set also if no service has this name. */
   readonly hookName: string | undefined;
+  /** The provider in `shoal.dns.provider` sets the records of challenges, because no hook is named. */
+  readonly usesProvider: boolean;
   /** Empty for those of the machine. */
   readonly nameServers: readonly string[];
   /**
@@ -44,6 +46,8 @@ export function acmeSettingsOf(scoped: StoreView): AcmeSettings {
   const root = view.configs.byName(settings.acmeRootConfig ?? '');
   const eab = view.secrets.byName(settings.acmeEabSecret ?? '');
   const hook = view.services.byName(hookName ?? '');
+  const { dnsProvider, dnsServer, dnsSecret = '' } = settings;
+  const usesProvider = hookName === undefined && dnsProvider !== undefined;
   const ownPort = nameServers.length > 0 ? settings.httpPort : undefined;
   const checkedPort = directory === LETS_ENCRYPT ? PUBLIC_HTTP_PORT : ownPort;
   const obstacle =
@@ -60,17 +64,33 @@ export function acmeSettingsOf(scoped: StoreView): AcmeSettings {
     eab?.id,
     hook?.specVersion,
     obstacle,
+    ...(usesProvider ? [dnsProvider, dnsServer, view.secrets.byName(dnsSecret)?.id] : []),
   ];
   const inputs = deriveId(JSON.stringify(used));
-  return { directory, email, root, eab, hook, hookName, nameServers, checkedPort, obstacle, inputs };
+  return {
+    directory,
+    email,
+    root,
+    eab,
+    hook,
+    hookName,
+    usesProvider,
+    nameServers,
+    checkedPort,
+    obstacle,
+    inputs,
+  };
 }
 
 /** Returns why no certificate can be ordered for a host with these settings; undefined if one can. */
-export function obstacleFor(host: string, { obstacle, hook, hookName }: AcmeSettings): string | undefined {
-  if (obstacle !== undefined || !isWildcard(host) || hook !== undefined) return obstacle;
+export function obstacleFor(
+  host: string,
+  { obstacle, hook, hookName, usesProvider }: AcmeSettings,
+): string | undefined {
+  if (obstacle !== undefined || !isWildcard(host) || hook !== undefined || usesProvider) return obstacle;
   return (
     missing('service', hookName, hook, 'shoal.acme.dns-hook') ??
-    "a wildcard is validated through DNS: set the swarm's label shoal.acme.dns-hook to a service that sets TXT records"
+    `a wildcard is validated through DNS: run "shoal dns enable", or set the swarm's label shoal.acme.dns-hook to a service that sets TXT records`
   );
 }
 

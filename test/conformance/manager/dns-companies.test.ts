@@ -65,7 +65,7 @@ for (const { kind, Api, retryAfterMs } of COMPANIES) {
       '\ufeffT\r\n\r\n',
       ' "T" ',
       "export API_KEY='T'\n",
-      '# DNS\ndns_api_token = T\n',
+      '# DNS\ndns_api_token = T # shop\n',
       'Bearer T',
     ])
       t.deepEqual(await connect(api, file.replace('T', api.token)).read(NAME), []);

@@ -14,6 +14,8 @@ export interface NameServerOpts {
   readonly zones: readonly string[];
   /** Zones that the key may not update. */
   readonly lockedZones?: readonly string[];
+  /** Lines of each zone's file. */
+  readonly records?: Readonly<Record<string, string>>;
   /** 127.0.0.1 unless given. */
   readonly address?: string;
   readonly port?: number;
@@ -121,11 +123,12 @@ export class NameServer implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    const { program, zones, lockedZones = [] } = this.#opts;
+    const { program, zones, lockedZones = [], records = {} } = this.#opts;
     const { path, args, config } = PROGRAMS[program];
     const folder = await mkdtemp(join(tmpdir(), 'shoal-dns-'));
     this.#closing.defer(() => rm(folder, { recursive: true, force: true }));
-    for (const zone of [...zones, ...lockedZones]) await writeFile(join(folder, `${zone}.zone`), ZONE_FILE);
+    for (const zone of [...zones, ...lockedZones])
+      await writeFile(join(folder, `${zone}.zone`), ZONE_FILE + (records[zone] ?? ''));
     await writeFile(join(folder, 'config'), this.keyFile + config({ ...this.#opts, lockedZones, folder }));
     this.#spawn(this.#inside(path, [...args, '-c', join(folder, 'config')]));
     await waitFor(`${program} serves its zones`, () =>

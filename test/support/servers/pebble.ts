@@ -26,6 +26,8 @@ export interface PebbleOpts {
   readonly hostAddress?: string;
   /** HMAC keys in base64url by key id. With them, accounts need an external account binding. */
   readonly externalAccounts?: Readonly<Record<string, string>>;
+  /** ADDRESS:PORT of a name server that replaces pebble's own. */
+  readonly nameserver?: string;
   readonly lifetimeSeconds?: number;
 }
 
@@ -57,7 +59,8 @@ export interface Pebble extends AsyncDisposable {
 export async function startPebble(opts: PebbleOpts): Promise<Pebble> {
   await using stack = new AsyncDisposableStack();
   const { address = '127.0.0.1' } = opts;
-  const [acme = '', management = '', nameserver = '', dnsApi = ''] = await freeAddresses(address, 4);
+  const [acme = '', management = '', ownDns = '', dnsApi = ''] = await freeAddresses(address, 4);
+  const { nameserver = ownDns } = opts;
   const folder = await mkdtemp(join(tmpdir(), 'shoal-pebble-'));
   stack.defer(() => rm(folder, { recursive: true, force: true }));
   const directoryKey = newKey();
@@ -65,7 +68,7 @@ export async function startPebble(opts: PebbleOpts): Promise<Pebble> {
   await writeFile(join(folder, 'tls.pem'), directoryRoot + directoryKey);
   await writeFile(join(folder, 'config.json'), configOf(opts, acme, management));
   const dnsArgs = [
-    ...[`-dns01=${nameserver}`, `-management=${dnsApi}`, `-defaultIPv4=${opts.hostAddress ?? address}`],
+    ...[`-dns01=${ownDns}`, `-management=${dnsApi}`, `-defaultIPv4=${opts.hostAddress ?? address}`],
     ...['-defaultIPv6=', '-http01=', '-https01=', '-tlsalpn01='],
   ];
   stack.use(startProgram('pebble-challtestsrv', dnsArgs, folder, opts.netns));

@@ -1,6 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import type { FailureKind } from '#proto/types/ingress/certificate.ts';
 import type { FailedAttempt } from '../../../orchestrator/certificates/retries.ts';
+import { DnsProviderError } from '../../dns/providers/provider.ts';
 
 interface Details {
   readonly retryAfterMs?: number | undefined;
@@ -34,6 +35,10 @@ export class AcmeError extends Error implements FailedAttempt {
 /** Returns any error as an AcmeError. One of another class, such as a failed write, counts as a passing failure. */
 export function asAcmeError(error: unknown): AcmeError {
   if (error instanceof AcmeError) return error;
+  if (error instanceof DnsProviderError)
+    return new AcmeError('unready', `cannot set the challenge's TXT record: ${error.message}`, {
+      retryAfterMs: error.retryAfterMs,
+    });
   return new AcmeError('unavailable', messageOf(error));
 }
 

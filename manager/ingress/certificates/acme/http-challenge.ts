@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
+import { poll } from '../../../leader/hook.ts';
 import { AcmeError, LEADS_ELSEWHERE } from './errors.ts';
-import { type AcmeJob, poll } from './job.ts';
+import type { AcmeJob } from './job.ts';
 import { query } from './name-servers.ts';
 
 /* HTTP-01. Every ingress node answers every challenge from the account's thumbprint, so the leader only checks that they can. */

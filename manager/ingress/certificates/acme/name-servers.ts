@@ -1,5 +1,8 @@
 import { Resolver } from 'node:dns/promises';
+import type { AcmeJob } from './job.ts';
 
+/** The longest chain of CNAME records that is followed. */
+export const ALIASES_MAX = 4;
 const QUERY_OPTS = { timeout: 2_000, tries: 2 };
 const ZONE_SERVERS_MAX = 8;
 
@@ -29,8 +32,13 @@ export async function query<Record>(
   }
 }
 
+/** Returns the servers to ask for a name. A resolver would cache a record's absence, so by default they are the zone's own. */
+export async function serversFor({ acme, signal }: AcmeJob, name: string): Promise<readonly string[]> {
+  return acme.nameServers.length > 0 ? acme.nameServers : await zoneServersOf(name, signal);
+}
+
 /** Returns the addresses of the name servers of the zone that has the name; none if the machine's servers do not know them. */
-export async function zoneServersOf(name: string, signal: AbortSignal): Promise<string[]> {
+async function zoneServersOf(name: string, signal: AbortSignal): Promise<string[]> {
   for (let zone = name; zone.includes('.'); zone = zone.slice(zone.indexOf('.') + 1)) {
     const hosts = await query([], (resolver) => resolver.resolveNs(zone), signal);
     if (hosts === undefined) return [];

@@ -24,7 +24,7 @@ interface ProviderModules {
 
 const DNS_PORT = 53;
 /** A token alone, or as the one setting of an environment file or of certbot's credentials. */
-const TOKEN_LINE = /^(?:(?:export\s+)?\w+\s*=\s*|Bearer\s+)?(["']?)([\w.-]{1,512})\1$/;
+const TOKEN_LINE = /^(?:(?:export\s+)?\w+\s*=\s*|Bearer\s+)?(["']?)([\w.-]{1,512})\1(?:\s+[#;].*)?$/;
 
 /** Returns the provider of a login, without contacting it. Throws DnsProviderError if the secret or server cannot be read. */
 export function openDnsProvider(
