@@ -89,8 +89,23 @@ export function requestThroughBalancer(
   const timeouts = ['connect', 'client', 'server'].map((kind) => `  timeout ${kind} 20s`);
   writeFileSync(join(lan.folder, 'balancer.cfg'), `${[...config, ...timeouts, ...targets].join('\n')}\n`);
   const balancer = lan.start('/usr/sbin/haproxy', '-q', '-f', 'balancer.cfg');
-  const client = lan.start(process.execPath, join(import.meta.dirname, 'https-requests.ts'), '8443', host);
-  t.teardown(() => void [balancer, client].map((child) => child.kill('SIGKILL')));
+  t.teardown(() => void balancer.kill('SIGKILL'));
+  return startRequests(t, lan, ['8443', host]);
+}
+
+/** Sends requests for a route to the addresses that a name server gives, obeys their TTL, and repeats nothing. */
+export function requestByDns(
+  t: ExecutionContext,
+  lan: ServerLan,
+  host: string,
+  nameServer: string,
+): Requests {
+  return startRequests(t, lan, ['443', host, nameServer]);
+}
+
+function startRequests(t: ExecutionContext, lan: ServerLan, args: readonly string[]): Requests {
+  const client = lan.start(process.execPath, join(import.meta.dirname, 'https-requests.ts'), ...args);
+  t.teardown(() => void client.kill('SIGKILL'));
   return {
     async stop() {
       client.stdin?.end();

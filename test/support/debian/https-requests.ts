@@ -1,17 +1,38 @@
-/* Sends HTTPS requests to 127.0.0.1 until its input ends, from the first answer on, and then prints how they went: PORT HOST. */
+/*
+ * Sends HTTPS requests until its input ends, from the first response on, and then prints how they went: PORT HOST [NAME-SERVER].
+ * Each request goes to one of the host's addresses, or to 127.0.0.1 without a name server, and is not repeated.
+ */
+import { Resolver } from 'node:dns/promises';
 import { get } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const [port, host = ''] = process.argv.slice(2);
+const [port, host = '', nameServer] = process.argv.slice(2);
 const CLIENTS = 4;
 const PAUSE_MS = 40;
 const failures: string[] = [];
 let answered = 0;
+let turn = 0;
+let cached = { addresses: ['127.0.0.1'], untilMs: 0 };
 
-function ask(): Promise<void> {
+/** Takes the addresses in turn, and keeps them for their whole TTL. */
+async function nextAddress(): Promise<string | undefined> {
+  if (nameServer !== undefined && performance.now() >= cached.untilMs) {
+    // A new resolver has no cache of its own.
+    const resolver = new Resolver();
+    resolver.setServers([nameServer]);
+    const records = await resolver.resolve4(host, { ttl: true });
+    cached = {
+      addresses: records.map(({ address }) => address),
+      untilMs: performance.now() + (records[0]?.ttl ?? 0) * 1_000,
+    };
+  }
+  return cached.addresses[turn++ % cached.addresses.length];
+}
+
+function ask(address: string | undefined): Promise<void> {
   return new Promise((resolve, reject) => {
     const opts = {
-      host: '127.0.0.1',
+      host: address,
       port,
       servername: host,
       headers: { host },
@@ -29,10 +50,12 @@ function ask(): Promise<void> {
 
 async function keepAsking(): Promise<void> {
   while (!process.stdin.readableEnded) {
-    await ask().then(
-      () => answered++,
-      (error) => answered > 0 && failures.push(`${new Date().toISOString()} ${error}`),
-    );
+    await nextAddress()
+      .then(ask)
+      .then(
+        () => answered++,
+        (error) => answered > 0 && failures.push(`${new Date().toISOString()} ${error}`),
+      );
     await sleep(PAUSE_MS);
   }
 }
