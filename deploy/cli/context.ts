@@ -62,7 +62,8 @@ export function errorText(error: unknown): string {
     port?: number;
     address?: string;
   };
-  if (code === 'ECONNRESET') return 'The Shoal daemon ended the connection before it answered: see its log.';
+  if (code === 'ECONNRESET')
+    return 'The Shoal daemon ended the connection before it responded, so the result is unknown. It may have stopped, or lost contact to the leader: see "shoal status" and its log.';
   // Test the system call, not the code: ENOENT can mean a missing socket, but also any other missing file.
   if (syscall !== 'connect') return message;
   return `Cannot reach the Shoal daemon: ${message}. Is shoald running? Name another one with --host${loginAdvice(address, port)}.`;

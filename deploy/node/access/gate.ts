@@ -14,6 +14,7 @@ import type { Store } from '#manager/store/view.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { Coalescer } from '#proto/base/coalescer.ts';
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Log } from '#proto/base/log.ts';
 import { anonymousAt } from '#proto/http/access.ts';
 import { clientAddressOf } from '#proto/http/client-address.ts';
 import type { CallerOf } from '#proto/http/server.ts';
@@ -25,6 +26,7 @@ import { includesRights } from '#proto/types/access/rights.ts';
 export interface GateModules {
   readonly manager: FreshViewModules & { readonly store: Pick<Store, 'subscribe'> };
   readonly clock: Clock;
+  readonly log: Pick<Log, 'warn'>;
 }
 
 interface OpenRequest {
@@ -126,9 +128,17 @@ export class Gate implements Disposable {
       const askedMs = clock.monotonicMs();
       const leftMs = Math.max(CHECK_EVERY_MS, confirmedMs + UNCONFIRMED_MS_MAX - askedMs);
       if (await barrier.pass(leftMs)) confirmedMs = askedMs;
-      else if (clock.monotonicMs() - confirmedMs >= UNCONFIRMED_MS_MAX) this.#end(() => true);
+      else if (clock.monotonicMs() - confirmedMs >= UNCONFIRMED_MS_MAX) this.#endUnconfirmed();
     }
     this.#isWatching = false;
+  }
+
+  #endUnconfirmed(): void {
+    this.#modules.log.warn('ending the open requests of users: no leader confirms their credentials', {
+      requests: this.#open.size,
+      limitMs: UNCONFIRMED_MS_MAX,
+    });
+    this.#end(() => true);
   }
 
   #endRevoked(): void {

@@ -7,8 +7,12 @@ import type { Caller } from '#proto/types/access/caller.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { inDefault, LoginLab } from './lab.ts';
 
-function gateOf({ api }: LoginLab): Gate {
-  return new Gate({ manager: api.manager, clock: api.opened.clock });
+function gateOf({ api }: LoginLab, warnings: string[] = []): Gate {
+  return new Gate({
+    manager: api.manager,
+    clock: api.opened.clock,
+    log: { warn: (message) => void warnings.push(message) },
+  });
 }
 
 /** Begins a request that stays open. */
@@ -63,7 +67,8 @@ test('no credential is valid while the port is off', async (t) => {
 
 test('without a leader, new requests are refused, and open ones outlast an election only', async (t) => {
   await using lab = await LoginLab.open();
-  using gate = gateOf(lab);
+  const warnings: string[] = [];
+  using gate = gateOf(lab, warnings);
   const { log, clock } = lab.api.opened;
   const token = await tokenOfAnn(lab);
   const { socket } = await open(gate, token);
@@ -73,6 +78,7 @@ test('without a leader, new requests are refused, and open ones outlast an elect
   t.false(socket.destroyed);
   await clock.advance(1_000);
   t.true(socket.destroyed);
+  t.regex(warnings.join(), /no leader confirms their credentials/);
 });
 
 test('connections without a credential: the oldest gives way, and all end after 30 seconds', async (t) => {

@@ -30,7 +30,7 @@ const OF_A_NODE = [
 async function openPort() {
   const stack = new AsyncDisposableStack();
   const lab = stack.use(await LoginLab.open());
-  const gate = stack.use(new Gate({ manager: lab.api.manager, clock: lab.api.opened.clock }));
+  const gate = stack.use(new Gate({ manager: lab.api.manager, clock: lab.api.opened.clock, log: nullLog }));
   const api = {
     routes: [...clusterRoutes(lab.api.modules), ...OF_A_NODE],
     permits: mayTake,
