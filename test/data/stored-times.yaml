@@ -2,6 +2,8 @@
 shifted:
   - deployment.status.changed.atMs
   - deployment.status.stageSinceMs
+  - dnsName.cached.sinceMs
+  - dnsName.unusedSinceMs
   - node.reboot.sinceMs
   - node.status.sinceMs
   - restoreTest.run.sinceMs
@@ -73,6 +75,7 @@ records, and delays that may come early or late once:
   - alert.beganAtMs
   - alert.endedAtMs
   - alertReceiver.failure.sinceMs
+  - dnsName.failure.sinceMs
   - certificate.failure.atMs
   - certificate.failure.retryAtMs
   - certificate.unusedSinceMs

@@ -8,7 +8,7 @@ import { ProgressDisplay } from '../progress/display.ts';
 import { patient, unlessNotFound } from '../stack/retry.ts';
 
 const POLL_MS = 1_000;
-/** The time for the provider or the hook, in addition to the TTL. */
+/** The time for the provider or the hook. A TTL has a known end, and is waited for however long it is. */
 const CHANGE_MS_MAX = 2 * MINUTE_MS;
 
 /** Returns undefined for a manager of a release without DNS. */
@@ -24,7 +24,10 @@ export async function awaitLeftDns(client: EngineClient, nodeId: string): Promis
     const node = dns?.Nodes.find(({ ID }) => ID === nodeId);
     if (dns === undefined || node === undefined) return [];
     if (node.Waiting === undefined) return namesLeadingTo(dns, node.Addresses);
-    if (systemClock.monotonicMs() - startedMs > CHANGE_MS_MAX + dns.TTLSeconds * 1_000)
+    const isHeld = [...dns.Names, dns.Hook].some(
+      (name) => name?.Pending && name.Addresses.some((address) => node.Addresses.includes(address)),
+    );
+    if (isHeld && systemClock.monotonicMs() - startedMs > CHANGE_MS_MAX)
       throw refused(`${node.Name} is drained, but may still get visitors: ${node.Waiting}`);
     display.show([`${node.Name}: ${node.Waiting}`]);
   }

@@ -57,15 +57,22 @@ export class RecordKeeper implements Duty {
     this.#running.add(name);
     try {
       await this.#reconcile(writer).catch((error: unknown) => this.#noteFailure(writer, error));
-      const failures = writer.row.failure ? (this.#attempts.get(name)?.failures ?? 0) + 1 : 0;
-      const inputs = inputsOf(store.view(), writer.row, this.#wallMs());
-      this.#attempts.set(name, { endedMs: this.#nowMs(), inputs, failures });
+      this.#noteAttempt(writer);
       this.wake.up();
     } catch (err) {
       log.debug('the change of a DNS name was interrupted', { host: name, err });
     } finally {
       this.#running.delete(name);
     }
+  }
+
+  #noteAttempt({ row }: RowWriter): void {
+    const before = this.#attempts.get(row.id)?.failures ?? 0;
+    const inputs = inputsOf(this.#modules.store.view(), row, this.#wallMs());
+    this.#attempts.set(row.id, { endedMs: this.#nowMs(), inputs, failures: row.failure ? before + 1 : 0 });
+    if (row.failure || before === 0) return;
+    // The provider works again, so the other names need not wait for their turn.
+    for (const [name, { failures }] of this.#attempts) if (failures > 0) this.#attempts.delete(name);
   }
 
   async #reconcile(writer: RowWriter): Promise<void> {

@@ -4,6 +4,7 @@ import test from 'ava';
 import { hostAddress } from '#deploy/local/lan.ts';
 import { NameServer } from '#test/support/dns/name-server.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { IS_RELEASE } from '#test/support/suite.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
@@ -16,7 +17,8 @@ test.serial('dns: the records at a name server and the address hook follow the i
       zones: ['shop.test'],
       address: hostAddress(cluster.lan),
     });
-    await server.set('shop.test', 'A', [first]);
+    await server.set('shop.test', 'A', [first], 2);
+    await buildWebImage(cluster, 'm1', '1');
     const folder = join(cluster.folder, 'dns');
     const [key, calls] = [join(folder, 'key'), join(folder, 'calls')];
     mkdirSync(folder);
@@ -35,7 +37,7 @@ test.serial('dns: the records at a name server and the address hook follow the i
       `dns enable rfc2136 --yes --ttl 1s --server ${server.server} --secret-file`,
       key,
     );
-    t.true(plan.includes(`add ${second}; TTL from 300s to 1s`), plan);
+    t.true(plan.includes(`add ${second}; TTL from 2s to 1s`), plan);
     t.deepEqual(await server.values('shop.test', 'A'), [first, second].sort());
 
     await shoal('swarm update --label-add shoal.ingress.address-hook=hook');

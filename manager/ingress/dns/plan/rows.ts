@@ -39,6 +39,7 @@ export function settled(
   nowMs: number,
 ): NameRow {
   const { ttlSeconds, addresses } = row;
+  // A new address may have had the earlier TTL for a moment, too.
   const outdated = records.ttlSeconds < ttlSeconds ? addresses : without(addresses, records.addresses);
   const all = [...row.cached, ...outdated.map((address) => ({ address, sinceMs: nowMs, ttlSeconds }))];
   const live = all.filter((each) => expiryOf(each) > nowMs).sort((a, b) => expiryOf(a) - expiryOf(b));

@@ -135,6 +135,23 @@ test('dns: a rate limit is obeyed, and is one problem until it ends', async (t) 
   t.deepEqual([lab.records(), lab.problems], [[A, C], []]);
 });
 
+test('dns: during an outage names are retried one by one, and after it all at once', async (t) => {
+  await using lab = await DnsLab.enabled();
+  const hosts = Array.from({ length: 20 }, (_, at) => `n${at}.shop.test`);
+  await lab.route('many', ...hosts);
+  lab.provider.failure = OUTAGE;
+  await lab.power('off', 'b');
+  lab.provider.calls = 0;
+  await lab.pass(60);
+  t.true(lab.provider.calls <= 12, `${lab.provider.calls} calls`);
+  lab.provider.failure = undefined;
+  await lab.pass(10);
+  t.deepEqual(
+    hosts.filter((host) => lab.records(host).includes(B)),
+    [],
+  );
+});
+
 test('dns: names that hang or are refused stop no other', async (t) => {
   await using lab = await DnsLab.enabled();
   await lab.route('api', 'a.shop.test', 'b.shop.test');
