@@ -12,6 +12,7 @@ import {
   downUntilMs,
   hasNeverRun,
   inMoveUntilMs,
+  isMember,
   isUp,
   outdatedSlots,
   type Progress,
@@ -50,7 +51,7 @@ function planMoves(progress: Progress): Plan {
     dueAtMs(slot) > nowMs ? 'later' : 'due',
   );
   return joinPlans([
-    replaceSlots(progress, inOrder(due), false, (slot) => inMoveUntilMs(progress, slot)),
+    replaceSlots(progress, inOrder(state, due), false, (slot) => inMoveUntilMs(progress, slot)),
     ...later.map((slot) => waitUntil(dueAtMs(slot))),
   ]);
 }
@@ -73,17 +74,18 @@ function planUpdate(progress: Progress, context: ReconcileContext): Plan {
   if (status.state === 'paused' || status.state === 'rollback_paused') return EMPTY_PLAN;
   if (waitOfUpdate(state, context) !== undefined) return EMPTY_PLAN;
   const ready = outdatedSlots(state).filter(({ key }) => !state.awaitsMove(key));
-  const outdated = inOrder(ready).slice(0, replaceableSlots(state));
+  const outdated = inOrder(state, ready).slice(0, replaceableSlots(state));
   return replaceSlots(progress, outdated, true, (slot) => blocksUpdateUntilMs(progress, status, slot));
 }
 
 /**
  * Orders slots for replacement: first slots that are down, because replacing them stops no running task; then running slots;
- * then those that pass a traffic check, so that a primary is replaced once; last slots whose tasks never found a node.
+ * then those that pass a traffic check, so that a primary is replaced once; last slots whose tasks never found a node. A slot
+ * with data of its own is never last while it is down, because the running ones wait for it.
  */
-function inOrder(slots: readonly Slot[]): Slot[] {
+function inOrder(state: ServiceState, slots: readonly Slot[]): Slot[] {
   const rank = (slot: Slot): number => {
-    if (!isUp(slot)) return hasNeverRun(slot) ? 3 : 0;
+    if (!isUp(slot)) return hasNeverRun(slot) && !isMember(state, slot) ? 3 : 0;
     return activeOf(slot).some(({ status }) => status.passesTraffic) ? 2 : 1;
   };
   return [...slots].sort((a, b) => rank(a) - rank(b));

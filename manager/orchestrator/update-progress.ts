@@ -181,7 +181,7 @@ export function downText({ service }: ServiceState, down: readonly Slot[]): stri
 }
 
 /** Whether a slot has data that the others do not mount. */
-function isMember(state: ServiceState, { key }: Slot): boolean {
+export function isMember(state: ServiceState, { key }: Slot): boolean {
   const hasOwnData = (volume: Volume): boolean =>
     (volume.data?.state ?? 'new') !== 'new' &&
     !volume.data?.isUnused &&

@@ -92,6 +92,24 @@ test('an update stops no second member for an image that fails, also with the ac
   t.is(cluster.get(db).update?.state, 'completed');
 });
 
+test('an update begins with a member that has data but finds no node, since the others wait for it', (t) => {
+  const { cluster, db, taskOf } = members();
+  const node = taskOf(3).nodeId;
+  cluster.template(db, { placement: { maxReplicas: 1 } });
+  cluster.advance(MINUTE_MS);
+  cluster.scale(db, 2);
+  cluster.advance(MINUTE_MS);
+  cluster.request((view, context) => beginMove(view, 'db-2', { nodeId: node }, context));
+  cluster.scale(db, 3);
+  cluster.advance(MINUTE_MS);
+  t.is(cluster.running(db).length, 2);
+  const { container } = cluster.get(db).spec.task;
+  cluster.template(db, { placement: {}, container: { ...container, image: 'db:2' } });
+  cluster.advance(MINUTE_MS);
+  t.is(cluster.running(db).length, 3);
+  t.is(cluster.get(db).update?.state, 'completed');
+});
+
 test('an update replaces the task that passes the traffic check last', (t) => {
   const { cluster, db } = members(CHECKED);
   setPrimary(cluster, db, 1);
