@@ -1,7 +1,9 @@
 import { closeSync, openSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import type { Clock } from '#proto/base/clock.ts';
-import { countConnections, type FlowKind, forgetFlows } from '../core/linux/net/conntrack.ts';
+import { machineAnswers } from '#proto/rpc/machine-answers.ts';
+import type { FlowKind } from '#proto/types/flows.ts';
+import { countConnections, forgetFlows } from '../core/linux/net/conntrack.ts';
 import { forwardingSettings, openForwarding } from '../core/linux/net/forwarding.ts';
 import { queryProgram, runNftScript } from '../core/linux/net/net-program.ts';
 import {
@@ -82,6 +84,8 @@ export interface NetMachine extends AsyncDisposable {
   /** Returns the kernel features that Shoal's tables need and this machine lacks. Probed once, at the first call. */
   tableSupport(): Promise<TableSupport>;
   forgetFlows(netns: NetnsPath, kind: FlowKind, addresses: ReadonlySet<string>): Promise<number>;
+  /** Whether a TCP connection to this address (host:port) is accepted or refused within some seconds. */
+  reaches(address: string): Promise<boolean>;
   /** Counts the open TCP connections to each of these server addresses; undefined if there are too many to count. */
   countConnections(
     netns: NetnsPath,
@@ -98,7 +102,9 @@ export interface NetMachine extends AsyncDisposable {
 }
 
 /** Returns the network functions of the machine that this process runs on. */
-export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> }): NetMachine {
+export function linuxNetMachine(modules: {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
+}): NetMachine {
   const tables = new TableChanger();
   const home = openSync('/proc/thread-self/ns/net', 'r');
   const offered = new Map<string, string>();
@@ -137,6 +143,7 @@ export function linuxNetMachine(modules: { readonly clock: Pick<Clock, 'timer'> 
     },
     forgetFlows: (netns, kind, addresses) => forgetFlows(netns, kind, addresses, modules),
     countConnections: (netns, addresses) => countConnections(netns, addresses, modules),
+    reaches: (address) => machineAnswers(address, modules, { needsPath: true }),
     canBind,
     openSockets: (protocol) => openSockets('self', protocol),
     addresses: ownAddresses,

@@ -14,6 +14,7 @@ import { type FactsOpts, type NetworkNeeds, NodeFactsReader } from './facts.ts';
 import type { FlowRemover } from './flow-remover.ts';
 import { causeOf, failuresText } from './kernel/failures.ts';
 import type { Obstacles } from './kernel/instances.ts';
+import { LostNodes } from './lost-nodes.ts';
 import type { NetMachine } from './net-machine.ts';
 import type { NodeFacts } from './plan/context.ts';
 import { Directory, directoryOf } from './plan/directory.ts';
@@ -66,6 +67,7 @@ export class NetworkReconciler implements AsyncDisposable {
   readonly #modules: ReconcilerModules;
   readonly #plane: DataPlane;
   readonly #facts: NodeFactsReader;
+  readonly #lostNodes: LostNodes;
   readonly #runs = new Coalescer(() => this.#runAndRecord());
   readonly #pace = new RepairPace();
   readonly #taskAddresses = new TaskAddresses();
@@ -84,6 +86,7 @@ export class NetworkReconciler implements AsyncDisposable {
     this.#modules = modules;
     this.#reached = wanted.cluster;
     this.#plane = new DataPlane(opts, machine);
+    this.#lostNodes = new LostNodes(modules);
     const dataPathAddr = (): string | undefined => modules.dataPathAddr() ?? wanted.dataPathAddr;
     this.#facts = new NodeFactsReader(opts, { machine, dataPathAddr });
     this.#directory = directoryOf(wanted.input(this.#savedFacts()));
@@ -148,6 +151,7 @@ export class NetworkReconciler implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#lostNodes[Symbol.dispose]();
     await this.#runs.idle();
     this.#plane[Symbol.dispose]();
   }
@@ -292,6 +296,7 @@ export class NetworkReconciler implements AsyncDisposable {
     this.#reached = cluster;
     this.#taskAddresses.moveTo(cluster?.endpoints ?? new Map());
     void this.#modules.flows.remove(staleFlows(before, cluster, context, this.#taskAddresses));
+    this.#lostNodes.follow(context);
   }
 }
 

@@ -34,6 +34,11 @@ export function tunnelAddress(pool: string, index: number): string {
   return formatAddress(meshBase(pool, index) + 2);
 }
 
+/** Returns a mesh address that no container gets. The node's kernel refuses other nodes' connections to it. */
+export function meshProbeAddress(pool: string, index: number): string {
+  return formatAddress(meshBase(pool, index) + 3);
+}
+
 /** Whether an IPv4 address is the mesh address of some node itself. */
 export function isMeshNodeAddress(pool: string, address: string): boolean {
   const number = parseAddress(address);

@@ -14,11 +14,12 @@ import {
   route,
   routingSettings,
 } from './items.ts';
+import { resetChains } from './lost/resets.ts';
 import { type InstanceNames, routerNamespace } from './names.ts';
 import { hex } from './network-command.ts';
 import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
-import { HALF_CLOSED_SETTING, timeoutsOf } from './published/timeouts.ts';
+import { HALF_CLOSED_SETTING, shortEntryChains, timeoutsOf } from './published/timeouts.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
@@ -43,8 +44,18 @@ export function nodeTables(context: PlanContext): { readonly base: string; reado
     wireguardChains(context) +
     allowedPortsChain(context) +
     ingressMarkChain(context) +
-    ingressOutputChain(context);
-  return context.ipv6 ? { base, base6: nodeTable6(context) + ingressMarkChain(context) } : { base };
+    ingressOutputChain(context) +
+    shortEntryChains(context, 'ip') +
+    resetChains(context);
+  if (!context.ipv6) return { base };
+  return {
+    base,
+    base6:
+      nodeTable6(context) +
+      ingressMarkChain(context) +
+      shortEntryChains(context, 'ip6') +
+      resetChains(context),
+  };
 }
 
 /** Returns the chain that marks connections to the allowed ports. Shoal's rules in other firewalls accept the mark. */

@@ -2,6 +2,7 @@ import { encryptedPorts, type MeshContext, type PlanContext, type RouterContext 
 import { type Fragment, fragmentPart } from './fragment.ts';
 import { ipv6For } from './ipv6.ts';
 import { addLink, address, address6, deviceSetting, LOOPBACK, link } from './items.ts';
+import { resetChains } from './lost/resets.ts';
 import { routerNamespace } from './names.ts';
 import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
@@ -101,5 +102,5 @@ function routerTable(context: PlanContext, family: Family, gateway: string): str
   chain forward { type filter hook forward priority filter; policy accept;
     ${resetShut(context, family)}
     ct state invalid drop
-  }`;
+  }${resetChains(context)}`;
 }

@@ -1,6 +1,7 @@
 import { changedRows } from '#proto/base/changed-rows.ts';
 import { addressNumber, formatAddress, isIpv4, isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
 import type { EndpointInfo, NetworkState, ServiceInfo } from '#proto/types/assignments.ts';
+import { atPort, type FlowKind } from '#proto/types/flows.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
 import type { PortConfig, PortProtocol } from '#proto/types/specs.ts';
 import type { PlanContext } from './context.ts';
@@ -13,8 +14,7 @@ import { addressesOn, meshTarget } from './services.ts';
 import { addressesOfTask, type TaskAddresses } from './state/task-addresses.ts';
 import { isTranslated, translated } from './translator.ts';
 
-/** Entries of all protocols or of one; `closed tcp` are those of connections that have ended. */
-type FlowKind = 'all' | 'udp' | 'closed tcp';
+type Addressed = Pick<EndpointInfo, 'networks' | 'meshAddr' | 'routeTarget'>;
 
 /** Connection tracking entries to delete: those of one kind to these addresses in one namespace. */
 export interface StaleFlows {
@@ -39,14 +39,7 @@ export function staleFlows(
   const found: Found = new Map();
   const left = new Set<string>();
   const { put, removed } = changedRows(before.endpoints, after?.endpoints ?? new Map());
-  for (const [, old] of removed)
-    addFlows(
-      found,
-      context,
-      old,
-      ['all'],
-      hasRoutesOnly(before.services.get(old.serviceId)) ? [] : undefined,
-    );
+  for (const [, old] of removed) addRemoved(found, context, old, { before, after });
   const inactive = put.flatMap(([id, now]) => {
     const old = before.endpoints.get(id);
     return old && mayGetConnections(old) && !now.active && now.startPhase !== 'starting' ? [old] : [];
@@ -60,6 +53,45 @@ export function staleFlows(
     for (const address of addressesOfTask(old)) left.add(address);
   if (found.size > 0) keepCurrent(found, left, current, context);
   return [...found.values()].filter((leaving) => leaving.addresses.size > 0);
+}
+
+/**
+ * Adds the flows of a task that is no longer listed. If its machine has restarted or was removed, its clients have got neither
+ * FIN nor reset. While its node is down the task may still run, so connections through the mesh are left to LostNodes.
+ */
+function addRemoved(
+  found: Found,
+  context: PlanContext,
+  old: EndpointInfo,
+  { before, after }: { readonly before: NetworkState; readonly after: NetworkState | undefined },
+): void {
+  const isRemote = old.nodeId !== before.self.nodeId;
+  if (isRemote && after?.peers.get(old.nodeId)?.up === false) {
+    addFlows(found, context, old, ['ended'], []);
+    addFlows(found, context, { ...old, networks: [] }, ['udp', 'closed tcp']);
+  } else if (isRemote && hasEnded(old, after?.services.get(old.serviceId)))
+    addFlows(found, context, old, ['ended']);
+  else
+    addFlows(
+      found,
+      context,
+      old,
+      ['all'],
+      hasRoutesOnly(before.services.get(old.serviceId)) ? [] : undefined,
+    );
+}
+
+/** A running task leaves the list too, if this node no longer needs its service, or the service has lost its routes. */
+function hasEnded({ routeTarget }: EndpointInfo, service: ServiceInfo | undefined): boolean {
+  if (service === undefined) return false;
+  return routeTarget === undefined || service.routeLabels !== undefined;
+}
+
+/** Returns the flows of one kind from this node to these tasks. */
+export function flowsTo(endpoints: readonly Addressed[], kind: FlowKind, context: PlanContext): StaleFlows[] {
+  const found: Found = new Map();
+  for (const endpoint of endpoints) addFlows(found, context, endpoint, [kind]);
+  return [...found.values()];
 }
 
 /**
@@ -89,7 +121,7 @@ function portsOf({ endpoint, loopbackPorts = [] }: ServiceInfo): PortConfig[] {
   return [...endpoint.ports, ...loopbackPorts];
 }
 
-function mayGetConnections({ active, standby = false, startPhase }: EndpointInfo): boolean {
+export function mayGetConnections({ active, standby = false, startPhase }: EndpointInfo): boolean {
   return active || standby || startPhase === 'starting';
 }
 
@@ -99,7 +131,7 @@ type Found = Map<string, StaleFlows & { addresses: Set<string> }>;
 function addFlows(
   found: Found,
   context: PlanContext,
-  endpoint: EndpointInfo,
+  endpoint: Addressed,
   kinds: readonly FlowKind[],
   published?: readonly PortProtocol[],
 ): void {
@@ -117,7 +149,7 @@ function addFlows(
 
 /** Returns the addresses to which this node sends packets for a task. */
 function reachedAt(
-  endpoint: EndpointInfo,
+  endpoint: Addressed,
   kind: FlowKind | 'tcp',
   { mesh, routers, translates }: PlanContext,
 ): [NamespaceId, string][] {
@@ -128,9 +160,13 @@ function reachedAt(
         (ip): [NamespaceId, string] => [routerNamespace(networkId), ip],
       ),
     );
-  const { meshAddr = '' } = endpoint;
+  const { meshAddr = '', routeTarget: { hostAddr, ports = [] } = {} } = endpoint;
+  // The machine's other ports belong to other programs.
+  if (kind === 'lost' && hostAddr !== undefined)
+    return ports.map(({ port }) => [NODE_NAMESPACE, atPort(hostAddr, port)]);
   if (mesh === undefined || !isIpv4(meshAddr)) return overlay;
-  const protocols = kind === 'all' ? ['udp', 'tcp'] : [kind === 'udp' ? 'udp' : 'tcp'];
+  const protocols =
+    kind === 'udp' ? ['udp'] : kind === 'tcp' || kind === 'closed tcp' ? ['tcp'] : ['udp', 'tcp'];
   const targets = protocols.map((protocol) => meshTarget(mesh, protocol, meshAddr));
   const published = translates ? [...targets, ...targets.map(translated)] : targets;
   return [...overlay, ...published.map((ip): [NamespaceId, string] => [NODE_NAMESPACE, ip])];
@@ -164,7 +200,7 @@ function keepCurrent(
 ): void {
   for (const endpoint of new Set([...left].map((address) => current.at(address)))) {
     if (endpoint === undefined) continue;
-    for (const kind of ['all', 'udp', 'closed tcp'] as const)
+    for (const kind of ['all', 'ended', 'udp', 'closed tcp'] as const)
       for (const [namespace, address] of reachedAt(endpoint, kind, context))
         found.get(`${namespace} ${kind}`)?.addresses.delete(address);
   }

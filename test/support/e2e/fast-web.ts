@@ -18,11 +18,11 @@ const LIBRARIES = ['/lib', '/lib64'].filter(existsSync);
 
 /**
  * Returns options of `docker service create` with which tasks run a web server that answers some thousands of requests per
- * second. Its programs are mounted from this machine, so the image may be any.
+ * second, or another `source`. Its programs are mounted from this machine, so the image may be any.
  */
-export function fastWeb(cluster: E2eCluster): string[] {
+export function fastWeb(cluster: E2eCluster, source = SERVER): string[] {
   const server = join(cluster.folder, 'fast-web.cjs');
-  writeFileSync(server, SERVER);
+  writeFileSync(server, source);
   const mounts = [
     ...LIBRARIES.map((path) => [path, path]),
     [process.execPath, '/node'],

@@ -52,6 +52,8 @@ export class Cluster {
   wireguard: WireguardSettings | undefined;
   /** The nodes' public keys of WireGuard. */
   readonly wireguardKeys = new Map<number, string | undefined>();
+  /** The nodes that the managers count as down. */
+  readonly down = new Set<number>();
   #version = 0;
 
   constructor(nodes: readonly number[]) {
@@ -74,7 +76,10 @@ export class Cluster {
       peers: new Map(
         others.map((other) => [
           nodeId(other),
-          peerOf(other, this.espSessions.get(other), this.wireguardKeys.get(other)),
+          {
+            ...peerOf(other, this.espSessions.get(other), this.wireguardKeys.get(other)),
+            up: !this.down.has(other),
+          },
         ]),
       ),
       networks: new Map(this.networks),

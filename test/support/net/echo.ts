@@ -77,3 +77,18 @@ export async function serveSilence(port: number): Promise<void> {
 export function halfClose(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => void connect(port, host).on('error', reject).end('?', resolve));
 }
+
+const held = new Map<string, string>();
+
+/** Opens a connection that sends nothing, apart from its FIN if it `closesHalf`. */
+export function hold(name: string, host: string, port: number, closesHalf = false): void {
+  held.set(name, 'connecting');
+  const socket = connect(port, host, () => held.set(name, 'open')).resume();
+  socket.on('error', ({ code = '' }: NodeJS.ErrnoException) => held.set(name, code));
+  if (closesHalf) socket.end();
+}
+
+/** Returns `connecting`, `open` or the error's code. */
+export function stateOfHeld(name: string): string | undefined {
+  return held.get(name);
+}

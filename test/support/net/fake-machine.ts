@@ -111,6 +111,10 @@ export class FakeMachine implements NetMachine {
     return this.support;
   }
 
+  async reaches(): Promise<boolean> {
+    return true;
+  }
+
   canBind(): boolean {
     return true;
   }

@@ -7,31 +7,30 @@ import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setImmediate as breathe } from 'node:timers/promises';
 import type { Clock } from '#proto/base/clock.ts';
-import { ipBytes } from '#proto/base/ip.ts';
+import { ipBytes, isIpv4, isIpv6 } from '#proto/base/ip.ts';
+import { atPort, type FlowKind, RESET_MARK, treatmentOf } from '#proto/types/flows.ts';
 import { inNetworkNamespace, rawSocket, SyscallError } from '../sys.ts';
 import { runProgram } from './net-program.ts';
 import { AF_NETLINK, attribute, errnoIn, netlinkMessage, SOCK_RAW_CLOEXEC } from './netlink.ts';
 import { readSetting } from './netns.ts';
+import { type ReplyTuple, sendSynAck } from './tcp-reset.ts';
 
-/** The reply direction of a connection tracking entry. */
-export interface Flow {
+/** The reply direction of a connection tracking entry. Its source is the task's address. */
+export interface Flow extends ReplyTuple {
   readonly protocol: number;
-  /** Source address of the replies: the task's address. */
-  readonly source: string;
-  readonly destination: string;
-  readonly sourcePort: number;
-  readonly destinationPort: number;
+  /** Only for TCP, such as `ESTABLISHED`. */
+  readonly state?: string | undefined;
+  readonly mark?: number | undefined;
   readonly zone: number;
   /** The kernel's id of the entry; undefined if it was not listed. */
   readonly id: number | undefined;
 }
 
-/** Selects entries: those of all protocols (SCTP included), of UDP, or of TCP connections that have ended. */
-export type FlowKind = 'all' | 'udp' | 'closed tcp';
-
 /** Arguments with which `conntrack` selects the entries. */
 const SELECTIONS: Readonly<Record<FlowKind, readonly string[]>> = {
   all: [],
+  ended: [],
+  lost: [],
   udp: ['-p', 'udp'],
   'closed tcp': ['-p', 'tcp', '--state', 'TIME_WAIT'],
 };
@@ -39,8 +38,9 @@ const SELECTIONS: Readonly<Record<FlowKind, readonly string[]>> = {
 const ENTRIES_COUNTED_MAX = 50_000;
 /** Number of deletions before the event loop runs again. */
 const DELETIONS_AT_ONCE = 500;
+const RESETS_AT_ONCE = 100;
 
-/** Deletes a network namespace's entries of one kind whose replies come from these addresses. Returns their number. */
+/** Ends a network namespace's entries of one kind whose replies come from these addresses. Returns their number. */
 export async function forgetFlows(
   netns: string | undefined,
   kind: FlowKind,
@@ -53,14 +53,42 @@ export async function forgetFlows(
   for (const family of ['ipv4', 'ipv6'] as const) {
     const own = ofFamily(addresses, family);
     if (own.length === 0) continue;
-    const filter = own.length === 1 ? ['-r', own[0] as string] : [];
+    const [first = ''] = own;
+    const filter = own.length === 1 && (isIpv4(first) || isIpv6(first)) ? ['-r', first] : [];
     const argv = ['conntrack', '-f', family, '-L', '-o', 'id', ...SELECTIONS[kind], ...filter] as const;
     const { stdout } = await runProgram(netns, [...argv], '', modules);
-    const flows = parseFlows(stdout).filter((flow) => addresses.has(flow.source));
-    if (flows.length > 0) await deleteFlows(netns, flows);
+    const flows = parseFlows(stdout).filter(
+      ({ source, sourcePort }) => addresses.has(source) || addresses.has(atPort(source, sourcePort)),
+    );
+    if (flows.length > 0) await endFlows(netns, kind, flows);
     count += flows.length;
   }
   return count;
+}
+
+async function endFlows(netns: string | undefined, kind: FlowKind, flows: readonly Flow[]): Promise<void> {
+  try {
+    await resetFlows(
+      netns,
+      flows.filter((flow) => treatmentOf(kind, flow).resets),
+    );
+  } finally {
+    await deleteFlows(
+      netns,
+      flows.filter((flow) => treatmentOf(kind, flow).deletes),
+    );
+  }
+}
+
+async function resetFlows(netns: string | undefined, flows: readonly Flow[]): Promise<void> {
+  for (let i = 0; i < flows.length; i += RESETS_AT_ONCE) {
+    const send = (): void => {
+      for (const flow of flows.slice(i, i + RESETS_AT_ONCE)) sendSynAck(flow, RESET_MARK);
+    };
+    if (netns === undefined) send();
+    else inNetworkNamespace(netns, send);
+    await breathe();
+  }
 }
 
 /**
@@ -94,8 +122,10 @@ function ofFamily(addresses: Iterable<string>, family: 'ipv4' | 'ipv6'): string[
 export function parseFlows(text: string): Flow[] {
   const pattern = /^\w+\s+(\d+).*? src=.* src=(\S+) dst=(\S+) sport=(\d+) dport=(\d+)(.*)$/gm;
   return [...text.matchAll(pattern)].map(
-    ([, protocol, source = '', destination = '', from, to, rest = '']) => ({
+    ([line, protocol, source = '', destination = '', from, to, rest = '']) => ({
       protocol: Number(protocol),
+      state: /^tcp[\s\d]+([A-Z_]+)/.exec(line)?.[1],
+      mark: numberAfter(/ mark=(\d+)/, rest),
       source,
       destination,
       sourcePort: Number(from),

@@ -141,7 +141,7 @@ export function socketAddress(address: string, port: number): Buffer {
 }
 
 /** struct sockaddr_in6 */
-function socketAddress6(address: string, port: number): Buffer {
+export function socketAddress6(address: string, port: number): Buffer {
   const bytes = Buffer.alloc(28);
   bytes.writeUInt16LE(AF_INET6, 0);
   bytes.writeUInt16BE(port, 2);

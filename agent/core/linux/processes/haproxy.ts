@@ -1,15 +1,12 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { type Stats, statSync } from 'node:fs';
 import type { Clock } from '#proto/base/clock.ts';
+import { HAPROXY_ID } from '#proto/types/haproxy-user.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 import { spawnDetached } from './detached.ts';
 import { allPids, type ProcessRef, processRef } from './process.ts';
 
-/**
- * HAProxy's user and group. Debian and systemd give this id to no account, so no other program can read the keys, as
- * those that run under a shared account could.
- */
-export const HAPROXY_ID = 65_530;
+export { HAPROXY_ID };
 
 /** Drops root, except for the right to listen on ports below 1024. The master keeps that right for reloads. */
 const WITHOUT_ROOT = [

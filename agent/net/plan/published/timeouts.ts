@@ -1,3 +1,5 @@
+import { HAPROXY_ID } from '#proto/types/haproxy-user.ts';
+import { encryptedPorts, type PlanContext } from '../context.ts';
 import type { FeatureName } from '../state/kernel-features.ts';
 import type { Family } from '../table.ts';
 
@@ -29,4 +31,34 @@ export function timeoutsOf(family: Family, lacks: readonly FeatureName[]): Timeo
     object: `ct timeout published { protocol tcp; l3proto ${family}; policy = { ${POLICY} }; }`,
     rule: (match) => `meta l4proto tcp ct state new ${match} ct timeout set "published"`,
   };
+}
+
+/**
+ * Returns the chains that shorten the entries which a request leaves behind. Open TCP connections keep their timeouts.
+ *
+ * `closed` is for connections to and from HAProxy, and for those from other nodes, which reach tasks in the host's network.
+ * `vxlan`: each connection between nodes has UDP source ports of its own, whose entries would stay for 30 seconds. These packets
+ * remain tracked, because other firewalls may accept them by their state.
+ */
+export function shortEntryChains(
+  { names, mesh, openIngressPorts, lacks }: PlanContext,
+  family: Family,
+): string {
+  if (mesh === undefined || lacks.includes('timeouts')) return '';
+  const closed = (match: string): string => `ct state new meta l4proto tcp ${match} ct timeout set "closed"`;
+  const vxlan = `udp dport { ${mesh.port}, ${encryptedPorts(mesh.port).esp} } ct timeout set "vxlan"`;
+  const sources = [
+    ...openIngressPorts.map((port) => `tcp dport ${port}`),
+    ...(family === 'ip' ? ['ip saddr @nodeips', `iifname "${names.wireguardDevice}"`] : []),
+  ];
+  return `
+  ct timeout closed { protocol tcp; l3proto ${family}; policy = { time_wait: 5, close: 1 }; }
+  ct timeout vxlan { protocol udp; l3proto ${family}; policy = { unreplied: 1 }; }
+  chain short_in { type filter hook input priority mangle; policy accept;
+    ${[vxlan, ...sources.map((source) => closed(`ct status & dnat == 0 ${source}`))].join('\n    ')}
+  }
+  chain short_out { type filter hook output priority filter; policy accept;
+    ${vxlan}
+    ${closed(`meta skuid ${HAPROXY_ID}`)}
+  }`;
 }

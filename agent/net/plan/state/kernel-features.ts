@@ -47,7 +47,7 @@ export const KERNEL_FEATURES: readonly KernelFeature[] = [
     name: 'timeouts',
     option: 'CONFIG_NF_CONNTRACK_TIMEOUT',
     probe: probe('', 'ip', 'ct timeout probe { protocol tcp; l3proto ip; policy = { close: 1 }; }'),
-    lost: 'closed connections to published ports are tracked for 2 minutes instead of 10 seconds',
+    lost: 'closed connections of published ports and routes are tracked for 2 minutes instead of some seconds',
   },
   {
     name: 'zones',
@@ -60,7 +60,7 @@ export const KERNEL_FEATURES: readonly KernelFeature[] = [
     option: 'CONFIG_NFT_REJECT',
     module: 'nft_reject_ipv4',
     probe: probe('reject with tcp reset'),
-    lost: 'requests of HTTP routes to a task that has just died wait for a timeout before they go to another task',
+    lost: 'requests of HTTP routes to a task that has just died wait for a timeout before they go to another task, and so do those to a lost node',
   },
   {
     name: 'ipv6',

@@ -56,9 +56,18 @@ test('removed task: its flows of all protocols are deleted', (t) => {
   const after = clusterWith(true);
   after.endpoints.clear();
   t.deepEqual(leaving(clusterWith(false), after), [
-    'net-net1 all 10.0.1.21',
-    'node all 100.64.32.16,100.64.32.17',
+    'net-net1 ended 10.0.1.21',
+    'node ended 100.64.32.16,100.64.32.17',
   ]);
+});
+
+test('task that is no longer listed but may still run: connections through the mesh get no reset', (t) => {
+  const inMesh = (after: Cluster): string[] =>
+    leaving(clusterWith(true), after).filter((flows) => flows.startsWith('node'));
+  const after = new Cluster([1, 2]);
+  t.deepEqual(inMesh(after), ['node all 100.64.32.16,100.64.32.17']);
+  after.down.add(2);
+  t.deepEqual(inMesh(after), ['node udp 100.64.32.16', 'node closed tcp 100.64.32.17']);
 });
 
 test('reused address: flows to an address of another task are kept', (t) => {
