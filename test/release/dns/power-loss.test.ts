@@ -1,6 +1,8 @@
 import test from 'ava';
+import type { NodeJson } from '#proto/api/docker.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { MANAGERS, withDnsCluster, ZONE } from '#test/support/dns/dns-cluster.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { eventually, waitFor } from '#test/support/wait-for.ts';
 import { Server } from '../../chaos/server.ts';
 
@@ -10,12 +12,23 @@ async function secondsOf(work: Promise<unknown>): Promise<string> {
   return ((performance.now() - startMs) / 1_000).toFixed(1);
 }
 
+async function demote(cluster: E2eCluster, name: string, leader: string): Promise<void> {
+  await cluster.docker(leader, 'node', 'demote', name);
+  await waitFor(`${name} is a worker`, async () => {
+    const { ManagerStatus } = await cluster.get<NodeJson>(leader, `/nodes/${name}`);
+    const isManager = await cluster.docker(name, 'info', '--format={{.Swarm.ControlAvailable}}');
+    return !ManagerStatus && isManager === 'false' && (await cluster.allReady(leader));
+  });
+}
+
 test("a server that loses power, also the leader's, leaves DNS and returns, with one change each", async (t) => {
   t.timeout(20 * MINUTE_MS);
   await withDnsCluster(t, 'bind', async ({ cluster, dns, listed }) => {
-    for (const role of ['follower', 'leader']) {
+    for (const role of ['follower', 'leader', 'worker']) {
       const leader = await cluster.leader('m1');
       const lost = MANAGERS.find((name) => (name === leader) === (role === 'leader')) as string;
+      // No Raft peer misses a worker, so its loss is noticed in another way.
+      if (role === 'worker') await demote(cluster, lost, leader);
       const others = MANAGERS.filter((name) => name !== lost);
       const server = new Server(cluster.node(lost), {
         disk: undefined,
