@@ -1,16 +1,20 @@
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
+import { addAbortListener, once } from 'node:events';
 import { connect } from 'node:net';
 import test from 'ava';
-import type { Browser } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
+import { memoize } from '#proto/base/memoize.ts';
 import { launchBrowser } from '#test/support/console/browser.ts';
 import { type ComparedProxy, startProxies } from '#test/support/ingress/compared-proxies.ts';
 import { BEHAVIOURS, Executions, WHOLE_BODY } from '#test/support/ingress/misbehaving-task.ts';
 import { PlanLab } from '#test/support/ingress/plan-lab.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* The table of misbehaviour: curl and Chromium, which repeat requests by themselves, through Shoal, nginx and Caddy. */
+/*
+ * The table of misbehaviour: curl and Chromium, which repeat requests by themselves, through Shoal, nginx and Caddy. Run it as
+ * its release part, in a network namespace: Chromium aborts all requests when an address of its machine changes.
+ */
 
 const closing = new AsyncDisposableStack();
 const executions = new Executions();
@@ -30,7 +34,8 @@ interface Question {
   readonly path: string;
   /** Absent for GET. */
   readonly bodyBytes: number | undefined;
-  readonly leavesAfterMs: number;
+  /** Makes the client leave. */
+  readonly signal: AbortSignal;
 }
 
 /** `error`: the client reports one, and so takes no answer for whole. */
@@ -41,23 +46,14 @@ const outcomeOf = (status: number, body: string): Outcome =>
   status === 200 && body !== WHOLE_BODY ? 'wrong body' : `${status}`;
 
 function curl(version: string, isKept = false): Client {
-  return ({ httpsPort }, { path, bodyBytes, leavesAfterMs }) => {
+  return ({ httpsPort }, { path, bodyBytes, signal }) => {
     const origin = `https://localhost:${httpsPort}`;
     const common = ['-sk4', version, '--noproxy', '*'];
     const first = isKept ? [...common, '-o', '/dev/null', `${origin}/answers/`, '--next'] : [];
     const body = bodyBytes === undefined ? [] : ['--data-binary', '@-'];
-    const args = [
-      ...first,
-      ...common,
-      '-m',
-      `${leavesAfterMs / 1_000}`,
-      ...body,
-      '-w',
-      '%{http_code}',
-      origin + path,
-    ];
+    const args = [...first, ...common, ...body, '-w', '%{http_code}', origin + path];
     return new Promise((resolve) => {
-      const child = execFile('curl', args, (error, out) =>
+      const child = execFile('curl', args, { signal }, (error, out) =>
         resolve(error ? 'error' : outcomeOf(Number(out.slice(-3)), out.slice(0, -3))),
       );
       child.stdin?.on('error', () => undefined).end(Buffer.alloc(bodyBytes ?? 0, 'x'));
@@ -65,16 +61,23 @@ function curl(version: string, isKept = false): Client {
   };
 }
 
-/** The page's own request leaves a kept connection. */
+/** Each proxy has a page of its own. A first request leaves a kept connection. */
 function chromium(scheme: 'http' | 'https'): Client {
-  return async (proxy, question) => {
-    await using context = await browser.newContext({ ignoreHTTPSErrors: true });
-    const page = await context.newPage();
-    await page.goto(`${scheme}://localhost:${proxy[`${scheme}Port`]}/answers/`);
-    const answer = await page.evaluate(async ({ path, bodyBytes, leavesAfterMs }) => {
-      const post = bodyBytes === undefined ? {} : { method: 'POST', body: 'x'.repeat(bodyBytes) };
-      const sent = fetch(path, { ...post, signal: AbortSignal.timeout(leavesAfterMs) });
-      return await sent
+  const pageOf = memoize(new WeakMap<ComparedProxy, Promise<Page>>(), async (proxy) => {
+    const page = await browser.newPage({ ignoreHTTPSErrors: true });
+    page.on('requestfailed', (request) => {
+      if (request.failure()?.errorText === 'net::ERR_NETWORK_CHANGED')
+        throw new Error('an address of this machine has changed, so Chromium aborted its request');
+    });
+    await page.goto(`${scheme}://localhost:${proxy[`${scheme}Port`]}/answers/`, { timeout: 0 });
+    return page;
+  });
+  return async (proxy, { signal, ...question }) => {
+    const page = await pageOf(proxy);
+    using _leaving = addAbortListener(signal, () => void page.evaluate('window.stop()'));
+    const answer = await page.evaluate(async ({ path, bodyBytes }) => {
+      await (await fetch('/answers/')).text();
+      return await fetch(path, bodyBytes === undefined ? {} : { method: 'POST', body: 'x'.repeat(bodyBytes) })
         .then(async (response) => [response.status, await response.text()] as const)
         .catch(() => undefined);
     }, question);
@@ -96,16 +99,30 @@ const CELLS = Object.entries(CLIENTS).flatMap(([client, send]) =>
 const CUT_SUCCESS = /^(closes|resets)-in-(.*body|chunks)$/;
 const isShoal = ({ name }: ComparedProxy): boolean => name.startsWith('Shoal');
 
+/** The client's patience begins when a task has the request. On a busy machine, it could otherwise leave before it has sent that. */
+async function ask(
+  { name, send, bodyBytes }: (typeof CELLS)[number],
+  proxy: ComparedProxy,
+  behaviour: string,
+  leavesAfterMs: number,
+) {
+  const [id, leaving] = [randomUUID(), new AbortController()];
+  const sent = send(proxy, { path: `/${behaviour}/${id}`, bodyBytes, signal: leaving.signal });
+  await waitFor(`${name} reaches a task through ${proxy.name}`, () => executions.countOf(id) > 0, 120_000);
+  using _timer = setTimeout(() => leaving.abort(), leavesAfterMs);
+  return { id, outcome: await sent };
+}
+
 for (const behaviour of Object.keys(BEHAVIOURS))
   test.serial(`a task that ${behaviour}`, async (t) => {
     t.timeout(10 * 60_000);
-    for (const { name, send, bodyBytes } of CELLS) {
+    for (const cell of CELLS) {
+      const { name, bodyBytes } = cell;
       // Chromium takes a reset during its upload for a stale connection, unless the answer is an error.
       const mayRepeat =
         bodyBytes === undefined || (name === 'upload by Chromium, kept' && CUT_SUCCESS.test(behaviour));
       const resultAt = async (proxy: ComparedProxy) => {
-        const id = randomUUID();
-        const outcome = await send(proxy, { path: `/${behaviour}/${id}`, bodyBytes, leavesAfterMs: 4_000 });
+        const { id, outcome } = await ask(cell, proxy, behaviour, 4_000);
         return { proxy, outcome, runs: executions.countOf(id) };
       };
       const results = await Promise.all(proxies.map(resultAt));
@@ -117,7 +134,7 @@ for (const behaviour of Object.keys(BEHAVIOURS))
         `${differs ? 'DIFFERS ' : ''}${name}: ${results.map(({ proxy, outcome, runs }) => `${proxy.name} ${outcome} ×${runs}`).join(', ')}`,
       );
       for (const { proxy, outcome, runs } of own) {
-        t.true(runs >= 1 && runs <= (mayRepeat ? 2 : 1), `${name} at ${proxy.name} ran ${runs} times`);
+        t.true(runs <= (mayRepeat ? 2 : 1), `${name} at ${proxy.name} ran ${runs} times`);
         // HAProxy takes any end of the connection for the end of a body that has neither length nor chunks.
         if (behaviour !== 'resets-in-unsized-body') t.not(outcome, 'wrong body', `${name} at ${proxy.name}`);
       }
@@ -125,12 +142,12 @@ for (const behaviour of Object.keys(BEHAVIOURS))
   });
 
 test.serial('a client that leaves', async (t) => {
-  for (const { name, send, bodyBytes } of CELLS)
+  for (const cell of CELLS)
     for (const proxy of proxies.filter(isShoal)) {
-      const id = randomUUID();
-      t.is(await send(proxy, { path: `/hangs-in-chunks/${id}`, bodyBytes, leavesAfterMs: 1_000 }), 'error');
-      await waitFor(`the task knows of ${name}`, () => executions.hasEnded(id));
-      t.is(executions.countOf(id), 1, name);
+      const { id, outcome } = await ask(cell, proxy, 'hangs-in-chunks', 200);
+      t.is(outcome, 'error');
+      await waitFor(`the task knows of ${cell.name}`, () => executions.hasEnded(id));
+      t.is(executions.countOf(id), 1, cell.name);
     }
 });
 

@@ -1,6 +1,7 @@
 /* The parts of `npm run test:release`. Each should end within PART_MS_MAX on 2 cores. */
 import { matchesGlob } from 'node:path/posix';
 import { fetchGalleryPackages } from '../support/gallery/recipes.ts';
+import { fetchProxies } from '../support/ingress/haproxy-versions.ts';
 import { fetchStorageServers } from '../support/storage/programs.ts';
 import { fetchEmulators } from '../support/systems/emulators.ts';
 import type { SourceFile } from './files.ts';
@@ -66,9 +67,9 @@ export const PARTS: readonly Part[] = [
   },
   { name: 'backup-lines', files: ['release/backup-lines'] },
   { name: 'routes', files: ['release/{https,ingress-life,route-tasks}'], atOnce: 2 },
-  { name: 'route-faults', files: ['release/routes/*'], atOnce: 1 },
+  { name: 'route-faults', files: ['release/routes/*'], atOnce: 1, prepare: fetchProxies },
   { name: 'dns', files: ['release/dns/*'], atOnce: 2 },
-  { name: 'misbehaviour', files: ['release/misbehaviour'], isOnline: true },
+  { name: 'misbehaviour', files: ['release/misbehaviour'], prepare: fetchProxies },
   { name: 'access', files: ['release/{access/*,access-port,console,task-sockets,observe/*}'], atOnce: 2 },
   {
     name: 'recipes',

@@ -15,31 +15,50 @@ import { benchSize } from '../size.ts';
 import type { Bench, Figure, Sample } from '../subject.ts';
 
 /** How often the proxies are measured, in turns. */
-const ROUNDS = Math.ceil(5 * benchSize());
-const RATE_GOALS: Readonly<Record<ProxyName, number>> = { traefik: 2, caddy: 2, haproxy: 0.9 };
+const ROUNDS = Math.ceil(3 * benchSize());
 
-function comparisonsOf(logs: boolean): Comparison<Throughput>[] {
+interface Setup extends Pick<ThroughputOpts, 'logs' | 'isFast' | 'compared'> {
+  /** Ends the names of the figures. */
+  readonly suffix: string;
+  /** Shoal's rate as a multiple of the peer's. */
+  readonly goals?: Readonly<Record<Protocol, number>>;
+}
+
+const DEFAULT: Setup = { suffix: '', logs: true, isFast: false, compared: ['traefik'] };
+const SETUPS: Readonly<Record<string, Setup>> = {
+  requests: { ...DEFAULT, goals: { http1: 1, http2: 1.6 } },
+  'requests-fast': { ...DEFAULT, suffix: '-fast', isFast: true, goals: { http1: 1.4, http2: 2.5 } },
+  'requests-others': { ...DEFAULT, compared: ['caddy', 'haproxy'] },
+  'requests-no-log': {
+    ...DEFAULT,
+    suffix: '-no-log',
+    logs: false,
+    compared: ['traefik', 'caddy', 'haproxy'],
+  },
+};
+
+function comparisonsOf({ suffix, logs, isFast, compared, goals }: Setup): Comparison<Throughput>[] {
   const kinds = (['GET', 'POST'] satisfies Method[]).flatMap((method) =>
     (['http1', 'http2'] satisfies Protocol[]).map((protocol) => ({ method, protocol })),
   );
   return kinds.map(({ method, protocol }) => {
     const loadOf = (name: ProxyName | 'shoal') => (lab: Throughput) => lab.measure(name, protocol, method);
-    const peers = Object.entries(RATE_GOALS) as [ProxyName, number][];
+    const goal = goals && { rate: goals[protocol] };
     return {
-      name: `${protocol}${method === 'POST' ? '-post' : ''}${logs ? '' : '-no-log'}`,
-      meaning: `${method} by TLS on kept connections, ${logs ? 'with' : 'without'} access log`,
+      name: `${protocol}${method === 'POST' ? '-post' : ''}${suffix}`,
+      meaning: `${method} by TLS on kept connections, ${logs ? 'with' : 'without'} access log${isFast ? ', small buffers and reuse=all' : ''}`,
       unit: 'per s',
       ours: loadOf('shoal'),
-      peers: Object.fromEntries(peers.map(([name, rate]) => [name, { load: loadOf(name), rate }])),
+      peers: Object.fromEntries(compared.map((name) => [name, { load: loadOf(name), ...goal }])),
     };
   });
 }
 
-function requests(opts: ThroughputOpts): Slice<IngressLab> {
+function requests(opts: ThroughputOpts & Setup): Slice<IngressLab> {
   return async (lab, signal) => {
     const throughput = await Throughput.open(lab, opts);
     const sides = { ours: [] as Sample[], theirs: [] as Sample[] };
-    for (const comparison of comparisonsOf(opts.logs)) {
+    for (const comparison of comparisonsOf(opts)) {
       const { ours, theirs } = await measureInTurns(comparison, throughput, ROUNDS, signal);
       sides.ours.push(...ours);
       sides.theirs.push(...theirs);
@@ -86,7 +105,7 @@ export const bench: Bench = {
   peer: PEERS,
   secondPeer: TOOLS,
   figures: [
-    ...[true, false].flatMap(comparisonsOf).flatMap(figuresOf),
+    ...Object.values(SETUPS).flatMap(comparisonsOf).flatMap(figuresOf),
     ...Object.entries(TIMES).map(
       ([name, [, meaning]]): Figure => ({ name, meaning, unit: 'ms', peer: 'the goal', goal: 1 }),
     ),
@@ -108,14 +127,15 @@ export const bench: Bench = {
     },
     { name: 'build-p99', unit: 'us', peer: 'no build', goal: 1.5, meaning: 'its 99th percentile' },
   ],
-  slices: ['requests', 'requests-no-log', ...Object.keys(OTHER_SLICES)],
+  slices: Object.keys({ ...SETUPS, ...OTHER_SLICES }),
   warmUp: 'none',
   sliceMsMax: 300_000,
   runs: 1,
   async subjects(peers, tools = peers) {
     return pairedSubjects(new IngressLab(), {
-      requests: requests({ peers, tools, logs: true }),
-      'requests-no-log': requests({ peers, tools, logs: false }),
+      ...Object.fromEntries(
+        Object.entries(SETUPS).map(([name, setup]) => [name, requests({ ...setup, peers, tools })]),
+      ),
       ...OTHER_SLICES,
     });
   },

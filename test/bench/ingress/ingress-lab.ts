@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { E2eCluster, type E2eOpts } from '#test/support/e2e/e2e-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { openHaproxy } from '#test/support/ingress/haproxy-versions.ts';
 
 const CLUSTER = 'benchi';
 
@@ -16,6 +17,7 @@ export class IngressLab implements AsyncDisposable {
   async cluster(opts: E2eOpts): Promise<E2eCluster> {
     await this[Symbol.asyncDispose]();
     await removeLocalCluster(CLUSTER);
+    await this.#chooseHaproxy();
     const folder = mkdtempSync(join(tmpdir(), 'shoal-bench-ingress-'));
     this.#stack.defer(() => rmSync(folder, { recursive: true, force: true }));
     this.#stack.defer(() => removeLocalCluster(CLUSTER));
@@ -36,5 +38,13 @@ export class IngressLab implements AsyncDisposable {
     const stack = this.#stack;
     this.#stack = new AsyncDisposableStack();
     await stack.disposeAsync();
+  }
+
+  /** Daemons run the first HAProxy in PATH. */
+  async #chooseHaproxy(): Promise<void> {
+    const { PATH, SHOAL_TEST_HAPROXY } = process.env;
+    const program = SHOAL_TEST_HAPROXY ?? this.#stack.use(await openHaproxy('3.0')).path;
+    process.env['PATH'] = `${dirname(program)}:${PATH}`;
+    this.#stack.defer(() => void Object.assign(process.env, { PATH }));
   }
 }

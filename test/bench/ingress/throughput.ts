@@ -4,6 +4,7 @@ import { askOnce } from '#agent/ingress/command-socket.ts';
 import { WORKER_SOCKET } from '#agent/ingress/folder.ts';
 import { daemonPid } from '#deploy/local/daemon.ts';
 import { systemClock } from '#proto/base/clock.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { clusterSite, haproxyPids, ingressFolder, untilServed } from '#test/support/e2e/https/routes.ts';
@@ -37,6 +38,9 @@ export interface ThroughputOpts {
   readonly peers: Programs;
   /** All proxies keep an access log, or none. */
   readonly logs: boolean;
+  /** Shoal has both of its settings for speed. */
+  readonly isFast: boolean;
+  readonly compared: readonly ProxyName[];
 }
 
 interface Proxy {
@@ -101,15 +105,20 @@ export class Throughput {
   }
 
   /** Returns the address and port at which the node reaches the task. */
-  async #startShoal({ tools, logs }: ThroughputOpts): Promise<string> {
+  async #startShoal({ tools, logs, isFast }: ThroughputOpts): Promise<string> {
     const cluster = this.#cluster;
     const { proxy, others } = this.#processors;
     const daemon = (await daemonPid(cluster.node(NODE))) as number;
     // HAProxy inherits the processor from the daemon, and chooses its number of threads by that.
     await pin(daemon, proxy);
     await pin((await daemonPid(cluster.node('m1'))) as number, others);
-    await cluster.shoal('m1', ['swarm', 'update', `--label-add=shoal.ingress.access-log=${logs}`]);
-    await createNginx(cluster, tools.path('nginx'));
+    const labels = [`access-log=${logs}`, `buffers=${isFast ? 'small' : 'large'}`];
+    await cluster.shoal('m1', [
+      'swarm',
+      'update',
+      ...labels.map((label) => `--label-add=shoal.ingress.${label}`),
+    ]);
+    await createNginx(cluster, tools.path('nginx'), isFast ? 'all' : 'safe');
     await untilServed(cluster, await clusterSite(cluster, HOST));
     const container = await cluster.docker('m1', 'ps', '-q');
     await pin(await cluster.docker('m1', 'inspect', '--format={{.State.Pid}}', container), others);
@@ -119,14 +128,15 @@ export class Throughput {
     return await taskTarget(cluster);
   }
 
-  async #startPeers(target: string, { peers, logs }: ThroughputOpts): Promise<void> {
+  async #startPeers(target: string, { peers, logs, compared }: ThroughputOpts): Promise<void> {
     const { folder } = this.#cluster;
     const files = await selfSigned(join(folder, 'site'), `DNS:${HOST}`);
     const netns = `/run/netns/${this.#cluster.namespace(NODE)}`;
-    for (const [index, name] of (Object.keys(PROXIES) as ProxyName[]).entries()) {
+    for (const [index, name] of compared.entries()) {
       const port = FIRST_PEER_PORT + index;
       const args = PROXIES[name]({ ...files, folder, host: HOST, port, target, logs });
-      const command = ['taskset', '--cpu-list', this.#processors.proxy, peers.path(name), ...args];
+      const program = name === 'haproxy' ? (findProgram(name) ?? name) : peers.path(name);
+      const command = ['taskset', '--cpu-list', this.#processors.proxy, program, ...args];
       const pid = await this.#programs.serve(netns, port, 'sh', '-c', LOGGED, this.#logFile, ...command);
       this.#proxies.set(name, { port, pids: [pid] });
     }
@@ -134,7 +144,7 @@ export class Throughput {
 }
 
 /** Creates the service. Its nginx is mounted from this machine, with the libraries. */
-async function createNginx(cluster: E2eCluster, nginx: string): Promise<void> {
+async function createNginx(cluster: E2eCluster, nginx: string, reuse: string): Promise<void> {
   const config = join(cluster.folder, 'nginx.conf');
   const events = 'events { worker_connections 8192; }';
   writeFileSync(
@@ -147,6 +157,7 @@ async function createNginx(cluster: E2eCluster, nginx: string): Promise<void> {
   );
   await cluster.docker(
     ...['m1', 'service', 'create', '-d', '--name=web', '--constraint=node.role==manager', ...mounts],
+    `--label=shoal.http.reuse=${reuse}`,
     ...[`--label=shoal.http.host=${HOST}`, 'web:1', '/nginx', '-e', 'stderr', '-c', '/nginx.conf'],
   );
 }

@@ -21,6 +21,8 @@ export async function aptOptionsFor(
     'Dir::Etc::sourcelist': sources,
     'Dir::Etc::sourceparts': '-',
     'Dir::State::lists': join(folder, 'lists'),
+    // Otherwise apt prefers an installed version that is newer than the release's.
+    'Dir::State::status': '/dev/null',
     'Dir::Cache': join(folder, 'cache'),
     'APT::Sandbox::User': 'root',
   };

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { RouteTask } from '#proto/types/ingress/state.ts';
 import { PEERS, TOOLS } from '../../bench/ingress/proxies.ts';
-import { findPeer, installPeer, type Peer } from '../../bench/peers/peer.ts';
 import { type CertificateFiles, selfSigned } from '../e2e/https/self-signed.ts';
 import { freePort } from '../free-port.ts';
 import { waitFor } from '../wait-for.ts';
+import { HAPROXY_VERSIONS, openHaproxy, programOf } from './haproxy-versions.ts';
 import { PlanLab } from './plan-lab.ts';
 import { servedRoute } from './served-route.ts';
 
@@ -22,24 +22,10 @@ export interface ComparedProxy {
 }
 
 const TIMEOUT = '2s';
-
-/** Debian 13's program needs that release's libraries. */
-const HAPROXY_3: Peer = {
-  ...{ name: 'haproxy-3', programs: ['haproxy'], release: 'trixie', needs: [] },
-  packages: [
-    ...[
-      'haproxy',
-      'libc6',
-      'libssl3t64',
-      'liblua5.4-0',
-      'libpcre2-8-0',
-      'libjemalloc2',
-      'libcrypt1',
-      'libstdc++6',
-    ],
-    ...['libopentracing-c-wrapper0t64', 'libopentracing1', 'libgcc-s1', 'libzstd1', 'zlib1g'],
-  ],
-};
+/** Each version by default, and with both settings for speed. */
+const SHOALS = HAPROXY_VERSIONS.flatMap((version) =>
+  [false, true].map((isFast) => [version, isFast] as const),
+);
 
 export async function startProxies(
   tasks: readonly RouteTask[],
@@ -47,12 +33,12 @@ export async function startProxies(
 ): Promise<ComparedProxy[]> {
   const folder = stack.use(mkdtempDisposableSync(join(tmpdir(), 'shoal-proxies-'))).path;
   const proxies: ComparedProxy[] = [];
-  for (const [name, program] of [
-    ['Shoal', '/usr/sbin/haproxy'],
-    ['Shoal on 3.0', await haproxy3(folder)],
-  ] as const) {
+  for (const [version, isFast] of SHOALS) {
+    const program = stack.use(await openHaproxy(version)).path;
     const lab = stack.use(Object.assign(new PlanLab(), { program }));
-    await lab.start([servedRoute('web', tasks, { host: 'localhost', https: 'optional', timeout: TIMEOUT })]);
+    const labels = { host: 'localhost', https: 'optional', timeout: TIMEOUT, reuse: isFast ? 'all' : 'safe' };
+    await lab.start([servedRoute('web', tasks, labels)], { hasSmallBuffers: isFast });
+    const name = `Shoal on ${version}${isFast ? ' (fast)' : ''}`;
     proxies.push({ name, httpPort: lab.httpPort, httpsPort: lab.httpsPort });
   }
   const site = {
@@ -77,18 +63,6 @@ export async function startProxies(
     proxies.push(proxy);
   }
   return proxies;
-}
-
-async function programOf(peer: Peer, program: string): Promise<string> {
-  if (findPeer(peer) === undefined) await installPeer(peer);
-  return findPeer(peer)?.path(program) ?? program;
-}
-
-async function haproxy3(folder: string): Promise<string> {
-  const program = await programOf(HAPROXY_3, 'haproxy');
-  const script = `#!/bin/sh\nfor lib in '${dirname(program)}'/../lib/*-linux-gnu; do exec "$lib"/ld-linux*.so.* --library-path "$lib" '${program}' "$@"; done\n`;
-  writeFileSync(join(folder, 'haproxy'), script, { mode: 0o755 });
-  return join(folder, 'haproxy');
 }
 
 interface Site extends CertificateFiles {
