@@ -12,6 +12,8 @@ import {
 import { basename, join } from 'node:path';
 import { entryNames, maybeReadJson, maybeReadText } from '../core/linux/files/maybe-read.ts';
 import { HAPROXY_ID } from '../core/linux/processes/haproxy.ts';
+import type { Headroom } from './plan/capacity.ts';
+import { reloadLimitLines } from './plan/config/admission.ts';
 import type { IngressPlan, PlannedBackend } from './plan/ingress-plan.ts';
 import {
   CERTIFICATE_FOLDER,
@@ -33,17 +35,18 @@ export const MASTER_SOCKET = `${SOCKET_FOLDER}/master.sock`;
 /** HAProxy reads the files *.cfg of the plan's folder in the order of their names. */
 const PROCESS_FILE = '0-process.cfg';
 /** An old worker may keep its WebSockets for a day. HAProxy sizes its tables by the limit of descriptors. */
-const processConfig = (version: string): string => `global
+const processConfig = (version: string, left: Headroom | undefined): string => `global
   setenv ${VERSION_VARIABLE} ${version}
   stats socket unix@${WORKER_SOCKET} mode 600 level admin
   stats timeout 1h
   hard-stop-after 24h
   fd-hard-limit 262144
+  ${reloadLimitLines(left).join('\n  ')}
 `;
 
 const VERSION_PREFIX = 'plan-';
 const RECORD = planPath('worker.json');
-/** Changes with the record's fields and `processConfig`. A worker with another format is reloaded. */
+/** Changes with the record's fields, and with a `processConfig` that comes without a new plan. A worker with another format is reloaded. */
 const RECORD_FORMAT = 1;
 
 /** What a worker runs. */
@@ -88,15 +91,15 @@ export class IngressFolder {
     this.#certificates = new Map(paths.map((each) => [each, maybeReadText(join(path, each)) ?? '']));
   }
 
-  /** Replaces all files, and so removes the record. */
-  write({ plan, program }: Loaded): void {
+  /** Replaces all files, and so removes the record. `left` is what the running workers leave for the next one. */
+  write({ plan, program }: Loaded, left?: Headroom): void {
     const certificates = certificateFilesOf(plan);
     for (const [path, { pem }] of certificates) {
       if (this.#certificates.get(path) === pem) continue;
       this.#replace(path, pem);
       this.#certificates.set(path, pem);
     }
-    this.#switchTo(filesOf(plan), program);
+    this.#switchTo(filesOf(plan), program, left);
     for (const path of this.#certificates.keys()) {
       if (certificates.has(path)) continue;
       rmSync(join(this.path, path), { force: true });
@@ -155,11 +158,11 @@ export class IngressFolder {
     return relaySocket(readlinkSync(join(this.path, PLAN_FOLDER)));
   }
 
-  #switchTo(files: ReadonlyMap<string, string>, program: HaproxyProgram): void {
+  #switchTo(files: ReadonlyMap<string, string>, program: HaproxyProgram, left: Headroom | undefined): void {
     const version = mkdtempSync(join(this.path, VERSION_PREFIX));
     makeFolder(version, 0);
     for (const [name, text] of files) writeReadable(join(version, name), text);
-    writeReadable(join(version, PROCESS_FILE), processConfig(basename(version)));
+    writeReadable(join(version, PROCESS_FILE), processConfig(basename(version), left));
     symlinkSync(program.path, join(version, basename(PROGRAM_LINK)));
     symlinkSync(basename(version), join(version, 'link'));
     renameSync(join(version, 'link'), join(this.path, PLAN_FOLDER));

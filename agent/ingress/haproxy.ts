@@ -10,6 +10,7 @@ import { haproxyProcesses, runHaproxy, startHaproxy } from '../core/linux/proces
 import { signalPid } from '../core/linux/processes/process.ts';
 import { IngressFolder, type Loaded, MASTER_SOCKET, PROGRAM_LINK, WORKER_SOCKET } from './folder.ts';
 import { Master } from './master.ts';
+import type { Headroom } from './plan/capacity.ts';
 import type { BackendAssignment } from './plan/ingress-plan.ts';
 import { PLAN_FOLDER } from './plan/plan-files.ts';
 import { firstAlert } from './program.ts';
@@ -54,6 +55,11 @@ export class Haproxy implements Disposable {
     this.#folder = new IngressFolder(opts.folder);
     this.#logFile = join(opts.folder, 'haproxy.log');
     this.master = new Master(join(opts.folder, MASTER_SOCKET), modules.clock);
+  }
+
+  /** The worker that was last found or started. */
+  get worker(): Worker | undefined {
+    return this.#worker;
   }
 
   /** Returns the worker, and waits for one that is being restarted. If it returns undefined, no process runs. */
@@ -103,11 +109,11 @@ export class Haproxy implements Disposable {
   }
 
   /** Starts a worker with this plan. Resolves when no other worker accepts connections or chooses tasks. */
-  async load(loaded: Loaded, signal: AbortSignal): Promise<void> {
+  async load(loaded: Loaded, signal: AbortSignal, left?: Headroom): Promise<void> {
     const previous = this.#worker;
     const write = (): void => {
       previous?.filesReplaced();
-      this.#folder.write(loaded);
+      this.#folder.write(loaded, left);
     };
     const pid = await (previous === undefined ? this.#start(write, signal) : this.#reload(write, signal));
     const worker = await this.#await('has started a worker that does not answer', signal, async () => {

@@ -27,7 +27,8 @@ export interface Ingress extends AsyncDisposable {
 export async function openIngress(place: IngressPlace, modules: IngressModules): Promise<Ingress> {
   await using stack = new AsyncDisposableStack();
   const addresses = existsSync('/proc/self/net/if_inet6') ? ['0.0.0.0', '::'] : ['0.0.0.0'];
-  const plan: ReconcilerModules['plan'] = (state, previous) => planIngress(state, previous, addresses);
+  const plan: ReconcilerModules['plan'] = (state, previous) =>
+    planIngress(state, previous, { addresses, memoryBytes: modules.memoryBytes() });
   const reconciler = stack.use(new IngressReconciler(place, { ...modules, plan }));
   const openRequests: RequestLogModules['openRequests'] = () => reconciler.haproxy.openRequests();
   const requests = stack.use(

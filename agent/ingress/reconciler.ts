@@ -7,8 +7,10 @@ import { WakeSignal } from '#proto/base/wake.ts';
 import type { IngressState } from '#proto/types/ingress/state.ts';
 import { needsReload, withServersOf } from './changes.ts';
 import { Haproxy, type HaproxyOpts } from './haproxy.ts';
+import { MemoryBound } from './memory-bound.ts';
+import { capacityOf } from './plan/capacity.ts';
 import type { IngressPlan } from './plan/ingress-plan.ts';
-import { type HaproxyProgram, hasReplacedLibrary, programAt, requireUsable } from './program.ts';
+import { type HaproxyProgram, hasReplacedLibrary, ProgramChoice, requireUsable } from './program.ts';
 import { Rejections } from './rejections.ts';
 import { StreamEnds } from './stream-ends.ts';
 import type { Worker } from './worker.ts';
@@ -17,8 +19,10 @@ export interface ReconcilerModules {
   readonly clock: Clock;
   readonly log: Log;
   readonly conditions: ConditionReporter;
-  /** Returns the path of haproxy; undefined while it is not installed. */
-  readonly findProgram: () => string | undefined;
+  /** Returns the paths of the installed programs haproxy, the preferred one first. */
+  readonly findPrograms: () => readonly string[];
+  /** Returns the size of the node. */
+  readonly memoryBytes: () => number;
   /** Lets clients through the machine's firewalls to these ports alone. */
   readonly openPorts?: (ports: readonly number[]) => Promise<void>;
   readonly plan: (state: IngressState, previous: IngressPlan | undefined) => IngressPlan;
@@ -34,6 +38,8 @@ export class IngressReconciler implements AsyncDisposable {
   readonly #rejections: Rejections;
   readonly #pace: LoadPace;
   readonly #streamEnds: StreamEnds;
+  readonly #bound: MemoryBound;
+  readonly #programs: ProgramChoice;
   readonly #passes = new Coalescer(() => this.#pass());
   readonly #changed = new WakeSignal();
   readonly #stopping = new AbortController();
@@ -50,6 +56,8 @@ export class IngressReconciler implements AsyncDisposable {
     this.#rejections = new Rejections(modules);
     this.#pace = new LoadPace(modules.clock);
     this.haproxy = new Haproxy(opts, { ...modules, onWorkerLost: () => this.#passLater(0) });
+    this.#bound = new MemoryBound({ ...modules, master: this.haproxy.master });
+    this.#programs = new ProgramChoice(modules);
     this.#streamEnds = new StreamEnds(this.haproxy.master, modules.clock);
   }
 
@@ -68,6 +76,7 @@ export class IngressReconciler implements AsyncDisposable {
     this.#stopping.abort(new Error('stopping'));
     await this.#passes.idle();
     this.#cancelPass();
+    await this.#bound[Symbol.asyncDispose]();
     this.#streamEnds[Symbol.dispose]();
     this.haproxy[Symbol.dispose]();
     this.#rejections[Symbol.dispose]();
@@ -80,13 +89,12 @@ export class IngressReconciler implements AsyncDisposable {
     if (this.#wanted === undefined || signal.aborted) return;
     this.#passLater(PASS_EVERY_MS);
     try {
-      const {
-        settings: { httpPort, httpsPort },
-        routes,
-      } = this.#wanted;
-      await this.#converge(this.#wanted, signal);
+      const { settings, routes } = this.#wanted;
+      await this.#converge(this.#wanted, signal).finally(() =>
+        this.#bound.update(this.haproxy.worker, capacityOf(settings, this.#modules.memoryBytes())),
+      );
       this.#streamEnds.update(routes);
-      await this.#modules.openPorts?.([httpPort, httpsPort]);
+      await this.#modules.openPorts?.([settings.httpPort, settings.httpsPort]);
       this.#hasFailed = false;
       conditions.clear(ConditionKind.IngressDown);
     } catch (error) {
@@ -134,7 +142,7 @@ export class IngressReconciler implements AsyncDisposable {
   /** Returns false if the state needs a reload. */
   async #tryCommands(state: IngressState, worker: Worker): Promise<boolean> {
     const { loaded } = worker;
-    const program = programAt(this.#modules.findProgram()) ?? loaded?.program;
+    const program = (await this.#programs.choose(this.#stopping.signal)) ?? loaded?.program;
     if (loaded === undefined || !runsProgram(worker, program)) return false;
     if (this.#served?.state === state && this.#served.worker === worker) return true;
     this.#served = undefined;
@@ -158,7 +166,7 @@ export class IngressReconciler implements AsyncDisposable {
 
   async #load(state: IngressState, worker: Worker | undefined, signal: AbortSignal): Promise<void> {
     this.#served = undefined;
-    const program = await requireUsable(programAt(this.#modules.findProgram()), signal);
+    const program = await requireUsable(await this.#programs.choose(signal), signal);
     this.haproxy.requirePorts([state.settings.httpPort, state.settings.httpsPort]);
     await this.#pace.run(() => this.#checkAndLoad(state, worker, program));
   }
@@ -176,7 +184,7 @@ export class IngressReconciler implements AsyncDisposable {
     // Without its rejected parts, the state may need no reload.
     if (isSameProgram && worker.loaded !== undefined && !needsReload(worker.loaded.plan, plan))
       return this.#passLater(0);
-    await this.haproxy.load({ plan, program }, this.#stopping.signal);
+    await this.haproxy.load({ plan, program }, this.#stopping.signal, this.#bound.headroom);
     this.#rejections.report(state);
   }
 

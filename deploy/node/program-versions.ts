@@ -25,8 +25,13 @@ export interface ProgramFault {
 }
 
 /** Returns the path of a program. A bundled program is preferred, because the machine's own may be too old. */
-export function runtimeProgram(name: 'crun' | 'conmon' | 'haproxy'): string | undefined {
+export function runtimeProgram(name: 'crun' | 'conmon'): string | undefined {
   return [join(BUNDLED, name)].find(isExecutable) ?? findProgram(name);
+}
+
+/** Returns the paths of HAProxy. The machine's comes first, because it gets the distribution's security updates. */
+export function haproxyPrograms(): string[] {
+  return [findProgram('haproxy') ?? [], join(BUNDLED, 'haproxy')].flat().filter(isExecutable);
 }
 
 /** Throws FAILED_PRECONDITION, with the remedy, unless the daemon can use crun, conmon and nft. */

@@ -15,6 +15,7 @@ export const ConditionKind = {
   LeavingSwarm: 'LeavingSwarm',
   DaemonStopped: 'DaemonStopped',
   IngressDown: 'IngressDown',
+  IngressFull: 'IngressFull',
   RouteRejected: 'RouteRejected',
   AccessPortFailed: 'AccessPortFailed',
   ExportFailing: 'ExportFailing',

@@ -54,6 +54,7 @@ const ingressSettings = messageConverter<IngressSettings, wire.IngressSettings>(
   acmeHosts: optional(optionalTextList),
   proxyProtocolFrom: optional(optionalTextList),
   isLeaving: optional(flag),
+  memoryBytesMax: optional(uint64),
   hasSmallBuffers: optional(flag),
 });
 

@@ -37,7 +37,10 @@ const externalCa = messageConverter<ExternalCa, wire.ExternalCa>('external CA', 
 const proxyLabels = since(
   { release: '0.6.0', what: 'settings for the memory of routes' },
   textMap,
-  (labels) => [INGRESS_SETTINGS.ingressBuffers].some(({ label }) => label in labels),
+  (labels) =>
+    [INGRESS_SETTINGS.ingressBuffers, INGRESS_SETTINGS.ingressMemoryBytes].some(
+      ({ label }) => label in labels,
+    ),
 );
 
 const clusterSpec = messageConverter<ClusterSpec, wire.ClusterSpec>('cluster spec', {

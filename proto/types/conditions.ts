@@ -41,6 +41,7 @@ const OF_MACHINE: readonly string[] = [
   ConditionKind.DiskFull,
   ConditionKind.DiskReadOnly,
   ConditionKind.MemoryPressure,
+  ConditionKind.IngressFull,
   ConditionKind.ClockOff,
   ...ABSENCES,
 ];

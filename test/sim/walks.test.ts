@@ -55,7 +55,7 @@ test.serial('walks: a route takes the steps that ARCHITECTURE.md lists', async (
     const { assigned } = cluster.node('w1');
     const state = assigned && ingressStateOf(assigned);
     t.like(state?.routes, [{ route: { hosts: ['shop.test'] } }]);
-    return state && planIngress(state, undefined);
+    return state && planIngress(state, undefined, { addresses: ['0.0.0.0'], memoryBytes: 2 ** 31 });
   };
   t.deepEqual(await missedSteps('a route', serve), []);
 });

@@ -7,6 +7,7 @@ import { ROUTE_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { assignBackends, type DeclaredBackends } from './assignment.ts';
 import { REUSE } from './before-3/added-servers.ts';
 import { buffersOf } from './buffers.ts';
+import { capacityOf } from './capacity.ts';
 import { POOL_OPTIONS } from './config/attempts.ts';
 import { backendSection, templateOf } from './config/backend.ts';
 import { configText } from './config/config.ts';
@@ -17,16 +18,22 @@ import { routeKey } from './log-format.ts';
 import { LUA_FILE, luaScript } from './lua/script.ts';
 import { isPassed, mapsOf } from './maps.ts';
 
-const ALL_ADDRESSES = ['0.0.0.0', '::'];
+export interface IngressMachine {
+  /** The local IP addresses to listen on. */
+  readonly addresses: readonly string[];
+  /** The size of the node. */
+  readonly memoryBytes: number;
+}
+
 const CLIENT_TIMEOUT_MS_MIN = 60_000;
 const NO_SERVERS: PlannedBackend['servers'] = [];
 const DEFAULT_TEMPLATE = defaultTemplate();
 
-/** Returns what HAProxy needs to serve `state` on the local `addresses`. `previous` is the running plan. */
+/** Returns what HAProxy needs to serve `state` on a machine. `previous` is the running plan. */
 export function planIngress(
   state: IngressState,
   previous: DeclaredBackends | undefined,
-  addresses: readonly string[] = ALL_ADDRESSES,
+  { addresses, memoryBytes }: IngressMachine,
 ): IngressPlan {
   const { settings, certificates } = state;
   const routes = new Map(state.routes.map((served) => [keyOf(served), served]));
@@ -37,6 +44,7 @@ export function planIngress(
   const config = configText({
     settings,
     addresses,
+    capacity: capacityOf(settings, memoryBytes),
     hasCertificate: defaultCertificate !== undefined,
     passesTls: state.routes.some(({ route }) => isPassed(route)),
     // HAProxy 2.6 cannot set this timeout per route, and the client of a stream may be as silent as its task.

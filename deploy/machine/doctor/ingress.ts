@@ -1,14 +1,16 @@
 import { foreignListener } from '#agent/core/linux/net/port-listener.ts';
 import { isHaproxyProcess } from '#agent/core/linux/processes/haproxy.ts';
 import { allPids } from '#agent/core/linux/processes/process.ts';
-import { programAt, requireUsable } from '#agent/ingress/program.ts';
+import { upgradeAdvice } from '#agent/ingress/plan/before-3/advice.ts';
+import { ProgramChoice, requireUsable } from '#agent/ingress/program.ts';
 import type { Transport } from '#proto/api/client.ts';
 import { callApi } from '#proto/api/client.ts';
+import { systemClock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
-import { runtimeProgram } from '../../node/program-versions.ts';
+import { haproxyPrograms } from '../../node/program-versions.ts';
 
 const RUN_MS_MAX = 10_000;
 
@@ -18,14 +20,13 @@ const RUN_MS_MAX = 10_000;
  */
 export async function findIngressProblems(
   client: Transport,
-  haproxy = runtimeProgram('haproxy'),
+  programs: readonly string[] = haproxyPrograms(),
 ): Promise<Finding[]> {
-  if (process.getuid?.() !== 0 || haproxy === undefined || findProgram('setpriv') === undefined) return [];
+  if (process.getuid?.() !== 0 || programs.length === 0 || findProgram('setpriv') === undefined) return [];
   const ports = await ingressPorts(client);
-  const findings = [...(await checkProgram(haproxy)), ...checkPorts(ports)];
-  return findings.length > 0
-    ? findings
-    : [{ level: 'ok', what: `HAProxy can serve routes on the ports ${ports.join(' and ')}` }];
+  const program = await checkProgram(programs, ports);
+  const taken = checkPorts(ports);
+  return program.level === 'ok' && taken.length > 0 ? taken : [program, ...taken];
 }
 
 /** Only a manager knows the swarm's settings; other machines check the default ports. */
@@ -35,12 +36,16 @@ async function ingressPorts(client: Transport): Promise<number[]> {
   return [httpPort, httpsPort];
 }
 
-async function checkProgram(path: string): Promise<Finding[]> {
+async function checkProgram(paths: readonly string[], ports: readonly number[]): Promise<Finding> {
+  const signal = AbortSignal.timeout(RUN_MS_MAX);
   try {
-    await requireUsable(programAt(path), AbortSignal.timeout(RUN_MS_MAX));
-    return [];
+    const choice = new ProgramChoice({ findPrograms: () => paths, clock: systemClock });
+    const { path, version } = await requireUsable(await choice.choose(signal), signal);
+    const what = `HAProxy ${version} (${path}) can serve routes on the ports ${ports.join(' and ')}`;
+    const advice = upgradeAdvice(version);
+    return { level: 'ok', what, ...(advice && { advice }) };
   } catch (error) {
-    return [{ level: 'warning', what: 'this node cannot serve HTTP routes', advice: messageOf(error) }];
+    return { level: 'warning', what: 'this node cannot serve HTTP routes', advice: messageOf(error) };
   }
 }
 

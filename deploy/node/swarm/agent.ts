@@ -44,7 +44,7 @@ import type { NodeDescription } from '#proto/types/objects.ts';
 import { isBarring } from '#scheduler/conditions.ts';
 import { IN_SWARM } from '../data-root/missing-folders.ts';
 import type { Machine } from '../machine.ts';
-import { runtimeProgram } from '../program-versions.ts';
+import { haproxyPrograms } from '../program-versions.ts';
 import type { AttachableSwitch } from './attachable-switch.ts';
 import { leaveBalancing } from './leave-balancing.ts';
 import { rebootWhenAsked } from './reboot.ts';
@@ -197,7 +197,9 @@ function openDataPlane(
       reportRequests: (requests) => session()?.reportRequests(requests),
       wakeService: (serviceId) => session()?.wakeService(serviceId),
     },
-    findProgram: () => runtimeProgram('haproxy'),
+    findPrograms: haproxyPrograms,
+    memoryBytes: () =>
+      readNodeMemory(machine.engine.modules.cgroups, engineGroup(machine.engine.modules.opts)).totalBytes,
     bridgeSubnets: () =>
       machine.engine.modules.networks
         .list()

@@ -26,6 +26,8 @@ export interface IngressSettings {
   readonly isLeaving?: boolean;
   readonly accessLog: boolean;
   readonly hasSmallBuffers?: boolean;
+  /** For connections and requests. Absent if the size of the node decides. */
+  readonly memoryBytesMax?: number;
   /** The thumbprint of the ACME account's key (RFC 8555, section 8.1). With it, a node answers every HTTP-01 challenge. */
   readonly acmeThumbprint?: string;
   /** The hosts of the managers' port for users, whose challenges are answered although they have no route. */

@@ -274,6 +274,12 @@ export const INGRESS_SETTINGS = {
     help: 'Ingress nodes keep a log of requests.',
     ...SWARM,
   },
+  ingressMemoryBytes: {
+    label: 'shoal.ingress.memory',
+    type: http.MEMORY_SIZE,
+    help: "The connections and requests of routes may use this much memory on each node; further ones wait. Default: a quarter of the node's memory.",
+    since: '0.6.0',
+  },
   ingressBuffers: {
     label: 'shoal.ingress.buffers',
     type: types.oneOf('large', 'small'),

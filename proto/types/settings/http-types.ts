@@ -145,6 +145,14 @@ export const BODY_SIZE: ValueType<number> = {
   },
 };
 
+export const MEMORY_SIZE: ValueType<number> = {
+  expected: 'a size from 32M to 1T, such as 1G',
+  parse(text) {
+    const bytes = BODY_SIZE.parse(text) ?? 0;
+    return bytes >= 32 * 1_024 ** 2 ? bytes : undefined;
+  },
+};
+
 /** These headers delimit messages or belong to one connection. Changing them would let one request pass for two. */
 const FRAMING_HEADERS =
   /^(connection|content-length|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/i;

@@ -40,6 +40,7 @@ const nodeSelf = object<NodeSelf>(
         proxyProtocolFrom: texts,
         isLeaving: flag,
         hasSmallBuffers: flag,
+        memoryBytesMax: fc.nat(),
       },
     ),
   },

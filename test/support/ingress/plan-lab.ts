@@ -224,7 +224,10 @@ export class PlanLab implements AsyncDisposable {
   }
 
   #replan(routes: readonly ServedRoute[]): IngressPlan {
-    this.#plan = planIngress({ ...(this.#state as IngressState), routes }, this.#plan, ['127.0.0.1', '::1']);
+    this.#plan = planIngress({ ...(this.#state as IngressState), routes }, this.#plan, {
+      addresses: ['127.0.0.1', '::1'],
+      memoryBytes: 2 ** 33,
+    });
     return this.#plan;
   }
 

@@ -59,6 +59,8 @@ export class ProcessLab implements AsyncDisposable {
   /** Added to the daemon's monotonic time. */
   skippedMs = 0;
   oldWorkersMax = 32;
+  /** The size of the node. */
+  memoryBytes = 2 ** 33;
   /** Stands for another release: a change needs a reload. */
   release = 1;
   moreConfig = '';
@@ -88,8 +90,14 @@ export class ProcessLab implements AsyncDisposable {
     this.#daemon ??= new IngressReconciler(
       { ...this.place, oldWorkersMax: this.oldWorkersMax },
       {
-        ...{ clock, log, conditions: this.conditions, findProgram: () => this.program },
-        plan: (state, previous) => this.#adapted(planIngress(state, previous, ['127.0.0.1']), state),
+        ...{ clock, log, conditions: this.conditions },
+        findPrograms: () => (this.program === undefined ? [] : [this.program]),
+        memoryBytes: () => this.memoryBytes,
+        plan: (state, previous) =>
+          this.#adapted(
+            planIngress(state, previous, { addresses: ['127.0.0.1'], memoryBytes: this.memoryBytes }),
+            state,
+          ),
       },
     );
     return this.#daemon;

@@ -19,13 +19,14 @@ const WITHOUT_ROOT = [
  * with their master. The statuses 1, 126 and 127 mean that it could not start: the first time, the daemon reports why.
  * While no daemon truncates the log, it ends at 1 MiB (blocks of 512 bytes); further writes fail without a signal.
  * With its default of 128 KiB, glibc returns almost each freed buffer to the kernel, which costs a fifth of the throughput.
+ * Only the loop keeps the daemon's protection from the OOM killer.
  */
 const RESTART_LOOP = `
 trap '' XFSZ
 ulimit -f 2048
 export MALLOC_TRIM_THRESHOLD_=16777216
 while :; do
-  "$@"
+  (echo 0 >/proc/self/oom_score_adj; exec "$@")
   case $? in 1 | 126 | 127) [ "$restarted" ] || exit 1; sleep 1 ;; *) sleep 0.1 ;; esac
   restarted=yes
 done`;

@@ -1,5 +1,5 @@
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
-import { awaitingRules } from '../before-3/await-answer.ts';
+import { awaitingRules } from '../before-3/waiting.ts';
 import { found, type Lines } from './syntax.ts';
 
 /*

@@ -3,6 +3,7 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { CUT_RULES } from '../before-3/cut-messages.ts';
+import { awaitMemoryRule, COUNT_REQUEST } from './admission.ts';
 import { answerRules, attemptRules } from './attempts.ts';
 import { localTaskRules } from './local-tasks.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
@@ -49,8 +50,10 @@ function httpLines(served: BackendRoute): Lines {
   const isH2 = route.protocol === 'h2c';
   return [
     ...routeRules(served),
+    awaitMemoryRule(route.timeoutMs),
     ...holdRules('http-request', 'hold_request', route),
     'http-request lua.drop_held if { var(txn.is_held) -m bool }',
+    COUNT_REQUEST,
     ...attemptRules(route),
     ...streamRules(route.timeoutMs),
     ...answerRules(route.compresses ? COMPRESSED_TYPES : []),

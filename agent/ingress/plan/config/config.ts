@@ -2,11 +2,13 @@ import { buffersOf } from '../buffers.ts';
 import { LOG_LINE_BYTES_MAX } from '../log-format.ts';
 import { LUA_FILE } from '../lua/script.ts';
 import { LOG_SOCKET, planPath, relaySocket, VERSION_VARIABLE } from '../plan-files.ts';
+import { globalLimitLines } from './admission.ts';
 import { type FrontendOpts, frontendSections } from './frontends.ts';
 import {
   BALANCERS_TABLE,
   CREDENTIALS_TABLE,
   HELD_TABLE,
+  OPEN_TABLE,
   RETRIES_MAX,
   STATUS_TEXTS,
   STREAMS_TABLE,
@@ -28,11 +30,12 @@ const GLOBAL_LINES = [
   'ssl-load-extra-files none',
 ];
 
-function globalSection({ settings }: FrontendOpts): string {
+function globalSection({ settings, capacity }: FrontendOpts): string {
   const { bytes, readBytesMax } = buffersOf(settings);
   return section('global', [
     `tune.bufsize ${bytes}`,
     `tune.maxrewrite ${bytes - readBytesMax}`,
+    ...globalLimitLines(capacity),
     ...GLOBAL_LINES,
   ]);
 }
@@ -92,6 +95,7 @@ const DEFAULTS = section('defaults', [
 ]);
 
 const TABLES = [
+  section(`backend ${OPEN_TABLE}`, ['stick-table type integer size 1k store conn_cur']),
   section(`backend ${HELD_TABLE}`, ['stick-table type string len 128 size 100k expire 1m store conn_cur']),
   section(`backend ${CREDENTIALS_TABLE}`, ['stick-table type binary len 32 size 100k expire 10m']),
   section(`backend ${STREAMS_TABLE}`, ['stick-table type string len 64 size 100k expire 1m store conn_cur']),

@@ -1,8 +1,10 @@
 import type { IngressSettings } from '#proto/types/ingress/state.ts';
 import { CUT_RULES } from '../before-3/cut-messages.ts';
 import { type Buffers, buffersOf } from '../buffers.ts';
+import type { Capacity } from '../capacity.ts';
 import { HTTP_LOG_FORMAT, LOG_RULES, ROUTE_VARIABLE, TLS_LOG_FORMAT, TLS_LOG_RULE } from '../log-format.ts';
 import { CERTIFICATE_LIST, planPath } from '../plan-files.ts';
+import { connectionLimitLines } from './admission.ts';
 import { type Entrance, forwardedRules } from './forwarded.ts';
 import {
   BALANCERS_TABLE,
@@ -27,6 +29,7 @@ import { found, type Lines, quoted, section, subnetAcl } from './syntax.ts';
 
 export interface FrontendOpts {
   readonly settings: IngressSettings;
+  readonly capacity: Capacity;
   /** The local IP addresses to listen on. */
   readonly addresses: readonly string[];
   /** HAProxy cannot listen for HTTPS without a certificate. */
@@ -112,6 +115,7 @@ function publicSections(entrance: Entrance, binds: Lines, opts: FrontendOpts): s
   const frontend = section(`frontend ${scheme}`, [
     ...binds,
     privateBind(SOCKETS[scheme]),
+    ...connectionLimitLines(opts.capacity),
     ...connectionRules(opts),
     `timeout client ${opts.clientTimeoutMs}`,
     'option http-ignore-probes',
@@ -211,6 +215,7 @@ function tlsSections(opts: FrontendOpts): string[] {
   return [
     section('frontend tls', [
       publicBind(opts.settings.httpsPort, opts),
+      ...connectionLimitLines(opts.capacity),
       ...connectionRules(opts),
       ...common,
       'log global',

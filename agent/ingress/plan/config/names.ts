@@ -71,6 +71,14 @@ export const STREAMS_TABLE = 'streams';
 /** The stick table with the addresses that have asked for the node's health, and how often each was told that it fails. */
 export const BALANCERS_TABLE = 'balancers';
 
+/** The stick table whose only entry counts the requests that have been passed to tasks. */
+export const OPEN_TABLE = 'open';
+/** The variables that limit these requests, and those that wait. */
+export const REQUESTS_MAX = 'proc.requests_max';
+export const WAITING_MAX = 'proc.waiting_max';
+/** The frontends that accept the connections of clients. */
+export const PUBLIC_FRONTENDS: readonly string[] = ['http', 'https', 'tls'];
+
 /** Holds while a backend can use no task. Only its backup server has a `maxconn`, and a server without one makes this -1. */
 export const HAS_NO_TASK = '{ be_conn_free ge 0 }';
 

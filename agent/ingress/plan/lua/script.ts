@@ -4,6 +4,7 @@ import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, WAKE_LOG_COMMAND } from './answ
 import { FORWARD_AUTH } from './forward-auth.ts';
 import { READ_FORWARDED } from './forwarded.ts';
 import { HOLD } from './hold.ts';
+import { AWAIT_MEMORY } from './memory.ts';
 import { GIVE_UP, NO_ANSWER } from './no-answer.ts';
 import { NORMALIZE_PATH } from './normalize-path.ts';
 
@@ -18,6 +19,7 @@ const PARTS = [
   MAINTENANCE_PAGE,
   FORWARD_AUTH,
   HOLD,
+  AWAIT_MEMORY,
   NO_ANSWER,
   WAKE_LOG_COMMAND,
   BEFORE_3,

@@ -24,6 +24,7 @@ export function labelledSettingsOf(cluster: Cluster | undefined): IngressSetting
   return {
     ...{ httpPort, httpsPort, trustedProxies, accessLog },
     ...(proxyProtocolFrom && { proxyProtocolFrom }),
+    ...(settings.ingressMemoryBytes && { memoryBytesMax: settings.ingressMemoryBytes }),
     ...(settings.ingressBuffers === 'small' && { hasSmallBuffers: true }),
   };
 }

@@ -13,9 +13,11 @@ function managerWith(httpPort = 2, httpsPort = 3): Pick<EngineClient, 'call'> {
 }
 
 test('doctor: accepts the installed HAProxy, and names a program on a port of routes', async (t) => {
-  t.deepEqual(await findIngressProblems(managerWith()), [
-    { level: 'ok', what: 'HAProxy can serve routes on the ports 2 and 3' },
-  ]);
+  const findings = await findIngressProblems(managerWith());
+  t.regex(
+    findings.map(({ level, what }) => `${level}: ${what}`).join(),
+    /^ok: HAProxy \S+ \S+ can serve routes on the ports 2 and 3$/,
+  );
   await using server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
@@ -36,7 +38,27 @@ test('doctor: warns of a HAProxy that is too old, or lacks Lua or OpenSSL', asyn
   ] as const) {
     writeFileSync(path, `#!/bin/sh\necho HAProxy version ${output}\n`);
     chmodSync(path, 0o755);
-    const [finding] = await findIngressProblems(managerWith(), path);
+    const [finding] = await findIngressProblems(managerWith(), [path]);
     t.regex(finding?.advice ?? '', fault);
+  }
+});
+
+test("doctor: takes the machine's HAProxy if it is usable, else the archive's, and recommends 3.0", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'shoal-doctor-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  chmodSync(folder, 0o755);
+  const programOf = (version: string): string => {
+    writeFileSync(join(folder, version), `#!/bin/sh\necho HAProxy version ${version}.1 +OPENSSL +LUA\n`);
+    chmodSync(join(folder, version), 0o755);
+    return join(folder, version);
+  };
+  for (const [own, chosen, advice] of [
+    ['3.0', '3.0', /^$/],
+    ['2.8', '2.8', /Debian 13.*look whole/],
+    ['2.4', '2.6', /Debian 13.*memory$/],
+  ] as const) {
+    const [finding] = await findIngressProblems(managerWith(), [own, '2.6'].map(programOf));
+    t.true(finding?.what.startsWith(`HAProxy ${chosen} `));
+    t.regex(finding?.advice ?? '', advice);
   }
 });

@@ -1,0 +1,38 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import http2 from 'node:http2';
+import test from 'ava';
+import { capacityOf, headroomOf, MIB } from '#agent/ingress/plan/capacity.ts';
+import { ProcessLab } from '#test/support/ingress/process-lab.ts';
+import { servedRoute } from '#test/support/ingress/served-route.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* test/release/routes/crowd.test.ts measures the memory of real crowds. */
+
+test('memory: requests above the bound wait, run once when there is room, and show as a condition', async (t) => {
+  await using lab = await ProcessLab.open();
+  const [task, settings] = [await lab.task('a'), { ...lab.settings, memoryBytesMax: 32 * MIB }];
+  await lab.apply([servedRoute('web', [task]), servedRoute('impatient', [task], { timeout: '1s' })], {
+    settings,
+  });
+  const session = http2.connect(`https://127.0.0.1:${settings.httpsPort}`, { rejectUnauthorized: false });
+  session.on('error', () => undefined);
+  const post = async (host: string): Promise<unknown> => {
+    const stream = session.request({ ':authority': host, ':method': 'POST', ':path': '/slow' }).resume();
+    return (await once(stream.end('order'), 'response'))[0][':status'];
+  };
+  const statuses = Promise.all(Array.from({ length: 90 }, () => post('web.test')));
+  await waitFor('the node is full', () => /^IngressFull: .* 32 MiB/.test(lab.problems().join()));
+  t.is(await post('impatient.test'), 503);
+  t.true(task.slowRequests.length <= headroomOf(capacityOf(settings, 0), 0).requests);
+  t.is(Number(readFileSync(`/proc/${(await lab.status()).worker}/oom_score_adj`, 'utf8')), 800);
+
+  await waitFor('all have run', () => task.slowRequests.map((response) => response.end()).length === 90);
+  t.deepEqual(new Set(await statuses), new Set([200]));
+  await waitFor('the condition has ended', () => {
+    lab.skippedMs += 10_000;
+    return lab.problems().length === 0;
+  });
+  t.is(task.slowRequests.length, 90);
+  session.close();
+});
