@@ -91,9 +91,11 @@ export class MemoryBound implements AsyncDisposable {
     const last = this.#last?.worker === worker ? this.#last : { load, atMs };
     const measured = { workers, load, frontends, isLast, previous: last.load, elapsedMs: atMs - last.atMs };
     const { more, commands } = limitsOf(capacity, measured);
+    const isFirst = this.#last?.worker !== worker;
     this.#last = { worker, load, atMs, more };
     this.#setOomScores(loads, capacity);
-    await Promise.all(commands.map(ask));
+    const refusal = (await Promise.all(commands.map(ask))).find(Boolean);
+    if (refusal && isFirst) this.#modules.log.warn('haproxy refuses to change its limits', { err: refusal });
     this.#report(more.connections <= 0 && !this.#isDisposed, capacity);
     return load.connections - last.load.connections >= more.connections / 2;
   }

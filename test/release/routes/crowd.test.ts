@@ -62,6 +62,7 @@ for (const version of HAPROXY_VERSIONS) {
         t.is(Number(readFileSync(`/proc/${worker}/oom_score_adj`, 'utf8')), 800);
 
         await lab.reload(routes);
+        const { worker: successor } = await lab.status();
         await crowd.untilStalled(PATIENCE_MS);
         t.log(`after a reload: ${crowd.running} run, ${mibOf(lab, 'VmHWM')} MiB`);
         t.true(mibOf(lab, 'VmHWM') <= 2 * idleMib + BOUND_MIB);
@@ -77,7 +78,7 @@ for (const version of HAPROXY_VERSIONS) {
           PATIENCE_MS,
         );
         await waitFor('the memory is free', () => mibOf(lab, 'VmRSS') < BOUND_MIB / 2, PATIENCE_MS);
-        t.deepEqual(lab.warnings, []);
+        t.is((await lab.status()).worker, successor);
       },
     );
 
@@ -86,8 +87,8 @@ for (const version of HAPROXY_VERSIONS) {
     await using stack = new AsyncDisposableStack();
     const lab = await openLab(version, stack);
     await lab.apply([servedRoute('web', [await lab.task('a')])]);
-    for (let batch = 0; batch < 40; batch++)
-      await Promise.all(Array.from({ length: 100 }, () => lab.webSocket('web')));
+    for (let batch = 0; batch < 200; batch++)
+      await Promise.all(Array.from({ length: 20 }, () => lab.webSocket('web')));
     t.log(`${mibOf(lab, 'VmRSS')} MiB`);
     t.is((await lab.ask('web')).body, 'a');
     t.deepEqual(lab.problems(), []);

@@ -45,11 +45,14 @@ export function connectionLimitLines(capacity: Capacity): Lines {
   return ['backlog 65535', `maxconn ${startingLimit(capacity, 'connections')}`, ...fixedLimitLines(capacity)];
 }
 
-/** Returns the commands that move the limits of a running worker. */
+/** Returns the commands that move the limits of a running worker. None has output, unless it is refused. */
 export function limitsOf(capacity: Capacity, measured: Measurement): Limits {
   const { more, commands } = rateLimitsOf(capacity, measured) ?? connectionLimitsOf(capacity, measured);
   const requests = Math.max(OPEN_MIN, measured.load.requests + more.requests);
-  return { more, commands: [`set var ${REQUESTS_MAX} int(${requests})`, ...commands] };
+  return {
+    more,
+    commands: ['experimental-mode on', `set var ${REQUESTS_MAX} int(${requests})`, ...commands],
+  };
 }
 
 function connectionLimitsOf(capacity: Capacity, { workers, frontends, isLast }: Measurement): Limits {

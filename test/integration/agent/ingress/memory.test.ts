@@ -36,3 +36,13 @@ test('memory: requests above the bound wait, run once when there is room, and sh
   t.is(task.slowRequests.length, 90);
   session.close();
 });
+
+test('memory: the limits grow while requests turn out to be cheap', async (t) => {
+  await using lab = await ProcessLab.open();
+  const settings = { ...lab.settings, memoryBytesMax: 32 * MIB };
+  await lab.apply([servedRoute('web', [await lab.task('a')])], { settings });
+  const length = headroomOf(capacityOf(settings, 0), 0).requests + 10;
+  await Promise.all(Array.from({ length }, () => lab.webSocket('web')));
+  t.is((await lab.ask('web')).body, 'a');
+  t.deepEqual(lab.warnings, []);
+});
