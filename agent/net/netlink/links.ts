@@ -1,7 +1,14 @@
 import { ipBytes } from '#proto/base/ip.ts';
 import { attribute, cString, NLM_F, netlinkMessage, uint16, uint32 } from '../../core/linux/net/netlink.ts';
 import type { NamespaceNumbers, NetlinkRequest } from '../../core/linux/net/rtnetlink.ts';
-import type { Link, LinkDriver, LinkEnd, LinkGroup, NetworkCommand } from '../plan/network-command.ts';
+import {
+  type Link,
+  type LinkDriver,
+  type LinkEnd,
+  type LinkGroup,
+  type NetworkCommand,
+  VXLAN_SOURCE_PORTS,
+} from '../plan/network-command.ts';
 
 /* Messages that create, change and delete network devices. Numbers: linux/rtnetlink.h, linux/if_link.h. */
 
@@ -66,7 +73,7 @@ function endAttributes({ descriptorOf }: NamespaceNumbers, end: Partial<LinkEnd>
 }
 
 const VETH_INFO_PEER = 1;
-const VXLAN = { ID: 1, LOCAL: 4, TTL: 5, LEARNING: 7, PORT: 15 } as const;
+const VXLAN = { ID: 1, LOCAL: 4, TTL: 5, LEARNING: 7, PORT_RANGE: 10, PORT: 15 } as const;
 const VXLAN_TTL = 64;
 const MACVLAN_MODE = 1;
 const MACVLAN_MODES: Readonly<Record<string, number>> = { private: 1, vepa: 2, bridge: 4, passthru: 8 };
@@ -86,6 +93,10 @@ function driverData(numbers: NamespaceNumbers, driver: LinkDriver): Buffer[] {
         attribute(VXLAN.LOCAL, ipBytes(driver.local)),
         attribute(VXLAN.TTL, Buffer.from([VXLAN_TTL])),
         attribute(VXLAN.LEARNING, Buffer.from([0])),
+        attribute(
+          VXLAN.PORT_RANGE,
+          Buffer.from(VXLAN_SOURCE_PORTS.flatMap((port) => [port >> 8, port & 255])),
+        ),
         attribute(VXLAN.PORT, Buffer.from([driver.port >> 8, driver.port & 255])),
       ];
     case 'macvlan':

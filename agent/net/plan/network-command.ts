@@ -91,6 +91,12 @@ export interface Neighbour {
   readonly mac: string;
 }
 
+/**
+ * The kernel chooses a VXLAN packet's source port by the connection inside, and each port is an entry of connection tracking.
+ * These are enough to spread the packets over a network's paths and a receiver's CPUs.
+ */
+export const VXLAN_SOURCE_PORTS = [49_152, 49_408] as const;
+
 /** The node to which a VXLAN device sends the frames for a MAC address. */
 export interface ForwardingEntry {
   readonly type: 'forwarding';
@@ -192,7 +198,7 @@ function driverText(driver: LinkDriver): string {
     case 'veth':
       return words('veth peer name', driver.peer.name, endText(driver.peer));
     case 'vxlan':
-      return `vxlan id ${driver.id} dstport ${driver.port} local ${driver.local} nolearning ttl 64`;
+      return `vxlan id ${driver.id} dstport ${driver.port} local ${driver.local} nolearning ttl 64 srcport ${VXLAN_SOURCE_PORTS.join(' ')}`;
     case 'macvlan':
       return `macvlan mode ${driver.mode}`;
     case 'vlan':

@@ -15,7 +15,7 @@ const HALF_CLOSED_S = 3_600;
 export const HALF_CLOSED_SETTING = { 'net/netfilter/nf_conntrack_tcp_timeout_close_wait': HALF_CLOSED_S };
 
 /** In seconds. `close` is short: until it expires, a client that reuses a reset connection's port gets the same task. */
-const POLICY = `time_wait: 10, close: 1, close_wait: ${HALF_CLOSED_S}, established: 86400`;
+const POLICY = `time_wait: 5, close: 1, close_wait: ${HALF_CLOSED_S}, established: 86400`;
 
 /** The nftables object and rule that apply POLICY to published ports. The machine's own connections keep their timeouts. */
 export interface Timeouts {
@@ -37,7 +37,7 @@ export function timeoutsOf(family: Family, lacks: readonly FeatureName[]): Timeo
  * Returns the chains that shorten the entries which a request leaves behind. Open TCP connections keep their timeouts.
  *
  * `closed` is for connections to and from HAProxy, and for those from other nodes, which reach tasks in the host's network.
- * `vxlan`: each connection between nodes has UDP source ports of its own, whose entries would stay for 30 seconds. These packets
+ * `vxlan`: each peer has an entry for each UDP source port and direction, which would stay for 30 seconds. These packets
  * remain tracked, because other firewalls may accept them by their state.
  */
 export function shortEntryChains(
