@@ -58,6 +58,8 @@ const ACCEPTING_SHARE = 0.8;
 const CONNECTION_BYTES = 40 * 1_024;
 /** A slow download fills one buffer at each of its two connections, one between them, and one that is being passed on. */
 const REQUEST_BUFFERS = 4;
+/** The state of a request, also in Lua, and what the allocator wastes. */
+const REQUEST_BYTES = 32 * 1_024;
 /** Each waiting request runs Lua ten times a second. */
 const WAITING_MAX = 5_000;
 /** Between tasks without data and previews (agent/core/containers/priorities.ts). */
@@ -70,24 +72,28 @@ export function capacityOf(settings: IngressSettings, nodeBytes: number): Capaci
   return { bytesMax: settings.memoryBytesMax ?? steps * STEP_BYTES, bufferBytes: buffersOf(settings).bytes };
 }
 
+function requestBytesOf(bufferBytes: number): number {
+  return REQUEST_BYTES + REQUEST_BUFFERS * bufferBytes;
+}
+
 /** A request that is no stream counts as a slow download, since it may become one at any moment. */
 export function usedBytesOf({ bufferBytes }: Capacity, workers: readonly WorkerLoad[]): number {
   return workers.reduce((sum, load) => {
-    const reservedBytes = (load.requests - load.streams) * REQUEST_BUFFERS * bufferBytes;
+    const reservedBytes = (load.requests - load.streams) * requestBytesOf(bufferBytes);
     return sum + load.connections * CONNECTION_BYTES + Math.max(load.poolBytes, reservedBytes);
   }, 0);
 }
 
-/** `connectionBuffers`: how many a new connection is expected to fill. */
+/** `requestsEach`: how many slow downloads a new connection is expected to carry. */
 export function headroomOf(
   { bytesMax, bufferBytes }: Capacity,
   usedBytes: number,
-  connectionBuffers = REQUEST_BUFFERS,
+  requestsEach = 1,
 ): Headroom {
-  const connectionBytes = CONNECTION_BYTES + connectionBuffers * bufferBytes;
+  const connectionBytes = CONNECTION_BYTES + requestsEach * requestBytesOf(bufferBytes);
   return {
     connections: Math.floor((bytesMax * ACCEPTING_SHARE - usedBytes) / connectionBytes),
-    requests: Math.floor((bytesMax - usedBytes) / (REQUEST_BUFFERS * bufferBytes)),
+    requests: Math.floor((bytesMax - usedBytes) / requestBytesOf(bufferBytes)),
   };
 }
 
