@@ -82,6 +82,8 @@ export class Throughput {
       'h2load',
       ...[
         ...CLIENTS[protocol],
+        // A turn includes its handshakes, so all proxies get the same key exchange.
+        '--groups=P-256',
         `--duration=${DURATION}`,
         ...(method === 'POST' ? [`--data=${this.#bodyFile}`] : []),
         ...to,
