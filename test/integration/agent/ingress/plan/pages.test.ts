@@ -20,23 +20,27 @@ test.before(async () => {
     if (url === '/own') response.writeHead(503, { 'x-request-id': 'own' }).end('busy');
   });
   const fails = [await lab.listen('fails', failing)];
-  await lab.start([
-    servedRoute('web', tasks, {}, { bypassKey }),
-    servedRoute('quiet', tasks, { 'response-headers': 'X-Request-Id:' }),
-    servedRoute('fails', fails, {}, { errorPages }),
-    servedRoute('slow', fails, { timeout: '1s' }, { errorPages }),
-    servedRoute('other', fails, {}, { errorPages: { 504: TEXT } }),
-    servedRoute('stopped', [], { hold: '0s' }, { errorPages }),
-    servedRoute('no-auth', tasks, { 'forward-auth': 'auth/verify' }, { errorPages }),
-    servedRoute(
-      'down',
-      tasks,
-      { maintenance: 'true', path: '/app', https: 'optional' },
-      { bypassKey, maintenancePage: TEXT },
-    ),
-    servedRoute('locked', tasks, { maintenance: 'true', 'basic-auth': 'users' }, { bypassKey }),
-    servedRoute('no-key', tasks, { maintenance: 'true', 'maintenance-bypass': 'missing' }),
-  ]);
+  await lab.start(
+    [
+      servedRoute('web', tasks, {}, { bypassKey }),
+      servedRoute('quiet', tasks, { 'response-headers': 'X-Request-Id:' }),
+      servedRoute('fails', fails, {}, { errorPages }),
+      servedRoute('slow', fails, { timeout: '1s' }, { errorPages }),
+      servedRoute('other', fails, {}, { errorPages: { 504: TEXT } }),
+      servedRoute('stopped', [], { hold: '0s' }, { errorPages }),
+      servedRoute('no-auth', tasks, { 'forward-auth': 'auth/verify' }, { errorPages }),
+      servedRoute(
+        'down',
+        tasks,
+        { maintenance: 'true', path: '/app', https: 'optional' },
+        { bypassKey, maintenancePage: TEXT },
+      ),
+      servedRoute('locked', tasks, { maintenance: 'true', 'basic-auth': 'users' }, { bypassKey }),
+      servedRoute('no-key', tasks, { maintenance: 'true', 'maintenance-bypass': 'missing' }),
+    ],
+    // The largest pages must fit these, too.
+    { hasSmallBuffers: true },
+  );
 });
 
 test.after.always(() => lab[Symbol.asyncDispose]());
