@@ -10,8 +10,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
+import { HAPROXY_ID } from '#proto/types/haproxy-user.ts';
 import { entryNames, maybeReadJson, maybeReadText } from '../core/linux/files/maybe-read.ts';
-import { HAPROXY_ID } from '../core/linux/processes/haproxy.ts';
 import type { Headroom } from './plan/capacity.ts';
 import { reloadLimitLines } from './plan/config/admission.ts';
 import type { IngressPlan, PlannedBackend } from './plan/ingress-plan.ts';

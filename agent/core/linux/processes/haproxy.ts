@@ -6,8 +6,6 @@ import { maybeReadText } from '../files/maybe-read.ts';
 import { spawnDetached } from './detached.ts';
 import { allPids, type ProcessRef, processRef } from './process.ts';
 
-export { HAPROXY_ID };
-
 /** Drops root, except for the right to listen on ports below 1024. The master keeps that right for reloads. */
 const WITHOUT_ROOT = [
   ...[`--reuid=${HAPROXY_ID}`, `--regid=${HAPROXY_ID}`, '--clear-groups', '--no-new-privs'],
