@@ -199,6 +199,7 @@ export class ClusterSettings {
     );
     await mutex.run(() => {
       checkIngressPorts(store.view(), spec);
+      requireDnsSecret(store.view(), spec);
       return store.update({
         expects: [{ table: 'cluster', id: cluster.id, version: cluster.version }],
         changes: [{ kind: 'putCluster', cluster: next }],
@@ -253,6 +254,14 @@ export function requireDnsRelease(view: StoreView, labels: LabelMap = {}): void 
   for (const { label } of [SWARM_SETTINGS.dnsProvider, SWARM_SETTINGS.addressHook])
     if (labels[label] && !view.cluster?.spec.labels?.[label])
       requireUpgradedManagers(view, label, DNS.release);
+}
+
+function requireDnsSecret({ cluster, secrets }: StoreView, spec: ClusterSpec): void {
+  const { dnsSecret: name } = swarmSettingsOf(spec);
+  if (name === undefined || name === swarmSettingsOf(cluster?.spec).dnsSecret || secrets.byName(name)) return;
+  throw refused(
+    `${SWARM_SETTINGS.dnsSecret.label} names the secret ${name}, which does not exist: create it, or run "shoal dns enable --secret-file FILE"`,
+  );
 }
 
 function requireUpgradedManagers({ nodes }: StoreView, setting: string, release = '0.4.0'): void {

@@ -47,6 +47,10 @@ export interface DnsNameView {
   readonly Name: string;
   readonly State: DnsNameState;
   readonly Addresses: readonly string[];
+  /** Further addresses of a change that has not succeeded yet. */
+  readonly Unconfirmed: readonly string[];
+  /** What records would take away from a wildcard, if the name is left alone for that reason. */
+  readonly Loss?: string;
   /** The addresses that are not Shoal's, or the target of the CNAME record. */
   readonly Foreign: readonly string[];
   /** A change or a first check is still to come. */

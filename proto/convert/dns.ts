@@ -34,5 +34,7 @@ export const dnsName = rowConverter<DnsName, wire.DnsName>('DNS name', {
   isCreated: optional(flag),
   unusedSinceMs: optional(uint64),
   failure: optional(messageConverter('failure', { sinceMs: uint64, error: text })),
+  unconfirmed: list(text),
+  loss: optional(text),
   jobId: optional(text),
 });

@@ -41,11 +41,15 @@ export interface DnsName extends Stored {
   readonly zone?: { readonly name: string; readonly id: string };
   /** Shoal's own records. During a change both the old and the new ones, so that a new leader knows all of them. */
   readonly addresses: readonly string[];
-  /** The longest TTL that these may have. */
+  /** Those of the addresses that the provider is not known to have. */
+  readonly unconfirmed: readonly string[];
+  /** The longest TTL that the addresses may have. */
   readonly ttlSeconds: number;
   readonly cached: readonly CachedAddress[];
   /** The addresses that are not Shoal's, or the target of the CNAME record. */
   readonly foreign: readonly string[];
+  /** What records would take away, for a `foreign` name that a wildcard serves. */
+  readonly loss?: string;
   /** A hash of what the records were last reconciled with. Absent during a change. */
   readonly inputs?: string;
   /** The name had no address before, so Shoal removes its records when they are no longer used. */

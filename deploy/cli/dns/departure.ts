@@ -25,7 +25,9 @@ export async function awaitLeftDns(client: EngineClient, nodeId: string): Promis
     if (dns === undefined || node === undefined) return [];
     if (node.Waiting === undefined) return namesLeadingTo(dns, node.Addresses);
     const isHeld = [...dns.Names, dns.Hook].some(
-      (name) => name?.Pending && name.Addresses.some((address) => node.Addresses.includes(address)),
+      (name) =>
+        name?.Pending &&
+        [...name.Addresses, ...name.Unconfirmed].some((address) => node.Addresses.includes(address)),
     );
     if (isHeld && systemClock.monotonicMs() - startedMs > CHANGE_MS_MAX)
       throw refused(`${node.Name} is drained, but may still get visitors: ${node.Waiting}`);

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { callApi } from '#proto/api/client.ts';
 import type { DnsGiftJson, DnsNameView, DnsPlanView } from '#proto/api/dns.ts';
@@ -25,6 +25,7 @@ export interface EnableOpts {
 }
 
 const MS_PER_NAME = 1_000;
+const SHOWN_FAILURES_MAX = 5;
 
 /** `shoal dns enable`. It may be repeated, and keeps the settings that are not given. */
 export async function enable(
@@ -56,7 +57,14 @@ export async function enable(
 }
 
 async function readSecret(file: string): Promise<string> {
-  const secret = decodeText(file === '-' ? await buffer(process.stdin) : readFileSync(file));
+  const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file)).catch(
+    (error: NodeJS.ErrnoException) => {
+      throw invalid(
+        `cannot read --secret-file ${file}: ${error.code === 'ENOENT' ? 'there is no such file' : error.message}`,
+      );
+    },
+  );
+  const secret = decodeText(bytes);
   if (secret.trim() === '')
     throw invalid(`--secret-file ${file} is empty: expected an API token or a TSIG key`);
   return secret;
@@ -69,22 +77,42 @@ export function giftsOf({ Names }: DnsPlanView): DnsGiftJson[] {
   }));
 }
 
-async function awaitRecords(client: EngineClient, plan: DnsPlanView): Promise<void> {
+/** Returns a line for each name that fails or is pending, and the names for which waiting is of no use. */
+export function progressOf(
+  plan: DnsPlanView,
+  names: readonly DnsNameView[],
+): Record<'failing' | 'pending' | 'edited', string[]> {
   const given = new Set(giftsOf(plan).map(({ Name }) => Name));
-  const faultOf = ({ Name, Pending, Foreign, Error: error }: DnsNameView): string[] => {
-    if (error !== undefined || Pending) return [`${Name}: ${error ?? 'its records are not set yet'}`];
-    return given.has(Name) && Foreign.length > 0 ? [`${Name}: its records were edited after the plan`] : [];
+  const working = names.filter((name) => name.Error === undefined);
+  return {
+    failing: names.flatMap(({ Name, Error: error }) => (error === undefined ? [] : `${Name}: ${error}`)),
+    pending: working
+      .filter(({ Pending }) => Pending)
+      .map(({ Name }) => `${Name}: its records are not set yet`),
+    edited: working
+      .filter(({ Name, Pending, Foreign }) => !Pending && given.has(Name) && Foreign.length > 0)
+      .map(({ Name }) => Name),
   };
+}
+
+async function awaitRecords(client: EngineClient, plan: DnsPlanView): Promise<void> {
+  let obstacle: string | undefined;
   await awaitNothingMissing(
     'setting the records',
     MINUTE_MS + plan.Names.length * MS_PER_NAME,
-    async (signal) => {
+    async (signal, showDetails) => {
       const { Records, Names } = await callApi(client, 'GET /shoal/dns', { signal });
-      return Records ? Names.flatMap(faultOf) : ['the records were turned off meanwhile'];
+      const { failing, pending, edited } = progressOf(plan, Names);
+      showDetails(failing.slice(0, SHOWN_FAILURES_MAX));
+      if (!Records) obstacle = 'the records were turned off meanwhile';
+      if (edited.length > 0)
+        obstacle = `the records of ${edited.join(', ')} were edited after the plan. The login is stored: run "shoal dns enable" again for a new plan`;
+      return obstacle ? [] : [...failing, ...pending];
     },
   ).catch((error: unknown) => {
     throw refused(
       `${errorText(error)}\nThe login is stored, and the leader keeps trying: see "shoal dns status", or run "shoal dns disable"`,
     );
   });
+  if (obstacle) throw refused(obstacle);
 }

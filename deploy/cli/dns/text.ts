@@ -50,8 +50,18 @@ export function printStatus(view: DnsView): void {
   printSection(['ADDRESS HOOK', 'ADDRESSES', 'STATE'], Hook ? [nameRow(Hook)] : []);
 }
 
-function nameRow({ Name, State, Addresses, Foreign, Pending, Unused, Error: error }: DnsNameView): string[] {
-  const state = Pending ? 'pending' : `${STATES[State]}${Unused ? ', without a route' : ''}`;
+function nameRow({
+  Name,
+  State,
+  Addresses,
+  Foreign,
+  Pending,
+  Unused,
+  Loss,
+  Error: error,
+}: DnsNameView): string[] {
+  const settled = Loss ? `left alone: ${Loss}. See "shoal status"` : STATES[State];
+  const state = Pending ? 'pending' : `${settled}${Unused ? ', without a route' : ''}`;
   return [Name, [...Addresses, ...Foreign].join(', '), error === undefined ? state : `failed: ${error}`];
 }
 

@@ -14,13 +14,17 @@ const ANSWER_MS_MAX = 10_000;
 export async function awaitNothingMissing(
   activity: string,
   limitMs: number,
-  missing: (signal: AbortSignal) => Promise<readonly string[]>,
+  missing: (
+    signal: AbortSignal,
+    showDetails: (lines: readonly string[]) => void,
+  ) => Promise<readonly string[]>,
 ): Promise<void> {
   using display = new ProgressDisplay();
-  display.show([activity]);
+  const showDetails = (lines: readonly string[]): void => display.show([activity, ...lines]);
+  showDetails([]);
   const untilMs = systemClock.monotonicMs() + limitMs;
   for (;;) {
-    const lines = await missing(AbortSignal.timeout(ANSWER_MS_MAX)).catch((error: unknown) => [
+    const lines = await missing(AbortSignal.timeout(ANSWER_MS_MAX), showDetails).catch((error: unknown) => [
       errorText(error),
     ]);
     if (lines.length === 0) return;

@@ -1,8 +1,9 @@
 import type { StoreView } from '../../store/view.ts';
-import { parentsOf, wildcardAbove } from './plan/names.ts';
+import { managedWildcardsAbove } from './plan/names.ts';
 import { type Found, valuesOf } from './plan/records.ts';
 import { rowOf } from './plan/rows.ts';
 import type { DnsProvider, Zone } from './providers/provider.ts';
+import { wildcardServing } from './wildcards.ts';
 
 const LEADING_TYPES = ['A', 'AAAA', 'CNAME'];
 
@@ -13,23 +14,19 @@ export async function findRecords(
   name: string,
   signal: AbortSignal,
 ): Promise<Found> {
-  const managed = [name, wildcardAbove(view, name) ?? '']
-    .map((each) => rowOf(view, each))
-    .find(({ state }) => state === 'managed');
-  const zone = managed?.zone ?? (await provider.findZone(name, signal));
+  const [row, planned] = [rowOf(view, name), managedWildcardsAbove(view, name)];
+  const servedIn = async (zone: Zone): Promise<Found | undefined> => {
+    const wildcard = await wildcardServing({ provider, zone, signal }, name, planned);
+    if (wildcard === undefined) return undefined;
+    const sets = planned.includes(wildcard.name) ? [] : await provider.read(zone, wildcard.name, signal);
+    return { zone, sets: [], wildcard, inherited: valuesOf(sets, LEADING_TYPES) };
+  };
+  const zoneAbove = row.state === 'managed' ? undefined : rowOf(view, planned[0] ?? '').zone;
+  const covered = zoneAbove && (await servedIn(zoneAbove));
+  if (covered) return covered;
+  const zone = row.zone ?? (await provider.findZone(name, signal));
   if (zone === undefined) return { zone, sets: [], inherited: [] };
   const sets = await provider.read(zone, name, signal);
-  if (managed || valuesOf(sets, LEADING_TYPES).length > 0) return { zone, sets, inherited: [] };
-  for (const wildcard of wildcardsIn(zone, name)) {
-    if (rowOf(view, wildcard).state === 'managed') break;
-    const inherited = valuesOf(await provider.read(zone, wildcard, signal), LEADING_TYPES);
-    if (inherited.length > 0) return { zone, sets, inherited };
-  }
-  return { zone, sets, inherited: [] };
-}
-
-function wildcardsIn(zone: Zone, name: string): string[] {
-  return parentsOf(name)
-    .map((parent) => `*.${parent}`)
-    .filter((wildcard) => wildcard !== name && wildcard.endsWith(`.${zone.name}`));
+  const mayBeServed = sets.length === 0 && zone.name !== zoneAbove?.name;
+  return (mayBeServed && (await servedIn(zone))) || { zone, sets, inherited: [] };
 }

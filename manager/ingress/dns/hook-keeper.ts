@@ -5,7 +5,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { Duty } from '../../leader/duty.ts';
 import { type HookModules, runHook } from '../../leader/hook.ts';
-import { targetOf } from '../../orchestrator/dns/addresses.ts';
+import { targetOf, without } from '../../orchestrator/dns/addresses.ts';
 import { addressesIn, listedNodes } from '../../orchestrator/dns/list.ts';
 import { ttlSecondsOf } from '../../orchestrator/dns/waits.ts';
 import type { StoreView } from '../../store/view.ts';
@@ -67,7 +67,8 @@ export class HookKeeper implements Duty {
       );
     const addresses = targetOf(writer.row.addresses, addressesIn(listedNodes(view)));
     const [records, jobId] = [{ addresses, ttlSeconds: ttlSecondsOf(view) }, newId<'service'>(random)];
-    await writer.put({ ...changing(writer.row, records), jobId });
+    const unconfirmed = [...writer.row.unconfirmed, ...without(addresses, writer.row.addresses)];
+    await writer.put({ ...changing(writer.row, records), unconfirmed, jobId });
     const reason = await runHook(this.#modules, onReachableNodes(view, hook), ['set', ...addresses], jobId);
     if (reason === undefined)
       await writer.put(settled(writer.row, records, inputs, Math.floor(clock.wallMs())));

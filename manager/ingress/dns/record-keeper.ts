@@ -1,6 +1,7 @@
 import { codeOf, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
 import type { Duty, DutyModules } from '../../leader/duty.ts';
+import { without } from '../../orchestrator/dns/addresses.ts';
 import { keepsRecords, listedNodes } from '../../orchestrator/dns/list.ts';
 import type { StoreView } from '../../store/view.ts';
 import { findRecords } from './find.ts';
@@ -85,16 +86,18 @@ export class RecordKeeper implements Duty {
     if (zone === undefined && row.state === 'managed') throw refused('the login no longer has its zone');
     const goal = goalOf(view, row.id, nowMs);
     const ttlSeconds = Math.max(goal.ttlSeconds, provider.ttlSecondsMin);
-    const { state, foreign, before, after, changes } = planName(row, found, { ...goal, ttlSeconds });
+    const { state, foreign, loss, before, after, changes } = planName(row, found, { ...goal, ttlSeconds });
     const inputs = inputsOf(view, { ...row, state }, nowMs);
     if (zone === undefined || state !== 'managed')
-      return await writer.put({ ...emptyRow(row.id), state, foreign, inputs });
+      return await writer.put({ ...emptyRow(row.id), state, foreign, inputs, ...(loss && { loss }) });
     const claimed = { ...row, zone, foreign, ...(row.state !== 'managed' && { isCreated: true }) };
     const during = changing(changing(claimed, before), after);
+    let present = before.addresses;
     for (const change of changes) {
-      await writer.put(during);
+      await writer.put({ ...during, unconfirmed: without(during.addresses, present) });
       await this.#confirm(row.id, inputs);
       await provider.change(zone, change, this.#signal);
+      present = [...without(present, change.remove), ...change.add];
       log.info('DNS records changed', {
         host: row.id,
         added: change.add.join(),

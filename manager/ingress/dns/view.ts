@@ -3,7 +3,7 @@ import { HOOK_NAME } from '#proto/types/dns.ts';
 import { isIngressNode } from '#proto/types/ingress/nodes.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import { addressesOf } from '../../orchestrator/dns/addresses.ts';
+import { addressesOf, recordedAddressesOf, without } from '../../orchestrator/dns/addresses.ts';
 import {
   isListed,
   isSuspended,
@@ -40,9 +40,11 @@ export function dnsView(view: StoreView, nowMs: number): DnsView {
 function nodeView(view: StoreView, node: Node, nowMs: number): DnsNodeView | undefined {
   const Listed = isListed(view, node) && whyExcluded(view, node) === undefined;
   const Waiting = Listed ? undefined : whyStillVisited(view, node, nowMs);
-  if (!isIngressNode(node, view.cluster) && !Waiting) return undefined;
+  const recorded = recordedAddressesOf(view, node);
+  if (!isIngressNode(node, view.cluster) && !Waiting && recorded.length === 0) return undefined;
+  const Addresses = [...new Set([...addressesOf(view, node), ...recorded])];
   return {
-    ...{ ID: node.id, Name: nodeNameOf(view.nodes, node.id), Addresses: addressesOf(view, node), Listed },
+    ...{ ID: node.id, Name: nodeNameOf(view.nodes, node.id), Addresses, Listed },
     ...(!Listed && { Reason: whyUnlisted(view, node) }),
     ...(Waiting && { Waiting }),
   };
@@ -51,7 +53,8 @@ function nodeView(view: StoreView, node: Node, nowMs: number): DnsNodeView | und
 function nameView(view: StoreView, name: string, nowMs: number): DnsNameView {
   const row = rowOf(view, name);
   return {
-    ...{ Name: name, State: row.state, Addresses: row.addresses, Foreign: row.foreign },
+    ...{ Name: name, State: row.state, Addresses: without(row.addresses, row.unconfirmed) },
+    ...{ Unconfirmed: row.unconfirmed, Foreign: row.foreign, ...(row.loss && { Loss: row.loss }) },
     Pending: row.inputs !== inputsOf(view, row, nowMs),
     Unused: row.unusedSinceMs !== undefined,
     ...(row.failure && { Error: row.failure.error }),

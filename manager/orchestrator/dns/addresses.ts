@@ -7,13 +7,45 @@ import type { StoreView } from '../../store/view.ts';
 
 /* The addresses at which visitors reach nodes. */
 
-const newCache = (): { defaults?: ReadonlyMap<NodeId, readonly string[]> } => ({});
+export const PRIVATE_ADVICE =
+  'If visitors should use private addresses, name them in that label: they then replace the public ones';
 
-/** Returns the addresses in the node's label, or else its default one, if it has a usable one. */
+interface Addresses {
+  /** What each node could have without a label, public addresses first. */
+  readonly candidates: ReadonlyMap<NodeId, readonly string[]>;
+  readonly ofIngress: readonly string[];
+  readonly ownRecords: readonly string[];
+  readonly allRecords: ReadonlySet<string>;
+}
+
+const newCache = (): { addresses?: Addresses } => ({});
+
+/** Returns the addresses in the node's label, or else its default one. A private default neither joins nor replaces public ones. */
 export function addressesOf(view: StoreView, node: Node): readonly string[] {
-  const cache = view.cached(newCache);
-  cache.defaults ??= defaultAddresses(view);
-  return labelledAddressesOf(node) ?? cache.defaults.get(node.id) ?? [];
+  const { candidates, ofIngress, ownRecords } = allAddresses(view);
+  const isUsable = (address: string): boolean =>
+    isPublic(address) || !(hasPublicLike(ofIngress, address) || excludesPrivate(ownRecords, address));
+  return labelledAddressesOf(node) ?? candidates.get(node.id)?.filter(isUsable).slice(0, 1) ?? [];
+}
+
+/** Returns all addresses that lead to a node, also those that it should not have in DNS. */
+export function knownAddressesOf(view: StoreView, node: Node): string[] {
+  return [
+    ...new Set([...(labelledAddressesOf(node) ?? []), ...(allAddresses(view).candidates.get(node.id) ?? [])]),
+  ];
+}
+
+export function recordedAddressesOf(view: StoreView, node: Node): string[] {
+  return knownAddressesOf(view, node).filter((address) => allAddresses(view).allRecords.has(address));
+}
+
+/** Whether records are public in the family of a private address, or altogether. */
+export function excludesPrivate(records: readonly string[], address: string): boolean {
+  return hasPublicLike(records, address) || (records.length > 0 && records.every(isPublic));
+}
+
+function hasPublicLike(addresses: readonly string[], other: string): boolean {
+  return addresses.some((address) => isIpv6(address) === isIpv6(other) && isPublic(address));
 }
 
 export function labelledAddressesOf({ spec }: Node): readonly string[] | undefined {
@@ -24,8 +56,13 @@ export function ingressNodesOf({ nodes, cluster }: StoreView): Node[] {
   return [...nodes.all()].filter((node) => isIngressNode(node, cluster));
 }
 
-/** A private address is a default only in a private cluster: it must neither join nor replace public ones. */
-function defaultAddresses(view: StoreView): Map<NodeId, readonly string[]> {
+function allAddresses(view: StoreView): Addresses {
+  const cache = view.cached(newCache);
+  cache.addresses ??= collectAddresses(view);
+  return cache.addresses;
+}
+
+function collectAddresses(view: StoreView): Addresses {
   const nodes = [...view.nodes.all()];
   const byHost = Map.groupBy(nodes, publicHostOf);
   const candidatesOf = (node: Node): string[] => {
@@ -33,14 +70,18 @@ function defaultAddresses(view: StoreView): Map<NodeId, readonly string[]> {
     // A host that several nodes share is a gateway with forwarded ports.
     return [node.status.addr ?? '', byHost.get(host)?.length === 1 ? host : '']
       .flatMap((text) => parseAddress(text) ?? parseAddress6(text) ?? [])
-      .map(formatAddress);
+      .map(formatAddress)
+      .sort((a, b) => Number(isPublic(b)) - Number(isPublic(a)));
   };
-  const isPublicCluster = [
-    ...ingressNodesOf(view).flatMap((node) => labelledAddressesOf(node) ?? candidatesOf(node)),
-    ...[...view.dnsNames.all()].flatMap(({ addresses }) => addresses),
-  ].some(isPublic);
-  const isUsable = (address: string): boolean => !isPublicCluster || isPublic(address);
-  return new Map(nodes.map((node) => [node.id, candidatesOf(node).filter(isUsable).slice(0, 1)]));
+  const names = [...view.dnsNames.all()];
+  return {
+    candidates: new Map(nodes.map((node) => [node.id, candidatesOf(node)])),
+    ofIngress: ingressNodesOf(view)
+      .flatMap((node) => labelledAddressesOf(node) ?? candidatesOf(node))
+      .filter(isPublic),
+    ownRecords: [...new Set(names.flatMap(({ addresses }) => addresses))],
+    allRecords: new Set(names.flatMap(({ addresses, foreign }) => [...addresses, ...foreign])),
+  };
 }
 
 /** Returns the host by which users reach a node; empty if no label tells. */

@@ -3,7 +3,7 @@ import { type CachedAddress, type DnsName, HOOK_NAME } from '#proto/types/dns.ts
 import type { Node } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { StoreView } from '../../store/view.ts';
-import { addressesOf, targetOf, without } from './addresses.ts';
+import { addressesOf, knownAddressesOf, targetOf, without } from './addresses.ts';
 import { addressesIn, isListed, isListFull, listedNodes, whyExcluded, whyUnlisted } from './list.ts';
 
 /* What a node waits for in DNS before it stops, and after it has returned. Each `why…` returns the reason, or undefined. */
@@ -52,7 +52,7 @@ export function whyNotPublished(view: StoreView, node: Node): string | undefined
 
 function leavingAddresses(view: StoreView, node: Node, { addresses }: DnsName): string[] {
   const ofOthers = addressesIn(listedNodes(view)?.filter(({ id }) => id !== node.id));
-  return without(addressesOf(view, node), targetOf(addresses, ofOthers));
+  return without(knownAddressesOf(view, node), targetOf(addresses, ofOthers));
 }
 
 function cachedAddresses(view: StoreView, node: Node): CachedAddress[] {
@@ -63,10 +63,18 @@ function cachedAddresses(view: StoreView, node: Node): CachedAddress[] {
 
 function whyPending({ reboot }: Node, names: readonly DnsName[], change: string): string | undefined {
   const awaited = names.filter(({ failure }) => !(failure && reboot?.isForced));
-  const { id, failure } = awaited.find((name) => name.failure) ?? {};
-  if (failure === undefined) return awaited.length > 0 ? `its address is being ${change} DNS` : undefined;
+  const failing = awaited.filter(({ failure }) => failure);
+  const [host, hook] = [
+    failing.find(({ id }) => id !== HOOK_NAME),
+    failing.find(({ id }) => id === HOOK_NAME),
+  ];
+  const causes = [
+    host && `${host.id}: ${host.failure?.error}`,
+    hook && `DNS by the address hook: ${hook.failure?.error}`,
+  ];
+  if (failing.length === 0) return awaited.length > 0 ? `its address is being ${change} DNS` : undefined;
   const force = reboot ? ', or continue without it: "shoal node reboot --force"' : '';
-  return `its address cannot be ${change} ${id === HOOK_NAME ? 'DNS' : id}: ${failure.error}. See "shoal dns status"${force}`;
+  return `its address cannot be ${change} ${causes.filter(Boolean).join(`; nor ${change} `)}. See "shoal dns status"${force}`;
 }
 
 function whyCached(cached: readonly CachedAddress[], atMs: number): string | undefined {

@@ -1,4 +1,11 @@
-import { formatAddress, parseAddress, parseAddress6 } from '../../base/ip.ts';
+import {
+  containsAddress,
+  formatAddress,
+  parseAddress,
+  parseAddress6,
+  specialRangeIn,
+  subnet6Of,
+} from '../../base/ip.ts';
 import { HOSTS, nameOfA } from './http-types.ts';
 import type { Setting } from './setting.ts';
 import * as types from './value-types.ts';
@@ -10,14 +17,24 @@ const SERVER: types.ValueType<string> = {
 
 const ADDRESSES_MAX = 4;
 
+/** Loopback and IPv4-mapped, link-local, and multicast. */
+const SPECIAL_IPV6 = ['::/64', 'fe80::/10', 'ff00::/8'].map(subnet6Of);
+
+function isSpecial(address: number | bigint): boolean {
+  return typeof address === 'number'
+    ? specialRangeIn({ first: address, last: address, bits: 32 }) !== undefined
+    : SPECIAL_IPV6.some((range) => containsAddress(range, address));
+}
+
 /** Parses to the shortest notations. */
 const ADDRESSES: types.ValueType<readonly string[]> = {
-  expected: `1 to ${ADDRESSES_MAX} IP addresses separated by commas, such as 203.0.113.1,2001:db8::1, or none`,
+  expected: `1 to ${ADDRESSES_MAX} IP addresses (not loopback, link-local or multicast) separated by commas, such as 203.0.113.1,2001:db8::1, or none`,
   parse(text) {
     if (text === 'none') return [];
     const items = text.split(',').map((item) => item.trim());
     const numbers = items.flatMap((item) => parseAddress(item) || parseAddress6(item) || []);
-    const isValid = numbers.length === items.length && items.length <= ADDRESSES_MAX;
+    const isValid =
+      numbers.length === items.length && items.length <= ADDRESSES_MAX && !numbers.some(isSpecial);
     return isValid ? [...new Set(numbers.map(formatAddress))] : undefined;
   },
 };

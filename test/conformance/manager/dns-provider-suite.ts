@@ -7,6 +7,7 @@ import {
   type RecordChange,
   type RecordSet,
 } from '#manager/ingress/dns/providers/provider.ts';
+import { wildcardServing } from '#manager/ingress/dns/wildcards.ts';
 import { type Clock, systemClock } from '#proto/base/clock.ts';
 import { httpSender } from '#proto/http/outgoing/send.ts';
 
@@ -102,6 +103,24 @@ const CASES: Record<string, (t: ExecutionContext, client: Client, server: Server
       t.deepEqual(await read(name), sets);
     }
     t.deepEqual(await read('*.shop.test'), sets);
+  },
+
+  async 'finds the wildcard that serves a name, with records of any type'(t, { provider }, server) {
+    for (const name of ['*', 'mx', 'a.b.empty'])
+      await server.set(`${name}.shop.test`, 'MX', ['10 mail.test.']);
+    await server.set('*.shop.test', 'A', [ONE]);
+    const zone = (await provider.findZone('shop.test', signal)) ?? t.fail();
+    const find = (label: string) => wildcardServing({ provider, zone, signal }, `${label}.shop.test`);
+    for (const label of ['ty', 'a.ty', '*.ty'])
+      t.deepEqual(await find(label), {
+        name: '*.shop.test',
+        types: ['A', 'MX'],
+        domain: 'ty.shop.test',
+        isCertain: true,
+      });
+    for (const label of ['*', 'mx', 'a.mx']) t.is(await find(label), undefined, label);
+    for (const label of ['empty', 'c.empty'])
+      t.is((await find(label))?.isCertain, provider.hasLooseWildcards ? false : undefined, label);
   },
 
   async 'changes only the given values, and a repetition changes nothing'(t, { read, change }, server) {

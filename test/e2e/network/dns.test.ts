@@ -33,6 +33,9 @@ test.serial('dns: the records at a name server and the address hook follow the i
       'web:1',
     );
 
+    await t.throwsAsync(shoal('dns enable rfc2136 --secret-file', `${key}.missing`), {
+      message: /cannot read --secret-file .*: there is no such file/,
+    });
     const plan = await shoal(
       `dns enable rfc2136 --yes --ttl 1s --server ${server.server} --secret-file`,
       key,

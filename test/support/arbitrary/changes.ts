@@ -149,6 +149,7 @@ const puts: fc.Arbitrary<Change>[] = [
         addresses: [address],
         ttlSeconds: 60,
         foreign: [],
+        unconfirmed: [],
         unusedSinceMs: sinceMs,
       },
       ...{ cached: [{ address, sinceMs, ttlSeconds: 300 }], failure: { sinceMs, error: address } },

@@ -22,7 +22,10 @@ export class CloudflareStandIn extends StandIn {
     if (zone === undefined || method !== (batch ? 'POST' : 'GET')) return failure(404, 7003, 'no such route');
     if (batch) return this.#apply(JSON.parse(body));
     const records = this.recordsIn(zone).filter(
-      ({ name, type }) => passes(query, 'name.exact', name) && passes(query, 'type', type),
+      ({ name, type }) =>
+        passes(query, 'name.exact', name) &&
+        name.endsWith(query.get('name.endswith') ?? '') &&
+        passes(query, 'type', type),
     );
     return list(
       records.map(({ value, ...record }) => ({ ...record, content: value.replace(/\.$/, '') })),

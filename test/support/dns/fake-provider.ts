@@ -44,6 +44,15 @@ export class FakeDnsProvider implements DnsProvider {
     return RECORD_TYPES.flatMap((type) => this.#sets.get(`${name} ${type}`) ?? []);
   }
 
+  async typesOf(zone: Zone, name: string, signal: AbortSignal): Promise<string[]> {
+    return (await this.read(zone, name, signal)).map(({ type }) => type);
+  }
+
+  async hasRecordsBelow(_zone: Zone, name: string, signal: AbortSignal): Promise<boolean> {
+    await this.#begin(signal);
+    return [...this.#sets.keys()].some((key) => key.includes(`.${name} `));
+  }
+
   async change(_zone: Zone, change: RecordChange, signal: AbortSignal): Promise<void> {
     await this.#begin(signal);
     const { name, type, add, remove, ttlSeconds } = change;

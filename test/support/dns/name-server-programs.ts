@@ -1,11 +1,20 @@
 /* How Knot and BIND are started. Neither recurses, sends notifications or contacts root servers. */
 
+/** Limits the key to these types, at and below a domain. */
+export interface Grant {
+  readonly domain: string;
+  readonly types: readonly string[];
+}
+
+const TYPES = ['A', 'AAAA', 'TXT', 'CNAME', 'NS', 'MX'];
+
 interface Setup {
   readonly folder: string;
   readonly address: string;
   readonly port: number;
   readonly zones: readonly string[];
   readonly lockedZones: readonly string[];
+  readonly grant?: Grant;
 }
 
 export const PROGRAMS = {
@@ -23,7 +32,7 @@ export const PROGRAMS = {
   },
 };
 
-function knotConfig({ folder, address, port, zones, lockedZones }: Setup): string {
+function knotConfig({ folder, address, port, zones, lockedZones, grant }: Setup): string {
   return `
 server:
   rundir: ${folder}
@@ -40,7 +49,8 @@ acl:
   - id: shoal
     key: shoal
     action: update
-    update-type: [A, AAAA, TXT, CNAME, NS, MX]
+    update-type: [${(grant?.types ?? TYPES).join(', ')}]
+${grant ? `    update-owner: name\n    update-owner-name: ${grant.domain}.` : ''}
 template:
   - id: default
     storage: ${folder}
@@ -52,8 +62,9 @@ ${lockedZones.map((zone) => `  - domain: ${zone}`).join('\n')}
 `;
 }
 
-function bindConfig({ folder, address, port, zones, lockedZones }: Setup): string {
-  const policy = 'update-policy { grant shoal zonesub A AAAA TXT CNAME NS MX; };';
+function bindConfig({ folder, address, port, zones, lockedZones, grant }: Setup): string {
+  const names = grant ? `subdomain ${grant.domain}.` : 'zonesub';
+  const policy = `update-policy { grant shoal ${names} ${(grant?.types ?? TYPES).join(' ')}; };`;
   const zoneOf = (zone: string): string =>
     `zone "${zone}" { type primary; file "${zone}.zone"; ${zones.includes(zone) ? policy : ''} };`;
   return `

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
 import { freePort } from '../free-port.ts';
 import { waitFor } from '../wait-for.ts';
-import { PROGRAMS } from './name-server-programs.ts';
+import { type Grant, PROGRAMS } from './name-server-programs.ts';
 
 export interface NameServerOpts {
   /** Only the release tests have BIND. */
@@ -14,6 +14,7 @@ export interface NameServerOpts {
   readonly zones: readonly string[];
   /** Zones that the key may not update. */
   readonly lockedZones?: readonly string[];
+  readonly grant?: Grant;
   /** Lines of each zone's file. */
   readonly records?: Readonly<Record<string, string>>;
   /** 127.0.0.1 unless given. */

@@ -2,10 +2,11 @@ import { providerOf } from '../../dns/login.ts';
 import {
   type DnsProvider,
   DnsProviderError,
-  domainsOf,
+  isRefusal,
   type RecordSet,
   type Zone,
 } from '../../dns/providers/provider.ts';
+import { lossText, wildcardHiddenByText } from '../../dns/wildcards.ts';
 import type { AcmeJob } from './job.ts';
 import { ALIASES_MAX, query, serversFor } from './name-servers.ts';
 
@@ -68,7 +69,7 @@ async function followDelegation(
 
 /** Returns the error if the login has no access to a name, and throws any other. */
 function refusalIn(error: unknown): DnsProviderError {
-  if (error instanceof DnsProviderError && (error.kind === 'refused' || error.kind === 'login')) return error;
+  if (isRefusal(error)) return error;
   throw error;
 }
 
@@ -80,22 +81,11 @@ async function publicAliasOf(job: AcmeJob, name: string): Promise<string | undef
   return targets?.[0]?.toLowerCase();
 }
 
-/** A wildcard stops serving a domain, and all hosts below it, once any record exists there (RFC 4592, section 2.2). */
-async function refuseHidingWildcard(
-  { signal }: AcmeJob,
-  { provider, zone }: Place,
-  name: string,
-): Promise<void> {
-  const hasRecords = async (each: string): Promise<boolean> =>
-    (await provider.read(zone, each, signal)).length > 0;
-  for (const domain of domainsOf(name).filter((each) => !each.startsWith('_'))) {
-    if (domain.length <= zone.name.length || (await hasRecords(`*.${domain}`)) || (await hasRecords(domain)))
-      return;
-    const wildcard = domain.replace(/^[^.]+/, '*');
-    if (await hasRecords(wildcard))
-      throw new DnsProviderError(
-        'refused',
-        `a record at ${name} would stop ${wildcard} from serving ${domain} and the hosts below it: first give ${domain} and *.${domain} records of their own`,
-      );
-  }
+async function refuseHidingWildcard({ signal }: AcmeJob, place: Place, name: string): Promise<void> {
+  const hidden = await wildcardHiddenByText({ ...place, signal }, name);
+  if (hidden)
+    throw new DnsProviderError(
+      'refused',
+      `${lossText(name, hidden)}: first give ${hidden.domain} and *.${hidden.domain} records of their own`,
+    );
 }

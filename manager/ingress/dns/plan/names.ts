@@ -1,16 +1,15 @@
 import { DAY_MS } from '#proto/base/duration.ts';
 import { type DnsName, HOOK_NAME } from '#proto/types/dns.ts';
 import { deriveId } from '#proto/types/ids.ts';
-import { wildcardOf } from '#proto/types/ingress/certificate.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
-import { isWildcard } from '../../../orchestrator/certificates/wanted.ts';
 import { addressesOf } from '../../../orchestrator/dns/addresses.ts';
 import { addressesIn, keepsRecords, listedNodes } from '../../../orchestrator/dns/list.ts';
 import { ttlSecondsOf } from '../../../orchestrator/dns/waits.ts';
 import type { Change, Update } from '../../../store/changes.ts';
 import { withoutStoredFields } from '../../../store/unstored.ts';
 import type { StoreView } from '../../../store/view.ts';
+import { domainsOf } from '../providers/provider.ts';
 import type { Goal } from './records.ts';
 import type { NameRow } from './rows.ts';
 
@@ -19,7 +18,7 @@ import type { NameRow } from './rows.ts';
 /** Resolvers cache the absence of a name, so a stack that is removed and deployed again must keep its records. */
 const UNUSED_MS_MAX = DAY_MS;
 
-const newCache = (): { hosts?: ReadonlySet<string>; parents?: ReadonlySet<string> } => ({});
+const newCache = (): { hosts?: ReadonlySet<string> } => ({});
 
 export function routeHostsOf(view: StoreView): ReadonlySet<string> {
   const cache = view.cached(newCache);
@@ -43,19 +42,15 @@ export function keptNames(view: StoreView): string[] {
   return [...new Set([...routeHostsOf(view), ...managed])].filter((name) => !dnsExcept.includes(name));
 }
 
-/** Returns the wildcard that could serve a name. None serves a name with records below it (RFC 4592, section 2.2.2). */
-export function wildcardAbove(view: StoreView, name: string): string | undefined {
-  const cache = view.cached(newCache);
-  cache.parents ??= new Set(
-    [...routeHostsOf(view), ...storedNames(view).map(({ id }) => id)].flatMap(parentsOf),
-  );
-  return isWildcard(name) || cache.parents.has(name) ? undefined : wildcardOf(name);
+/** Returns the wildcards that could serve a name, innermost first. Unlike a certificate's, they serve any number of labels. */
+export function wildcardsAbove(name: string): string[] {
+  return domainsOf(name)
+    .slice(1)
+    .map((domain) => `*.${domain}`);
 }
 
-/** Returns the domains above a name, innermost first. */
-export function parentsOf(name: string): string[] {
-  const labels = name.split('.').slice(1);
-  return labels.map((_, at) => labels.slice(at).join('.'));
+export function managedWildcardsAbove({ dnsNames }: StoreView, name: string): string[] {
+  return wildcardsAbove(name).filter((wildcard) => dnsNames.get(wildcard)?.state === 'managed');
 }
 
 export function goalOf(view: StoreView, name: string, nowMs: number): Goal {
@@ -63,13 +58,9 @@ export function goalOf(view: StoreView, name: string, nowMs: number): Goal {
     addresses: addressesIn(listedNodes(view)).sort(),
     ttlSeconds: ttlSecondsOf(view),
     ofNodes: [...view.nodes.all()].flatMap((node) => addressesOf(view, node)),
-    isCovered: isCovered(view, name),
+    wildcards: managedWildcardsAbove(view, name),
     isExpired: isExpired(view, name, nowMs),
   };
-}
-
-function isCovered(view: StoreView, name: string): boolean {
-  return view.dnsNames.get(wildcardAbove(view, name) ?? '')?.state === 'managed';
 }
 
 function isExpired(view: StoreView, name: string, nowMs: number): boolean {
@@ -80,8 +71,9 @@ function isExpired(view: StoreView, name: string, nowMs: number): boolean {
 function isUsed(view: StoreView, name: string): boolean {
   const leadsThere = ({ id, state, foreign }: DnsName): boolean =>
     state === 'wildcard'
-      ? wildcardOf(id) === name
-      : state === 'alias' && foreign.some((target) => target === name || wildcardOf(target) === name);
+      ? managedWildcardsAbove(view, id)[0] === name
+      : state === 'alias' &&
+        foreign.some((target) => target === name || wildcardsAbove(target).includes(name));
   return routeHostsOf(view).has(name) || storedNames(view).some(leadsThere);
 }
 
@@ -96,7 +88,7 @@ export function inputsOf(
   if (id === HOOK_NAME)
     return deriveId(JSON.stringify([records, view.services.byName(addressHook)?.specVersion]));
   const login = [dnsProvider, dnsServer, view.secrets.byName(dnsSecret)?.id];
-  const goal = state === 'managed' ? [records, isExpired(view, id, nowMs)] : isCovered(view, id);
+  const goal = state === 'managed' ? [records, isExpired(view, id, nowMs)] : managedWildcardsAbove(view, id);
   return deriveId(JSON.stringify([login, goal]));
 }
 

@@ -2,6 +2,7 @@ import { isIpv6 } from '#proto/base/ip.ts';
 import type { DnsName } from '#proto/types/dns.ts';
 import { targetOf, without } from '../../../orchestrator/dns/addresses.ts';
 import type { RecordChange, RecordSet, Zone } from '../providers/provider.ts';
+import { lossText, type ServingWildcard } from '../wildcards.ts';
 import type { NameRow, Records } from './rows.ts';
 
 /* Decides whose the records of a name are, and how they change. */
@@ -10,19 +11,20 @@ import type { NameRow, Records } from './rows.ts';
 export interface Found {
   readonly zone: Zone | undefined;
   readonly sets: readonly RecordSet[];
-  /** The values of a wildcard that is not Shoal's, and serves the name while that has no records. */
+  readonly wildcard?: ServingWildcard;
+  /** Where that wildcard leads, unless it is managed. */
   readonly inherited: readonly string[];
 }
 
 export interface Goal extends Records {
   /** The addresses of all nodes, also of those that are not listed. */
   readonly ofNodes: readonly string[];
-  /** A managed wildcard serves the name, unless it has records. */
-  readonly isCovered: boolean;
+  /** The managed wildcards above the name. */
+  readonly wildcards: readonly string[];
   readonly isExpired: boolean;
 }
 
-export interface NamePlan extends Pick<DnsName, 'state' | 'foreign'> {
+export interface NamePlan extends Pick<DnsName, 'state' | 'foreign' | 'loss'> {
   /** Shoal's own records. */
   readonly before: Records;
   readonly after: Records;
@@ -36,15 +38,17 @@ export function valuesOf(sets: readonly RecordSet[], types: readonly string[] = 
   return sets.filter(({ type }) => types.includes(type)).flatMap(({ values }) => values);
 }
 
-export function planName(row: NameRow, { zone, sets, inherited }: Found, goal: Goal): NamePlan {
+export function planName(row: NameRow, { zone, sets, wildcard, inherited }: Found, goal: Goal): NamePlan {
   if (zone === undefined) return untouched('outside');
   const [present, alias] = [valuesOf(sets), valuesOf(sets, ['CNAME'])];
   if (alias.length > 0) return untouched('alias', alias);
+  if (wildcard?.isCertain && goal.wildcards.includes(wildcard.name)) return untouched('wildcard');
+  // Only a confirmed plan hides a wildcard. Records that were deleted by hand do not return over one.
+  const isConfirmed = row.state === 'managed' && row.inputs === undefined;
+  if (wildcard && !isConfirmed)
+    return { ...untouched('foreign', inherited), loss: lossText(row.id, wildcard) };
   if (row.state === 'managed') return planManaged(row, sets, goal);
   if (present.length > 0) return untouched('foreign', present);
-  if (goal.isCovered && sets.length === 0) return untouched('wildcard');
-  // New records would take the visitors away from the wildcard's servers.
-  if (without(inherited, goal.ofNodes).length > 0) return untouched('foreign', inherited);
   return planManaged(row, sets, goal);
 }
 

@@ -13,7 +13,7 @@ export type Records = Pick<DnsName, 'addresses' | 'ttlSeconds'>;
 const ERROR_CHARS_MAX = 600;
 
 export function emptyRow(id: string): NameRow {
-  return { id, state: 'unknown', addresses: [], ttlSeconds: 0, cached: [], foreign: [] };
+  return { id, state: 'unknown', addresses: [], ttlSeconds: 0, unconfirmed: [], cached: [], foreign: [] };
 }
 
 export function rowOf({ dnsNames }: StoreView, name: string): NameRow {
@@ -22,7 +22,10 @@ export function rowOf({ dnsNames }: StoreView, name: string): NameRow {
 }
 
 /** Returns the row of a name that may have these records, too. */
-export function changing({ inputs: _, ...row }: NameRow, { addresses, ttlSeconds }: Records): NameRow {
+export function changing(
+  { inputs: _, loss: _loss, ...row }: NameRow,
+  { addresses, ttlSeconds }: Records,
+): NameRow {
   return {
     ...row,
     state: 'managed',
@@ -44,7 +47,7 @@ export function settled(
   const all = [...row.cached, ...outdated.map((address) => ({ address, sinceMs: nowMs, ttlSeconds }))];
   const live = all.filter((each) => expiryOf(each) > nowMs).sort((a, b) => expiryOf(a) - expiryOf(b));
   const latest = new Map(live.map((each) => [`${each.address} ${each.ttlSeconds}`, each]));
-  return { ...row, ...records, inputs, cached: [...latest.values()] };
+  return { ...row, ...records, inputs, unconfirmed: [], cached: [...latest.values()] };
 }
 
 export function failed(row: NameRow, error: string, nowMs: number): NameRow {

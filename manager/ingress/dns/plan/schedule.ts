@@ -1,13 +1,13 @@
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { inputsOf, keptNames, wildcardAbove } from './names.ts';
+import { inputsOf, keptNames, wildcardsAbove } from './names.ts';
 import { rowOf } from './rows.ts';
 
 /* Decides which names are reconciled next, so that providers' rate limits leave room for the loss of a node. */
 
 const RUNNING_MAX = 8;
-/** Finds records that were edited by hand, with at most 240 names in an hour. */
-const CHECK = { everyMs: 5 * MINUTE_MS, apartMs: 15_000 };
+/** Finds records that were edited by hand, with at most 240 names in an hour. One that is not managed costs several requests. */
+const CHECK = { everyMs: 5 * MINUTE_MS, apartMs: 15_000, unmanagedApartMs: MINUTE_MS };
 const RETRY = { firstMs: 2_000, maxMs: MINUTE_MS, apartMs: 5_000 };
 
 /** This leader's last attempt for a name. */
@@ -34,10 +34,9 @@ export function retryAtMs({ endedMs, failures }: Attempt): number {
 export function dueNames(view: StoreView, facts: ScheduleFacts): string[] {
   const { attempts, running, wallMs } = facts;
   const kept = new Set(keptNames(view));
-  const awaitsWildcard = (name: string): boolean => {
-    const wildcard = wildcardAbove(view, name) ?? '';
-    return kept.has(wildcard) && !view.dnsNames.get(wildcard) && !view.dnsNames.get(name);
-  };
+  const awaitsWildcard = (name: string): boolean =>
+    !view.dnsNames.get(name) &&
+    wildcardsAbove(name).some((wildcard) => kept.has(wildcard) && !view.dnsNames.get(wildcard));
   const names = [...kept].filter((name) => !running.has(name) && !awaitsWildcard(name));
   const changed = names
     .map((name) => rowOf(view, name))
@@ -49,10 +48,14 @@ export function dueNames(view: StoreView, facts: ScheduleFacts): string[] {
     .sort((a, b) => Number(b.state === 'managed') - Number(a.state === 'managed'));
   if (changed.length + running.size > 0)
     return changed.slice(0, RUNNING_MAX - running.size).map(({ id }) => id);
-  return repeatedNames(names, facts).slice(0, 1);
+  return repeatedNames(view, names, facts).slice(0, 1);
 }
 
-function repeatedNames(names: readonly string[], { attempts, nowMs }: ScheduleFacts): string[] {
+function repeatedNames(
+  { dnsNames }: StoreView,
+  names: readonly string[],
+  { attempts, nowMs }: ScheduleFacts,
+): string[] {
   const all = names
     .map((name) => ({ name, endedMs: 0, inputs: '', failures: 0, ...attempts.get(name) }))
     .sort((a, b) => a.endedMs - b.endedMs);
@@ -63,7 +66,11 @@ function repeatedNames(names: readonly string[], { attempts, nowMs }: ScheduleFa
   const idleMs = (group: readonly Attempt[]): number => nowMs - (group.at(-1)?.endedMs ?? 0);
   const mayRetry = (attempt: Attempt): boolean =>
     nowMs >= retryAtMs(attempt) && (failing.length === 1 || idleMs(failing) >= RETRY.apartMs);
-  const mayCheck = ({ endedMs }: Attempt): boolean =>
-    nowMs - endedMs >= CHECK.everyMs && idleMs(others) >= CHECK.apartMs;
+  const isManaged = ({ name }: { name: string }): boolean => dnsNames.get(name)?.state === 'managed';
+  const mayCheckAny = idleMs(others.filter((each) => !isManaged(each))) >= CHECK.unmanagedApartMs;
+  const mayCheck = (each: Attempt & { name: string }): boolean =>
+    nowMs - each.endedMs >= CHECK.everyMs &&
+    idleMs(others) >= CHECK.apartMs &&
+    (mayCheckAny || isManaged(each));
   return [...failing.filter(mayRetry), ...others.filter(mayCheck)].map(({ name }) => name);
 }

@@ -13,7 +13,7 @@ import { putSecretOrConfig } from '../../../orchestrator/secret-versions.ts';
 import type { Change, Update } from '../../../store/changes.ts';
 import { withoutStoredFields } from '../../../store/unstored.ts';
 import type { StoreView } from '../../../store/view.ts';
-import { storedNames } from './names.ts';
+import { routeHostsOf, storedNames } from './names.ts';
 import { changing, type NameRow, rowOf } from './rows.ts';
 
 /* The transactions of `shoal dns enable` and `disable`. */
@@ -51,6 +51,7 @@ export function enabling(view: StoreView, request: DnsRequest, secretId: SecretO
   const labels = { ...labelsAfter(view, request), ...(secret && { [dnsSecret.label]: name }) };
   checkSettings('swarm', labels, view.cluster?.spec.labels);
   requireDnsRelease(view, labels);
+  checkExceptions(view, labels);
   return withLabels(view, labels, [
     ...(secret ? [...secretRemoval(view), putSecretOrConfig('secret', secretId, secret)] : []),
     ...(swarmSettingsOf({ labels }).dnsKeepsRecords ? recordChanges(view, request) : []),
@@ -70,6 +71,17 @@ export function disabling(view: StoreView): Update {
       ...storedNames(view).map(({ id }): Change => ({ kind: 'delete', table: 'dnsName', id })),
     ],
   );
+}
+
+/** After a typo, the plan would take over the host that was meant. */
+function checkExceptions(view: StoreView, labels: LabelMap): void {
+  const before = swarmSettingsOf(view.cluster?.spec).dnsExcept ?? [];
+  const known = [...routeHostsOf(view), ...storedNames(view).map(({ id }) => id), ...before];
+  const unknown = swarmSettingsOf({ labels }).dnsExcept?.find((host) => !known.includes(host));
+  if (unknown !== undefined)
+    throw invalid(
+      `--except ${unknown}: no route has exactly this host, and a star is no pattern here. For a future route, add its host to the swarm's label ${dnsExcept.label}`,
+    );
 }
 
 function labelsAfter({ cluster }: StoreView, request: DnsRequest): LabelMap {

@@ -2,9 +2,12 @@ import type { DnsNamePlanView } from '#proto/api/dns.ts';
 import { refused } from '#proto/base/errors.ts';
 import { isIpv6 } from '#proto/base/ip.ts';
 import {
+  addressesOf,
+  excludesPrivate,
   ingressNodesOf,
   isPublic,
   labelledAddressesOf,
+  PRIVATE_ADVICE,
   without,
 } from '../../../orchestrator/dns/addresses.ts';
 import {
@@ -27,15 +30,21 @@ export function planWarnings(view: StoreView, names: readonly DnsNamePlanView[])
   const unlisted = nodes
     .filter((node) => !isListed(view, node) && !isListFull(view))
     .map((node) => `node ${nodeNameOf(view.nodes, node.id)} gets no records now: ${whyUnlisted(view, node)}`);
-  if (wanted.length === 0) throw refused(['no ingress node can get visitors', ...unlisted].join('; '));
+  const advice = nodes.some((node) => addressesOf(view, node).length === 0)
+    ? [`${ADVICE}. ${PRIVATE_ADVICE}`]
+    : [];
+  if (wanted.length === 0)
+    throw refused(['no ingress node can get visitors', ...unlisted, ...advice].join('; '));
   const guessed = without(
     wanted,
     nodes.flatMap((node) => labelledAddressesOf(node) ?? []),
   ).filter((address) => !isPublic(address));
-  const exposed = names.find(({ State, Now }) => State === 'managed' && Now.some(isPublic));
-  if (exposed && guessed.length > 0)
+  const exposed = names.find(
+    ({ State, Now }) => State === 'managed' && guessed.some((address) => excludesPrivate(Now, address)),
+  );
+  if (exposed)
     throw refused(
-      `${exposed.Name} has public addresses, but the nodes advertise private ones (${guessed.join(', ')}): ${ADVICE}`,
+      `${exposed.Name} has public addresses, but the nodes advertise private ones (${guessed.join(', ')}): ${ADVICE}. ${PRIVATE_ADVICE}`,
     );
   const losesIpv6 = !wanted.some(isIpv6) && names.some(({ Remove }) => Remove.some(isIpv6));
   return [

@@ -36,6 +36,8 @@ interface CloudflareRecord extends FoundRecord {
 
 export class Cloudflare implements DnsProvider {
   readonly ttlSecondsMin = 60;
+  /** Only its "advanced nameservers" follow the RFC: https://developers.cloudflare.com/dns/foundation-dns/setup. */
+  readonly hasLooseWildcards = true;
   readonly #api: JsonApi;
 
   constructor(login: ApiLogin, { sendHttp }: { readonly sendHttp: SendHttp }) {
@@ -56,6 +58,15 @@ export class Cloudflare implements DnsProvider {
   async read(zone: Zone, name: string, signal: AbortSignal): Promise<RecordSet[]> {
     const records = await this.#recordsOf(zone, name, signal);
     return setsOf(records).map((set) => (isProxied(set.type, records) ? { ...set, isProxied: true } : set));
+  }
+
+  async typesOf(zone: Zone, name: string, signal: AbortSignal): Promise<string[]> {
+    return [...new Set((await this.#recordsOf(zone, name, signal)).map(({ type }) => type))];
+  }
+
+  async hasRecordsBelow(zone: Zone, name: string, signal: AbortSignal): Promise<boolean> {
+    const records = await this.#list(zone, { 'name.endswith': `.${name}` }, signal);
+    return records.some((record) => record.name.endsWith(`.${name}`));
   }
 
   async change(zone: Zone, change: RecordChange, signal: AbortSignal): Promise<void> {

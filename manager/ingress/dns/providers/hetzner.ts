@@ -70,6 +70,16 @@ export class Hetzner implements DnsProvider {
     return setsOf(await this.#recordsOf(zone, name, RECORD_TYPES, signal));
   }
 
+  async typesOf(zone: Zone, name: string, signal: AbortSignal): Promise<string[]> {
+    return (await this.#setsOf(zone, name, signal)).map((set) => textIn(set, 'type'));
+  }
+
+  /** The API has no filter for a part of a name. */
+  async hasRecordsBelow(zone: Zone, name: string, signal: AbortSignal): Promise<boolean> {
+    const sets = await this.#api.list(`/zones/${zone.id}/rrsets`, {}, 'rrsets', signal);
+    return sets.some((set) => completeName(zone, textIn(set, 'name')).endsWith(`.${name}`));
+  }
+
   /** Does not use `set_records`, which would drop a value that another client has just added. */
   async change(zone: Zone, change: RecordChange, signal: AbortSignal): Promise<void> {
     const { name, type, ttlSeconds } = change;
@@ -94,13 +104,18 @@ export class Hetzner implements DnsProvider {
     types: readonly string[],
     signal: AbortSignal,
   ): Promise<HetznerRecord[]> {
-    const filter = { name: relativeName(zone, name) };
-    const sets = (await this.#api.list(`/zones/${zone.id}/rrsets`, filter, 'rrsets', signal)).filter(
-      (set) => textIn(set, 'name') === filter.name && types.includes(textIn(set, 'type')),
+    const sets = (await this.#setsOf(zone, name, signal)).filter((set) =>
+      types.includes(textIn(set, 'type')),
     );
     const usesDefault = sets.some((set) => ttlOf(set) === undefined);
     const details = usesDefault ? await this.#api.get(`/zones/${zone.id}`, signal) : undefined;
     return sets.flatMap((set) => recordsIn(set, zone, ttlOf(fieldOf(details, 'zone')) ?? 0));
+  }
+
+  async #setsOf(zone: Zone, name: string, signal: AbortSignal): Promise<unknown[]> {
+    const filter = { name: relativeName(zone, name) };
+    const sets = await this.#api.list(`/zones/${zone.id}/rrsets`, filter, 'rrsets', signal);
+    return sets.filter((set) => textIn(set, 'name') === filter.name);
   }
 
   /** Waits until the action that a response names has succeeded. */

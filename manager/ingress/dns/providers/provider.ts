@@ -32,10 +32,18 @@ export interface RecordChange {
 /** A login at a DNS provider. Its methods throw DnsProviderError or the signal's reason, and repeat no failed request. */
 export interface DnsProvider {
   readonly ttlSecondsMin: number;
+  /** Against RFC 4592, a wildcard may go on serving a name that has records only below it. */
+  readonly hasLooseWildcards?: true;
   /** Returns the innermost of the login's zones that contains the name; undefined if there is none. */
   findZone(name: string, signal: AbortSignal): Promise<Zone | undefined>;
   /** Returns the sets of exactly this name: not those of a wildcard that covers it, or of its CNAME's target. */
   read(zone: Zone, name: string, signal: AbortSignal): Promise<RecordSet[]>;
+  /** Returns the types of the records of exactly this name, also those that `read` leaves out. */
+  typesOf(zone: Zone, name: string, signal: AbortSignal): Promise<string[]>;
+  /** For a name without records. It may cost a list of the whole zone. */
+  hasRecordsBelow(zone: Zone, name: string, signal: AbortSignal): Promise<boolean>;
+  /** Throws if the login may not change these records, and changes nothing. Absent if permissions are for whole zones. */
+  checkPermission?(zone: Zone, name: string, type: 'A' | 'AAAA', signal: AbortSignal): Promise<void>;
   /**
    * Adds values, then removes values, and keeps all others. So a set whose values are replaced is never empty, also not after a
    * failure. A change may be repeated.
@@ -66,6 +74,11 @@ export class DnsProviderError extends Error {
     this.kind = kind;
     this.retryAfterMs = retryAfterMs;
   }
+}
+
+/** Whether the login has no access to a name. Knot responds to that as to an unknown key. */
+export function isRefusal(error: unknown): error is DnsProviderError {
+  return error instanceof DnsProviderError && (error.kind === 'refused' || error.kind === 'login');
 }
 
 /** Returns the name and the domains above it, innermost first, without a wildcard's label. */

@@ -7,6 +7,8 @@ import {
   addressesOf,
   ingressNodesOf,
   labelledAddressesOf,
+  PRIVATE_ADVICE,
+  recordedAddressesOf,
   targetOf,
   without,
 } from '../../../orchestrator/dns/addresses.ts';
@@ -31,13 +33,6 @@ const SUSPENDED: Problem = {
   next: 'shoal swarm resume',
 };
 
-const NO_NODE: Problem = {
-  ...OF_CLUSTER,
-  key: 'dns/nodes',
-  summary: 'DNS keeps its last addresses',
-  cause: 'no ingress node with an address is healthy and undrained',
-};
-
 /** Returns the problems of DNS records and the address hook. One fault of the provider is one problem, however many names it hits. */
 export function dnsProblems(view: StoreView): Problem[] {
   if (isSuspended(view)) return isTrial(view.cluster) ? [] : [SUSPENDED];
@@ -50,10 +45,20 @@ export function dnsProblems(view: StoreView): Problem[] {
   );
   return [
     ...[...failing].flatMap(([what, group]) => failureOf(what, group, addressesIn(listed)) ?? []),
-    ...names.filter(({ state, foreign }) => state !== 'alias' && foreign.length > 0).map(foreignProblemOf),
+    ...names
+      .filter(({ state, foreign, loss }) => loss || (state !== 'alias' && foreign.length > 0))
+      .map(foreignProblemOf),
     ...nodes.flatMap((node) => addressProblemOf(view, node) ?? []),
-    ...(listed.length === 0 && !nodes.some(isRebooting) ? [NO_NODE] : []),
+    ...(nodes.some(isRebooting) ? [] : lastAddressProblems(names, addressesIn(listed))),
   ];
+}
+
+function lastAddressProblems(names: readonly DnsName[], wanted: readonly string[]): Problem[] {
+  const kept = new Set(names.flatMap(({ addresses }) => without(targetOf(addresses, wanted), wanted)));
+  if (wanted.length > 0 && kept.size === 0) return [];
+  const rest = kept.size > 0 ? `, so the records still have ${[...kept].join(', ')}` : '';
+  const cause = `no ingress node with an ${wanted.length > 0 ? 'IPv4 ' : ''}address is healthy and undrained${rest}`;
+  return [{ ...OF_CLUSTER, key: 'dns/nodes', summary: 'DNS keeps its last addresses', cause }];
 }
 
 function failureOf(
@@ -79,13 +84,17 @@ function failureOf(
   );
 }
 
-function foreignProblemOf({ id, foreign }: DnsName): Problem {
+function foreignProblemOf({ id, foreign, loss }: DnsName): Problem {
   return {
     ...OF_CLUSTER,
     key: `dns/host/${id}`,
     subject: { type: 'host', name: id },
-    summary: `host ${id} has DNS records that do not follow the cluster`,
-    cause: `Shoal was not given the records that lead to ${foreign.join(', ')}. "shoal dns enable" takes them over, or with --except '${id}' leaves them alone`,
+    summary: loss
+      ? `host ${id} gets no DNS records, because they would hide a wildcard`
+      : `host ${id} has DNS records that do not follow the cluster`,
+    cause: loss
+      ? `${loss}. Give the wildcard a route, or copy the records that are needed to those names, and run "shoal dns enable". With --except '${id}' it leaves the host alone`
+      : `Shoal was not given the records that lead to ${foreign.join(', ')}. "shoal dns enable" takes them over, or with --except '${id}' leaves them alone`,
     next: 'shoal dns enable --dry-run',
   };
 }
@@ -98,8 +107,8 @@ function addressProblemOf(view: StoreView, node: Node): Problem | undefined {
     ...OF_CLUSTER,
     key: `dns/node/${node.id}`,
     subject: { type: 'node', name },
-    summary: `node ${name} is not in DNS`,
-    cause: `its address ${node.status.addr} is private. Give it its public addresses, or "none"`,
+    summary: `node ${name} ${recordedAddressesOf(view, node).length > 0 ? 'has no usable address for' : 'is not in'} DNS`,
+    cause: `its address ${node.status.addr} is private, but other nodes or the records have public ones. Set shoal.ingress.addresses to its public addresses, or "none". ${PRIVATE_ADVICE}`,
     next: `shoal node update --label-add shoal.ingress.addresses=ADDRESS ${nodeWordOf(node.id, name)}`,
   };
 }

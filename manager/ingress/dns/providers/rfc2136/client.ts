@@ -23,6 +23,12 @@ import {
 import { CLASS, nameBytes, recordBytes, SECTION, TYPE, withLength, withSection } from './wire.ts';
 
 const UPDATE_FLAGS = 5 << 11;
+/** A server may respond to ANY with only one set (RFC 8482), so the usual types are asked for, too. */
+const ASKED_TYPES = ['ANY', 'A', 'AAAA', 'MX', 'TXT', 'CAA', 'SRV'] as const;
+/** No host has these, so their removal changes nothing. */
+const UNUSED_ADDRESS = { A: '0.0.0.1', AAAA: '100::1' };
+
+type QueryType = RecordType | 'SOA' | (typeof ASKED_TYPES)[number];
 
 interface ServedRecord extends FoundRecord {
   /** As the server has it: the same text in other strings is another record. */
@@ -52,6 +58,31 @@ export class Rfc2136 implements DnsProvider {
 
   async read(zone: Zone, name: string, signal: AbortSignal): Promise<RecordSet[]> {
     return setsOf(await this.#recordsOf(zone, name, RECORD_TYPES, signal));
+  }
+
+  async typesOf(zone: Zone, name: string, signal: AbortSignal): Promise<string[]> {
+    if (!(await this.#isInUse(zone, name, signal))) return [];
+    const types = new Set<string>();
+    for (const asked of ASKED_TYPES) {
+      const answers = await this.#query(name, asked, signal);
+      if (answers === undefined) return ['NS'];
+      for (const { type } of answers) types.add(type);
+    }
+    return [...types].filter((type) => type !== 'RRSIG' && type !== 'NSEC');
+  }
+
+  /** Such a name gets an empty response, or is a zone of its own. Any other gets NXDOMAIN or the records of a wildcard. */
+  async hasRecordsBelow(_zone: Zone, name: string, signal: AbortSignal): Promise<boolean> {
+    const { code, answers = [] } = await this.#ask(name, 'ANY', signal);
+    return (
+      code !== 'NXDOMAIN' && (answers.length === 0 || (await this.#query(name, 'SOA', signal))?.length !== 0)
+    );
+  }
+
+  async checkPermission(zone: Zone, name: string, type: 'A' | 'AAAA', signal: AbortSignal): Promise<void> {
+    const removal = recordBytes(name, TYPE[type], CLASS.NONE, 0, ipBytes(UNUSED_ADDRESS[type]));
+    const code = await this.#update(zone, recordBytes(zone.name, TYPE.ANY, CLASS.ANY), [removal], signal);
+    if (code !== 'NOERROR') throw this.#updateError(code, `the ${type} records of ${name}`);
   }
 
   /** The server applies an update as a whole. Knot changes the TTL of a record only if that is deleted and added again. */
@@ -107,9 +138,17 @@ export class Rfc2136 implements DnsProvider {
   }
 
   /** Returns undefined if the name is in none of the server's zones, or is delegated. */
-  async #query(name: string, type: RecordType | 'SOA', signal: AbortSignal): Promise<Answer[] | undefined> {
+  async #query(name: string, type: QueryType, signal: AbortSignal): Promise<Answer[] | undefined> {
+    return (await this.#ask(name, type, signal)).answers;
+  }
+
+  async #ask(
+    name: string,
+    type: QueryType,
+    signal: AbortSignal,
+  ): Promise<{ code: ResponseCode; answers?: Answer[] }> {
     const { code, bytes } = await exchange(this.#login, this.#clock, question(name, type, 0), signal);
-    if (code === 'REFUSED' || code === 'NOTAUTH') return undefined;
+    if (code === 'REFUSED' || code === 'NOTAUTH') return { code };
     if (code !== 'NOERROR' && code !== 'NXDOMAIN')
       throw serverError(
         this.#login,
@@ -117,9 +156,10 @@ export class Rfc2136 implements DnsProvider {
         `responds with ${code} to a query for ${name}: see its log`,
       );
     const { flag_aa: isAuthoritative, answers = [] } = parsing(this.#login, () => packet.decode(bytes));
-    return isAuthoritative
-      ? answers.filter((answer) => answer.type === type && plainName(answer.name) === name)
-      : undefined;
+    const own = answers.filter(
+      (answer) => (type === 'ANY' || answer.type === type) && plainName(answer.name) === name,
+    );
+    return isAuthoritative ? { code, answers: own } : { code };
   }
 
   async #update(
@@ -148,8 +188,13 @@ export class Rfc2136 implements DnsProvider {
   }
 }
 
-function question(name: string, type: RecordType | 'SOA', flags: number): Buffer {
-  return packet.encode({ id: randomInt(2 ** 16), flags, questions: [{ name, type }] });
+function question(name: string, type: QueryType, flags: number): Buffer {
+  // The package knows ANY, but its type declarations do not.
+  return packet.encode({
+    id: randomInt(2 ** 16),
+    flags,
+    questions: [{ name, type: type as packet.RecordType }],
+  });
 }
 
 function dataOf(type: string, value: string): Buffer {

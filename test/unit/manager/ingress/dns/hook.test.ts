@@ -48,3 +48,16 @@ test('address hook: runs one at a time, also with a new leader, is repeated, and
   await lab.pass(10);
   t.deepEqual(jobsOf(lab), []);
 });
+
+test('address hook: a node that cannot leave names the failures of both the provider and the hook', async (t) => {
+  await using lab = await DnsLab.enabled();
+  await lab.api.create(web({ Name: 'hook' }));
+  await lab.setLabels({ ...lab.view.cluster?.spec.labels, 'shoal.ingress.address-hook': 'hook' });
+  lab.provider.change = () => Promise.reject(new Error('REFUSED'));
+  await lab.power('off', 'a');
+  await endJobs(lab, TaskState.Failed);
+  t.regex(
+    (await lab.status()).Nodes[0]?.Waiting ?? '',
+    /from shop.test: REFUSED; nor removed from DNS by the address hook: /,
+  );
+});

@@ -1,6 +1,7 @@
 import { giftsOf } from '#deploy/cli/dns/enable.ts';
 import { DnsSettings } from '#manager/ingress/dns/control.ts';
 import { type DnsModules, keepDns } from '#manager/ingress/dns/keeper.ts';
+import type { DnsProvider } from '#manager/ingress/dns/providers/provider.ts';
 import { dnsProblems } from '#manager/observe/status/problems/dns.ts';
 import { withoutStoredFields } from '#manager/store/unstored.ts';
 import type { StoreView } from '#manager/store/view.ts';
@@ -26,8 +27,13 @@ export class DnsLab implements AsyncDisposable {
   readonly provider = new FakeDnsProvider([SHOP]);
   /** The nodes whose health check fails. */
   readonly dead = new Set<string>();
+  /** A provider to use in place of the one in memory. */
+  realProvider: DnsProvider | undefined;
   hasQuorum = true;
-  readonly #modules = { random: seededRandom(1), providerOf: () => Promise.resolve(this.provider) };
+  readonly #modules = {
+    random: seededRandom(1),
+    providerOf: () => Promise.resolve(this.realProvider ?? this.provider),
+  };
   #term = new AbortController();
   #running: Promise<void> = Promise.resolve();
 

@@ -88,6 +88,15 @@ test('dns: after edits by hand, a deleted record returns, an added one stays, an
   t.deepEqual(lab.problems, ['warning: host shop.test has DNS records that do not follow the cluster']);
 });
 
+test('dns: records that were replaced by a wildcard do not return over it', async (t) => {
+  await using lab = await DnsLab.enabled();
+  await lab.route('api', 'api.shop.test');
+  lab.provider.set('*.shop.test', 'A', [FOREIGN]);
+  lab.provider.set('api.shop.test', 'A', []);
+  await lab.power('off', 'b');
+  t.deepEqual([lab.records('api.shop.test'), lab.problems.length], [[], 1]);
+});
+
 test('dns: without a route, a created name goes after a day, and a given one goes on following the cluster', async (t) => {
   await using lab = await DnsLab.open();
   lab.provider.set(SHOP, 'A', [A]);
@@ -115,9 +124,13 @@ test('dns: hosts below a wildcard cost no call when a node or the leader is lost
     [lab.records('*.pr.shop.test'), lab.records('n1.pr.shop.test'), lab.provider.calls],
     [[A, C], [], 4],
   );
-  const { version } = lab.view;
   await lab.pass(420);
-  t.true(lab.provider.calls > 4 && lab.provider.calls <= 14, `${lab.provider.calls} calls`);
+  // The checks begin after five minutes: two managed names, and each minute one host for three calls.
+  t.true(lab.provider.calls > 4 && lab.provider.calls <= 4 + 2 + 3 * 3, `${lab.provider.calls} calls`);
+  // The first check of a name has forgotten the address whose TTL is over.
+  t.deepEqual(lab.view.dnsNames.get(SHOP)?.cached, []);
+  const { version } = lab.view;
+  await lab.pass(320);
   t.is(lab.view.version, version);
 });
 

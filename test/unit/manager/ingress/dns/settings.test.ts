@@ -1,5 +1,7 @@
 import test from 'ava';
+import { giftsOf, progressOf } from '#deploy/cli/dns/enable.ts';
 import { DnsProviderError } from '#manager/ingress/dns/providers/provider.ts';
+import type { DnsPlanView } from '#proto/api/dns.ts';
 import { node } from '../../api/lab.ts';
 import { A, B, C, DnsLab, FOREIGN, LOGIN, SHOP } from './lab.ts';
 
@@ -32,8 +34,12 @@ test('dns enable: a wrong setting, or a login that only reads, changes nothing',
     [{ Zone: 'a b/c' }, /expected a name/],
     [{ Zone: 'else.test' }, /no zone for else.test/],
     [{ Except: [SHOP] }, /--zone/],
+    [{ Except: ['*.shop.test'] }, /no route has exactly this host/],
   ] as const)
     await t.throwsAsync(lab.enable({ ...LOGIN, ...more }), { message });
+  await t.throwsAsync(lab.setLabels({ 'shoal.dns.secret': 'nope' }), {
+    message: /nope, which does not exist/,
+  });
   t.is(lab.view.version, version);
 });
 
@@ -69,4 +75,17 @@ test('dns disable: leaves the records, and nothing in the store', async (t) => {
   await lab.power('off', 'b');
   const { secrets, dnsNames, addressLists } = lab.view;
   t.deepEqual([lab.records(), secrets.size + dnsNames.size + addressLists.size], [[A, B, C], 0]);
+});
+
+test('dns enable: tells a refusal from an edit after the plan, and shows no address that was refused', async (t) => {
+  await using lab = await DnsLab.open();
+  await lab.route('api', 'api.shop.test');
+  const plan = (await lab.call('POST', '/shoal/dns/try', LOGIN)) as DnsPlanView;
+  lab.provider.set(SHOP, 'A', [FOREIGN]);
+  lab.provider.change = () => Promise.reject(new DnsProviderError('refused', 'REFUSED'));
+  await lab.call('POST', '/shoal/dns', { ...LOGIN, Names: giftsOf(plan) });
+  await lab.pass(3);
+  const { Names } = await lab.status();
+  t.deepEqual(progressOf(plan, Names), { failing: ['api.shop.test: REFUSED'], pending: [], edited: [SHOP] });
+  t.like(Names[0], { Addresses: [], Unconfirmed: [A, B, C] });
 });
