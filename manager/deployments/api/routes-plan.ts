@@ -22,7 +22,7 @@ interface Entry {
 /** By host and path. */
 type Entries = ReadonlyMap<string, Entry>;
 
-const PROTECTIONS = ['allow', 'basicAuthSecret', 'forwardAuth'] as const;
+const PROTECTIONS = ['allow', 'basicAuthSecret', 'forwardAuth', 'inMaintenance'] as const;
 
 /** Returns each host and path that the deployment's services have before or after it, in order of address. */
 export function routePlans(view: StoreView, prepared: PreparedStack): RoutePlan[] {
@@ -47,7 +47,7 @@ export function routeDangers(view: StoreView, prepared: PreparedStack): StackPro
   const { before, after } = entriesAround(view, prepared);
   return [...before].flatMap(([key, { service, address, route }]) => {
     const next = after.get(key)?.route;
-    const lost = PROTECTIONS.filter((each) => route[each] !== undefined && next?.[each] === undefined);
+    const lost = PROTECTIONS.filter((each) => route[each] && !next?.[each]);
     const labels = lost.map((each) => routeLabel(route.name, ROUTE_SETTINGS[each].label)).join(', ');
     if (next !== undefined && lost.length === 0) return [];
     const fate =

@@ -67,6 +67,9 @@ const STAFF_RULES: Lines = [
   onRequest('set-var(txn.is_staff) bool(true)', isBypassKey(`req.cook(${BYPASS})`)),
   // A CDN must not show these responses to visitors.
   onResponse('set-header cache-control no-store', IS_STAFF),
+  ...['cdn-cache-control -m end', 'surrogate-control'].map((name) =>
+    onResponse(`del-header ${name}`, IS_STAFF),
+  ),
 ];
 
 /** `return` takes only a page that fits into one buffer. */

@@ -109,7 +109,10 @@ test('a deployment cannot remove the service of forward authentication', async (
 test('a plan shows what happens to each address, and warns of lost addresses and protections', async (t) => {
   await using lab = await StackLab.open();
   await lab.deploy({
-    Services: [routed('a', { host: '1.test,2.test,3.test' }), routed('b', { host: '4.test', allow: '::1' })],
+    Services: [
+      routed('a', { host: '1.test,2.test,3.test' }),
+      routed('b', { host: '4.test', allow: '::1', maintenance: 'true' }),
+    ],
   });
   const plan = await lab.plan({
     Services: [routed('a', { host: '1.test,5.test' }), routed('b', { host: '2.test,4.test' })],
@@ -127,7 +130,7 @@ test('a plan shows what happens to each address, and warns of lost addresses and
     plan.Dangers.map(({ Message }) => Message),
     [
       'https://3.test is no longer routed to the service',
-      'https://4.test loses the protection of shoal.http.allow',
+      'https://4.test loses the protection of shoal.http.allow, shoal.http.maintenance',
     ],
   );
   t.is(addressLines(plan).length, 4);

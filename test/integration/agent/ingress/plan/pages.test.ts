@@ -10,6 +10,7 @@ const pageFor = (status: number): string =>
 const errorPages = { 502: pageFor(502), 503: pageFor(503), 504: pageFor(504) };
 const bypassKey = '-a+b/c.d~e_0123456789==';
 const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
+const CDN_HEADERS = ['cdn-cache-control', 'cloudflare-cdn-cache-control', 'surrogate-control'];
 const lab = new PlanLab();
 
 test.before(async () => {
@@ -17,6 +18,8 @@ test.before(async () => {
   const failing = http.createServer(({ url, socket }, response) => {
     if (url === '/close') socket.destroy();
     if (url === '/garbage') socket.end('no HTTP\r\n\r\n');
+    if (url === '/cached')
+      response.writeHead(200, Object.fromEntries(CDN_HEADERS.map((name) => [name, 'max-age=60']))).end();
     if (url === '/own') response.writeHead(503, { 'x-request-id': 'own' }).end('busy');
   });
   const fails = [await lab.listen('fails', failing)];
@@ -35,6 +38,7 @@ test.before(async () => {
         { maintenance: 'true', path: '/app', https: 'optional' },
         { bypassKey, maintenancePage: TEXT },
       ),
+      servedRoute('cdn', fails, { maintenance: 'true' }, { bypassKey }),
       servedRoute('locked', tasks, { maintenance: 'true', 'basic-auth': 'users' }, { bypassKey }),
       servedRoute('no-key', tasks, { maintenance: 'true', 'maintenance-bypass': 'missing' }),
     ],
@@ -85,6 +89,11 @@ test('maintenance bypass: the link sets a cookie, with which requests reach the 
     headers: { server: 'echo', 'cache-control': 'no-store' },
   });
   t.is((await lab.ask('https://web.test/', withKey(bypassKey))).headers['cache-control'], undefined);
+});
+
+test('maintenance bypass: responses to staff lose the headers that CDNs prefer to Cache-Control', async (t) => {
+  const { status, headers } = await lab.ask('https://cdn.test/cached', withKey(bypassKey));
+  t.deepEqual([status, CDN_HEADERS.filter((name) => name in headers)], [200, []]);
 });
 
 test('maintenance bypass: a wrong key gets the page, and the right one passes no other guard', async (t) => {
