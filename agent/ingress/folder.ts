@@ -24,12 +24,12 @@ import {
   relaySocket,
   SOCKET_FOLDER,
   VERSION_VARIABLE,
+  WORKER_SOCKET,
 } from './plan/plan-files.ts';
 import type { HaproxyProgram } from './program.ts';
 
 /** The master runs this link at each reload, so it follows a program that has moved. */
 export const PROGRAM_LINK = planPath('haproxy');
-export const WORKER_SOCKET = `${SOCKET_FOLDER}/worker.sock`;
 export const MASTER_SOCKET = `${SOCKET_FOLDER}/master.sock`;
 
 /** HAProxy reads the files *.cfg of the plan's folder in the order of their names. */

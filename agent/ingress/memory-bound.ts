@@ -3,7 +3,6 @@ import { Coalescer } from '#proto/base/coalescer.ts';
 import { ConditionKind, type ConditionReporter } from '#proto/base/conditions.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
-import { unlessLate } from '#proto/base/wake.ts';
 import { INGRESS_SETTINGS } from '#proto/types/settings/http-table.ts';
 import { setOomScore } from '../core/linux/processes/process.ts';
 import type { Master } from './master.ts';
@@ -33,7 +32,7 @@ const BUSY_CHECK_MS = 250;
 const CALM_MS = 60_000;
 
 /** Keeps HAProxy within its memory: measures all workers, and moves the limits of the newest one (./plan/capacity.ts). */
-export class MemoryBound implements AsyncDisposable {
+export class MemoryBound implements Disposable {
   readonly #modules: MemoryBoundModules;
   readonly #checks = new Coalescer(() => this.#check());
   #target: { readonly worker: Worker; readonly capacity: Capacity } | undefined;
@@ -61,10 +60,10 @@ export class MemoryBound implements AsyncDisposable {
     if (isNew) void this.#checks.run();
   }
 
-  /** Leaves limits that can stay until the next daemon. */
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** HAProxy widens its limits by itself afterwards (./plan/lua/memory.ts). */
+  [Symbol.dispose](): void {
     this.#isDisposed = true;
-    await unlessLate(this.#checks.run(), CHECK_MS, this.#modules.clock);
+    this.#cancel();
     this.#modules.conditions.clear(ConditionKind.IngressFull);
   }
 
@@ -87,16 +86,17 @@ export class MemoryBound implements AsyncDisposable {
     const [frontends, load] = await Promise.all([readFrontends(ask), readLoad(ask)]);
     loads.set(worker.pid, load);
     const workers = [...loads.values()];
-    const [atMs, isLast] = [this.#modules.clock.monotonicMs(), this.#isDisposed];
+    const atMs = this.#modules.clock.monotonicMs();
     const last = this.#last?.worker === worker ? this.#last : { load, atMs };
-    const measured = { workers, load, frontends, isLast, previous: last.load, elapsedMs: atMs - last.atMs };
+    const measured = { workers, load, frontends, previous: last.load, elapsedMs: atMs - last.atMs };
     const { more, commands } = limitsOf(capacity, measured);
     const isFirst = this.#last?.worker !== worker;
     this.#last = { worker, load, atMs, more };
     this.#setOomScores(loads, capacity);
     const refusal = (await Promise.all(commands.map(ask))).find(Boolean);
     if (refusal && isFirst) this.#modules.log.warn('haproxy refuses to change its limits', { err: refusal });
-    this.#report(more.connections <= 0 && !this.#isDisposed, capacity);
+    const isFull = more.connections <= 0 || load.waitingSecond !== last.load.waitingSecond;
+    this.#report(isFull && !this.#isDisposed, capacity);
     return load.connections - last.load.connections >= more.connections / 2;
   }
 
@@ -134,7 +134,7 @@ export class MemoryBound implements AsyncDisposable {
 function fullText({ bytesMax }: Capacity): string {
   const { ingressMemoryBytes: memory, ingressBuffers: buffers } = INGRESS_SETTINGS;
   return (
-    `new connections to routes have had to wait in the last minute, because HAProxy may use only ${Math.round(bytesMax / MIB)} MiB: ` +
-    `add ingress nodes or memory, raise the swarm's label ${memory.label}, or set ${buffers.label}=small`
+    `requests to routes have had to wait in the last minute, because HAProxy may use only ${Math.round(bytesMax / MIB)} MiB: ` +
+    `look for a service that does not respond in "shoal route logs", add ingress nodes or memory, raise the swarm's label ${memory.label}, or set ${buffers.label}=small`
   );
 }

@@ -76,7 +76,7 @@ export class IngressReconciler implements AsyncDisposable {
     this.#stopping.abort(new Error('stopping'));
     await this.#passes.idle();
     this.#cancelPass();
-    await this.#bound[Symbol.asyncDispose]();
+    this.#bound[Symbol.dispose]();
     this.#streamEnds[Symbol.dispose]();
     this.haproxy[Symbol.dispose]();
     this.#rejections[Symbol.dispose]();

@@ -1,9 +1,8 @@
 import { join } from 'node:path';
 import type { Clock } from '#proto/base/clock.ts';
 import { askOnce } from './command-socket.ts';
-import { WORKER_SOCKET } from './folder.ts';
 import { BALANCERS_TABLE, MAPS, SHUTS_DOWN } from './plan/config/names.ts';
-import { planPath } from './plan/plan-files.ts';
+import { planPath, WORKER_SOCKET } from './plan/plan-files.ts';
 import type { IngressPlace } from './remove.ts';
 
 /** Common load balancers give a server up after two or three failed checks, which are up to 30 s apart. */

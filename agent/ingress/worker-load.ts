@@ -1,6 +1,6 @@
 import { infoNumber } from './command-socket.ts';
 import { type Measurement, MIB, type WorkerLoad } from './plan/capacity.ts';
-import { OPEN_TABLE, PUBLIC_FRONTENDS, STREAMS_TABLE } from './plan/config/names.ts';
+import { OPEN_TABLE, PUBLIC_FRONTENDS, STREAMS_TABLE, WAITING_SECOND } from './plan/config/names.ts';
 
 type Ask = (command: string) => Promise<string>;
 
@@ -10,15 +10,17 @@ const [PXNAME, SCUR] = [0, 4];
 
 /** A worker that has ended has no load. */
 export async function readLoad(ask: Ask): Promise<WorkerLoad> {
-  const [info, requests, streams] = await Promise.all([
+  const [info, requests, streams, waiting] = await Promise.all([
     ask('show info'),
     countIn(OPEN_TABLE, ask),
     countIn(STREAMS_TABLE, ask),
+    ask(`get var ${WAITING_SECOND}`),
   ]);
   return {
     connections: infoNumber(info, 'CurrConns') || 0,
     requests,
     streams,
+    waitingSecond: Number(/value=<(\d+)>/.exec(waiting)?.[1] ?? 0),
     poolBytes: (infoNumber(info, 'PoolUsed_MB') || 0) * MIB,
     endedTls: infoNumber(info, 'CumSslConns') - infoNumber(info, 'CurrSslConns') || 0,
     version: /^Version: ([\d.]+)/m.exec(info)?.[1] ?? '',

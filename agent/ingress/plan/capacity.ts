@@ -21,6 +21,8 @@ export interface WorkerLoad {
   /** Those that have been passed to tasks, including streams. */
   readonly requests: number;
   readonly streams: number;
+  /** Changes in each second in which a request waits for memory. */
+  readonly waitingSecond: number;
   /** The buffers and other objects in use. The size of the process would not do: it stays large after a crowd has left. */
   readonly poolBytes: number;
 }
@@ -39,8 +41,6 @@ export interface Measurement {
   readonly elapsedMs: number;
   /** The public frontends with their connections. */
   readonly frontends: readonly { readonly name: string; readonly open: number }[];
-  /** The daemon stops, so the limits will stay. */
-  readonly isLast: boolean;
 }
 
 export interface Limits {

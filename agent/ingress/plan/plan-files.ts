@@ -9,6 +9,8 @@ export const PLAN_FOLDER = 'current';
 export const CERTIFICATE_FOLDER = 'certificates';
 /** The only folder in which HAProxy may create sockets. */
 export const SOCKET_FOLDER = 'sockets';
+/** The newest worker takes commands here. */
+export const WORKER_SOCKET = `${SOCKET_FOLDER}/worker.sock`;
 /** The stream socket on which the daemon receives log lines. */
 export const LOG_SOCKET = 'log.sock';
 /** The variable of HAProxy's environment that names the version of the files. It may be unset. */

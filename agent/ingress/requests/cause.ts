@@ -25,7 +25,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   PH: `the head of the task's answer is invalid or has more than ${HEAD_LIMIT}`,
   PD: 'the body of the request or of its answer is invalid',
   K: 'the stream was ended, so that its task could be replaced',
-  RQ: 'the node had as many requests as shoal.ingress.memory allows',
+  RQ: 'the node or the route had as many requests as shoal.ingress.memory allows',
   R: 'the node lacks memory, ports or file descriptors',
   I: 'HAProxy had an internal error',
 };

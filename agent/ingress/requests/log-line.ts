@@ -99,7 +99,14 @@ function requestOf(fields: readonly string[]): RequestLine | undefined {
 }
 
 /** HAProxy logs no status for the answers that Lua gives in its place. */
-const OWN_STATUSES: Readonly<Record<string, number>> = { SH: 502, SD: 502, sH: 504, sQ: 503, PQ: 503 };
+const OWN_STATUSES: Readonly<Record<string, number>> = {
+  SH: 502,
+  SD: 502,
+  sH: 504,
+  sQ: 503,
+  PQ: 503,
+  RQ: 503,
+};
 
 /** If the client has left, HAProxy logs status 400 or 503, although no answer was sent and no task has failed. */
 function statusOf(logged: number | undefined, termination: string, hasAnswer: boolean): number | undefined {

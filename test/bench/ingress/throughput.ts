@@ -1,7 +1,7 @@
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { askOnce } from '#agent/ingress/command-socket.ts';
-import { WORKER_SOCKET } from '#agent/ingress/folder.ts';
+import { WORKER_SOCKET } from '#agent/ingress/plan/plan-files.ts';
 import { daemonPid } from '#deploy/local/daemon.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { findProgram } from '#proto/base/find-program.ts';

@@ -112,3 +112,42 @@ test.serial('HAProxy 3.0 replaces 2.6 under a running node, and connections cont
   t.is(`${(await once(socket, 'message'))[0]}`, 'open');
   t.deepEqual([lab.problems(), lab.warnings], [[], []]);
 });
+
+for (const version of HAPROXY_VERSIONS) {
+  test.serial(`${version}: a service that hangs leaves room for the other routes`, async (t) => {
+    await using stack = new AsyncDisposableStack();
+    const lab = Object.assign(await openLab(version, stack), { memoryBytes: 256 * MIB });
+    await lab.apply([
+      servedRoute('hangs', [await lab.task('h')], { timeout: '10m' }),
+      servedRoute('web', [await lab.task('a')]),
+    ]);
+    let refused = 0;
+    const count = ({ status }: { status: number }) => {
+      refused += Number(status === 503);
+    };
+    for (let sent = 0; sent < 400; sent++)
+      lab.ask('hangs', { method: 'GET', path: '/slow' }).then(count, () => undefined);
+    await waitFor('the excess is refused', () => refused >= 150 && lab.problems().length > 0, PATIENCE_MS);
+    for (let sent = 0; sent < 50; sent++) t.is((await lab.ask('web')).body, 'a');
+  });
+
+  test.serial(
+    `${version}: if the daemon ends at the bound, the node has all its room after the crowd`,
+    async (t) => {
+      t.timeout(3 * PATIENCE_MS);
+      await using stack = new AsyncDisposableStack();
+      const lab = Object.assign(await openLab(version, stack), { memoryBytes: 256 * MIB });
+      const crowd = stack.use(new Crowd('files.test', lab.settings.httpsPort));
+      const routes = [servedRoute('files', [await crowd.task()]), servedRoute('web', [await lab.task('a')])];
+      await lab.apply(routes);
+      await crowd.download(CROWD_KINDS[0], 300);
+      await crowd.untilStalled(PATIENCE_MS);
+      await lab.reload(routes);
+      await lab.stopDaemon();
+      crowd.leave();
+      for (let open = 0; open < 100; open++) await lab.webSocket('web');
+      t.is((await lab.ask('web')).body, 'a');
+      t.regex(await lab.master.askWorker((await lab.status()).worker, 'show info'), /^SslRateLimit: 0$/m);
+    },
+  );
+}

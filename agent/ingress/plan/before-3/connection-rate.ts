@@ -1,5 +1,6 @@
 import { type Capacity, headroomOf, type Limits, type Measurement, usedBytesOf } from '../capacity.ts';
-import type { Lines } from '../config/syntax.ts';
+import { UNWATCHED } from '../config/names.ts';
+import { type Lines, quoted } from '../config/syntax.ts';
 import { beforeVersion } from './syntax.ts';
 
 /*
@@ -11,7 +12,10 @@ import { beforeVersion } from './syntax.ts';
 const SAFE_VERSION = '3.0.11';
 
 export function startingRateLines(connections: string): Lines {
-  return beforeVersion(SAFE_VERSION, [`maxsslrate ${connections}`]);
+  return beforeVersion(SAFE_VERSION, [
+    `maxsslrate ${connections}`,
+    `setenv ${UNWATCHED.connections} ${quoted(rateCommand(0))}`,
+  ]);
 }
 
 /** Replaces an earlier `maxconn` of a frontend. */
@@ -22,12 +26,16 @@ export function fixedLimitLines(capacity: Capacity): Lines {
 /** Allows as many handshakes in a second as connections have ended, and as fit besides. Undefined for later versions. */
 export function rateLimitsOf(
   capacity: Capacity,
-  { workers, load, previous, elapsedMs, isLast }: Measurement,
+  { workers, load, previous, elapsedMs }: Measurement,
 ): Limits | undefined {
   if (load.version.localeCompare(SAFE_VERSION, 'en', { numeric: true }) >= 0) return undefined;
   const more = headroomOf(capacity, usedBytesOf(capacity, workers));
   const endedPerSecond = ((load.endedTls - previous.endedTls) * 1_000) / Math.max(1, elapsedMs);
-  // 0 is no limit.
-  const rate = isLast ? 0 : Math.max(1, Math.floor(endedPerSecond + more.connections));
-  return { more, commands: [`set rate-limit ssl-sessions global ${rate}`] };
+  const rate = Math.max(1, Math.floor(endedPerSecond + more.connections));
+  return { more, commands: [rateCommand(rate)] };
+}
+
+/** 0 is no limit. */
+function rateCommand(rate: number): string {
+  return `set rate-limit ssl-sessions global ${rate}`;
 }

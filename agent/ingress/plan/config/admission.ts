@@ -1,3 +1,4 @@
+import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { fixedLimitLines, rateLimitsOf, startingRateLines } from '../before-3/connection-rate.ts';
 import {
   type Capacity,
@@ -10,8 +11,18 @@ import {
   waitingMaxOf,
 } from '../capacity.ts';
 import { onRequest } from './first-pass.ts';
-import { OPEN_TABLE, REQUESTS_MAX, WAITING_MAX } from './names.ts';
-import type { Lines } from './syntax.ts';
+import {
+  MEASURED_SECOND,
+  MEASURED_STREAMS,
+  OPEN_TABLE,
+  PUBLIC_FRONTENDS,
+  REQUESTS_MAX,
+  RESPONDING_TABLE,
+  ROUTE,
+  UNWATCHED,
+  WAITING_MAX,
+} from './names.ts';
+import { type Lines, quoted } from './syntax.ts';
 
 /*
  * The limits of a worker, which ../../memory-bound.ts moves. A global `maxconn` would also stop the log, forward
@@ -35,9 +46,25 @@ function startingLimit(capacity: Capacity, kind: keyof Headroom): string {
 export function globalLimitLines(capacity: Capacity): Lines {
   return [
     `set-var ${REQUESTS_MAX} int(${startingLimit(capacity, 'requests')})`,
+    `set-var ${MEASURED_STREAMS} int(0)`,
+    ...unwatchedLimitLines(capacity),
     ...startingRateLines(startingLimit(capacity, 'connections')),
     `set-var ${WAITING_MAX} int(${waitingMaxOf(capacity)})`,
   ];
+}
+
+/** Limits that stay must leave room for idle connections. That of requests still protects the memory. */
+function unwatchedLimitLines(capacity: Capacity): Lines {
+  const { connections, requests } = headroomOf(capacity, 0, 0);
+  const commands = PUBLIC_FRONTENDS.map((name) => connectionsCommand(name, connections));
+  return [
+    `setenv ${UNWATCHED.requests} ${requests}`,
+    `setenv ${UNWATCHED.connections} ${quoted(commands.join(';'))}`,
+  ];
+}
+
+function connectionsCommand(frontend: string, limit: number): string {
+  return `set maxconn frontend ${frontend} ${limit}`;
 }
 
 /** Further connections wait in the kernel, whose `net.core.somaxconn` caps the backlog. */
@@ -51,28 +78,40 @@ export function limitsOf(capacity: Capacity, measured: Measurement): Limits {
   const requests = Math.max(OPEN_MIN, measured.load.requests + more.requests);
   return {
     more,
-    commands: ['experimental-mode on', `set var ${REQUESTS_MAX} int(${requests})`, ...commands],
+    commands: [
+      'experimental-mode on',
+      `set var ${REQUESTS_MAX} int(${requests})`,
+      `set var ${MEASURED_STREAMS} int(${measured.load.streams})`,
+      `set var ${MEASURED_SECOND} date`,
+      ...commands,
+    ],
   };
 }
 
-function connectionLimitsOf(capacity: Capacity, { workers, frontends, isLast }: Measurement): Limits {
-  const usedBytes = usedBytesOf(capacity, workers);
-  // Limits that stay must leave room for idle connections. That of requests still protects the memory.
-  const more = isLast ? headroomOf(capacity, usedBytes, 0) : headroomOf(capacity, usedBytes);
+function connectionLimitsOf(capacity: Capacity, { workers, frontends }: Measurement): Limits {
+  const more = headroomOf(capacity, usedBytesOf(capacity, workers));
   const limitFor = (open: number): number => Math.max(OPEN_MIN, open + more.connections);
   return {
     more,
-    commands: frontends.map(({ name, open }) => `set maxconn frontend ${name} ${limitFor(open)}`),
+    commands: frontends.map(({ name, open }) => connectionsCommand(name, limitFor(open))),
   };
 }
 
-/** A connection of HTTP/2 carries up to 100 requests, so requests have a limit of their own. */
+/**
+ * A connection of HTTP/2 carries up to 100 requests, so requests have a limit of their own. Lua decides once they take half of
+ * the room that streams leave.
+ */
 export function awaitMemoryRule(waitMs: number): string {
   return onRequest(
     `lua.await_memory ${waitMs}`,
-    `{ int(0),table_conn_cur(${OPEN_TABLE}),sub(${REQUESTS_MAX}) ge 0 }`,
+    `{ int(0),table_conn_cur(${OPEN_TABLE}),mul(2),sub(${REQUESTS_MAX}),sub(${MEASURED_STREAMS}) ge 0 }`,
   );
 }
 
 /** A held request has used this counter already, and counts in its second pass. */
 export const COUNT_REQUEST = `http-request track-sc1 int(0) table ${OPEN_TABLE}`;
+
+/** HAProxy 2.6 has only three counters. A rate limit takes the first, and then streams, which take the last, are not counted. */
+export function countResponseRule({ rateLimit }: HttpRoute): string {
+  return `http-response track-sc${rateLimit ? 2 : 0} ${ROUTE} table ${RESPONDING_TABLE} if { be_conn gt ${OPEN_MIN} }`;
+}

@@ -3,7 +3,7 @@ import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import type { ServedRoute } from '#proto/types/ingress/state.ts';
 import { parseUsers } from '#proto/types/ingress/users.ts';
 import { CUT_RULES } from '../before-3/cut-messages.ts';
-import { awaitMemoryRule, COUNT_REQUEST } from './admission.ts';
+import { awaitMemoryRule, COUNT_REQUEST, countResponseRule } from './admission.ts';
 import { answerRules, attemptRules } from './attempts.ts';
 import { localTaskRules } from './local-tasks.ts';
 import { BACKEND_NAME, HAS_NO_TASK, HELD_TABLE, ROUTE, SOCKETS } from './names.ts';
@@ -56,6 +56,7 @@ function httpLines(served: BackendRoute): Lines {
     COUNT_REQUEST,
     ...attemptRules(route),
     ...streamRules(route.timeoutMs),
+    countResponseRule(route),
     ...answerRules(route.compresses ? COMPRESSED_TYPES : []),
     ...CUT_RULES,
     ...(route.compresses ? COMPRESSION_RULES : []),

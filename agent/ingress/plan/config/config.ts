@@ -9,6 +9,7 @@ import {
   CREDENTIALS_TABLE,
   HELD_TABLE,
   OPEN_TABLE,
+  RESPONDING_TABLE,
   RETRIES_MAX,
   STATUS_TEXTS,
   STREAMS_TABLE,
@@ -96,7 +97,9 @@ const DEFAULTS = section('defaults', [
 
 const TABLES = [
   section(`backend ${OPEN_TABLE}`, ['stick-table type integer size 1k store conn_cur']),
-  section(`backend ${HELD_TABLE}`, ['stick-table type string len 128 size 100k expire 1m store conn_cur']),
+  ...[HELD_TABLE, RESPONDING_TABLE].map((name) =>
+    section(`backend ${name}`, ['stick-table type string len 128 size 100k expire 1m store conn_cur']),
+  ),
   section(`backend ${CREDENTIALS_TABLE}`, ['stick-table type binary len 32 size 100k expire 10m']),
   section(`backend ${STREAMS_TABLE}`, ['stick-table type string len 64 size 100k expire 1m store conn_cur']),
   section(`backend ${BALANCERS_TABLE}`, ['stick-table type ipv6 size 1k expire 1m store gpc0']),

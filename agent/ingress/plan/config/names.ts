@@ -76,6 +76,18 @@ export const OPEN_TABLE = 'open';
 /** The variables that limit these requests, and those that wait. */
 export const REQUESTS_MAX = 'proc.requests_max';
 export const WAITING_MAX = 'proc.waiting_max';
+/** The variables with the streams among these requests, and with the second in which the daemon has counted them. */
+export const MEASURED_STREAMS = 'proc.streams';
+export const MEASURED_SECOND = 'proc.measured_second';
+/** The variable with the last second in which a request has waited for memory. */
+export const WAITING_SECOND = 'proc.waiting_second';
+/** The environment variables with the limits that apply without a daemon: a number, and commands. */
+export const UNWATCHED = {
+  requests: 'SHOAL_UNWATCHED_REQUESTS',
+  connections: 'SHOAL_UNWATCHED_CONNECTIONS',
+} as const;
+/** The stick table that counts the requests of each busy route whose response has begun. */
+export const RESPONDING_TABLE = 'responding';
 /** The frontends that accept the connections of clients. */
 export const PUBLIC_FRONTENDS: readonly string[] = ['http', 'https', 'tls'];
 

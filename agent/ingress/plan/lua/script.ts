@@ -4,7 +4,7 @@ import { FORCE_CANARY, MAINTENANCE_PAGE, REFUSE, WAKE_LOG_COMMAND } from './answ
 import { FORWARD_AUTH } from './forward-auth.ts';
 import { READ_FORWARDED } from './forwarded.ts';
 import { HOLD } from './hold.ts';
-import { AWAIT_MEMORY } from './memory.ts';
+import { AWAIT_MEMORY, WIDEN_UNWATCHED_LIMITS } from './memory.ts';
 import { GIVE_UP, NO_ANSWER } from './no-answer.ts';
 import { NORMALIZE_PATH } from './normalize-path.ts';
 
@@ -20,6 +20,7 @@ const PARTS = [
   FORWARD_AUTH,
   HOLD,
   AWAIT_MEMORY,
+  WIDEN_UNWATCHED_LIMITS,
   NO_ANSWER,
   WAKE_LOG_COMMAND,
   BEFORE_3,

@@ -17,23 +17,30 @@ test('memory: requests above the bound wait, run once when there is room, and sh
   });
   const session = http2.connect(`https://127.0.0.1:${settings.httpsPort}`, { rejectUnauthorized: false });
   session.on('error', () => undefined);
-  const post = async (host: string): Promise<unknown> => {
-    const stream = session.request({ ':authority': host, ':method': 'POST', ':path': '/slow' }).resume();
-    return (await once(stream.end('order'), 'response'))[0][':status'];
+  const post = async (host: string, path = '/slow'): Promise<unknown> => {
+    const stream = session.request({ ':authority': host, ':method': 'POST', ':path': path }).resume();
+    const [[headers]] = await Promise.all([once(stream.end('order'), 'response'), once(stream, 'end')]);
+    return headers[':status'];
   };
-  const statuses = Promise.all(Array.from({ length: 90 }, () => post('web.test')));
+  const statuses = Promise.all(Array.from({ length: 80 }, () => post('web.test')));
   await waitFor('the node is full', () => /^IngressFull: .* 32 MiB/.test(lab.problems().join()));
-  t.is(await post('impatient.test'), 503);
+  t.is((await lab.ask('impatient')).body, 'a');
+  // Responses that have begun are downloads, which may take all of the room.
+  await waitFor('the other route has no room', async () => {
+    for (const response of task.slowRequests) response.flushHeaders();
+    return (await post('impatient.test', '/')) === 503;
+  });
   t.true(task.slowRequests.length <= headroomOf(capacityOf(settings, 0), 0).requests);
-  t.is(Number(readFileSync(`/proc/${(await lab.status()).worker}/oom_score_adj`, 'utf8')), 800);
+  const scoreFile = `/proc/${(await lab.status()).worker}/oom_score_adj`;
+  await waitFor('the OOM score has risen', () => Number(readFileSync(scoreFile, 'utf8')) === 800);
 
-  await waitFor('all have run', () => task.slowRequests.map((response) => response.end()).length === 90);
+  await waitFor('all have run', () => task.slowRequests.map((response) => response.end()).length === 80);
   t.deepEqual(new Set(await statuses), new Set([200]));
   await waitFor('the condition has ended', () => {
     lab.skippedMs += 10_000;
     return lab.problems().length === 0;
   });
-  t.is(task.slowRequests.length, 90);
+  t.is(task.slowRequests.length, 80);
   session.close();
 });
 

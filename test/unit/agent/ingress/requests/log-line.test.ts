@@ -42,3 +42,7 @@ test("log line: a client's text is restored from its escaped bytes", (t) => {
   });
   t.notThrows(() => fc.assert(property));
 });
+
+test('a request that is refused at the memory bound has status 503, although HAProxy 2.6 logs none', (t) => {
+  t.like(parseLogLine(requestLine({ status: -1, taskMs: -1, luaTermination: 'RQ' })), { status: 503 });
+});
