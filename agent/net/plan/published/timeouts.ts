@@ -37,7 +37,7 @@ export function timeoutsOf(family: Family, lacks: readonly FeatureName[]): Timeo
  * Returns the chains that shorten the entries which a request leaves behind. Open TCP connections keep their timeouts.
  *
  * `closed` is for connections to and from HAProxy, and for those from other nodes, which reach tasks in the host's network.
- * `vxlan`: each peer has an entry for each UDP source port and direction, which would stay for 30 seconds. These packets
+ * `vxlan_packets`: each peer has an entry for each UDP source port and direction, which would stay for 30 seconds. These packets
  * remain tracked, because other firewalls may accept them by their state.
  */
 export function shortEntryChains(
@@ -46,14 +46,14 @@ export function shortEntryChains(
 ): string {
   if (mesh === undefined || lacks.includes('timeouts')) return '';
   const closed = (match: string): string => `ct state new meta l4proto tcp ${match} ct timeout set "closed"`;
-  const vxlan = `udp dport { ${mesh.port}, ${encryptedPorts(mesh.port).esp} } ct timeout set "vxlan"`;
+  const vxlan = `udp dport { ${mesh.port}, ${encryptedPorts(mesh.port).esp} } ct timeout set "vxlan_packets"`;
   const sources = [
     ...openIngressPorts.map((port) => `tcp dport ${port}`),
     ...(family === 'ip' ? ['ip saddr @nodeips', `iifname "${names.wireguardDevice}"`] : []),
   ];
   return `
   ct timeout closed { protocol tcp; l3proto ${family}; policy = { time_wait: 5, close: 1 }; }
-  ct timeout vxlan { protocol udp; l3proto ${family}; policy = { unreplied: 1 }; }
+  ct timeout vxlan_packets { protocol udp; l3proto ${family}; policy = { unreplied: 1 }; }
   chain short_in { type filter hook input priority mangle; policy accept;
     ${[vxlan, ...sources.map((source) => closed(`ct status & dnat == 0 ${source}`))].join('\n    ')}
   }
