@@ -49,7 +49,7 @@ test('doctor: each problem is named, with advice', (t) => {
     [{ encryptionModes: [] }, 'warning: this machine cannot take part in encrypted overlay networks'],
     [
       { tables: { missing: KERNEL_FEATURES.filter(({ name }) => name === 'timeouts') } },
-      'warning: the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT: closed connections to published ports are tracked for 2 minutes instead of 10 seconds',
+      'warning: the kernel lacks CONFIG_NF_CONNTRACK_TIMEOUT: closed connections of published ports and routes are tracked for 2 minutes instead of some seconds',
     ],
     [
       { tables: { missing: KERNEL_FEATURES.filter(({ name }) => name === 'nat'), error: 'refused' } },
