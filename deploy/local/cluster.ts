@@ -53,7 +53,7 @@ export function clientOf(node: LocalNode): EngineClient {
 
 /**
  * Starts a cluster; requires Linux and root. If a step fails, everything is removed again. Throws if a cluster with
- * this name is running.
+ * this name exists, running or not.
  */
 export async function startLocalCluster(opts: UpOpts): Promise<LocalCluster> {
   checkOpts(opts);
@@ -61,7 +61,7 @@ export async function startLocalCluster(opts: UpOpts): Promise<LocalCluster> {
   if (refusal !== undefined) throw new Error(refusal);
   if ((await findLocalCluster(opts.name)) !== undefined) {
     throw new Error(
-      `a local cluster named ${opts.name} is up already: shoal down --name ${opts.name} takes it down`,
+      `a local cluster named ${opts.name} already exists. Choose another --name, or delete it and its data with "shoal down --name ${opts.name}"`,
     );
   }
   try {
