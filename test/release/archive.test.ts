@@ -55,7 +55,7 @@ test('archive: installs into a root folder without libraries, is upgraded, and r
   chmodSync(root, 0o755);
   const before = filesOf('bin', 'usr');
   const archive = releaseFile('archive', join(root, 'tmp'));
-  inside(`cd /tmp && tar -xf ${archive.slice(root.length)} && rm *.tar.gz`);
+  inside(`cd /tmp && tar -xzf ${archive.slice(root.length)} && rm *.tar.gz`);
 
   t.regex(
     inside('umask 077; /tmp/shoal-*/install.sh'),

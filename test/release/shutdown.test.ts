@@ -99,6 +99,6 @@ test.serial('archive: the same, on a machine whose own crun is too old', async (
   await using server = await DebianServer.boot(lan, 2, root);
   await server.write('/usr/bin/crun', OLD_CRUN);
   await server.copy(releaseFile('archive', lan.folder), 'shoal.tar.gz');
-  await server.run('chmod +x /usr/bin/crun; tar -xf shoal.tar.gz; shoal-*/install.sh');
+  await server.run('chmod +x /usr/bin/crun; tar -xzf shoal.tar.gz; shoal-*/install.sh');
   await checkReboot(t, server, 'shoal-*/install.sh');
 });
