@@ -70,7 +70,7 @@ export function nameProblem(kind: LabelledKind, name: string): string | undefine
   const { route = '', unnamed = meant } = splitRouteLabel(meant) ?? {};
   const label = SETTINGS.some((setting) => setting.label === unnamed)
     ? unnamed
-    : nearestSetting(unnamed).label;
+    : nearestSetting(kind, unnamed).label;
   const named = SETTINGS.filter((setting) => setting.label === label);
   const known = named.find((setting) => setting.kind === kind) ?? (named[0] as (typeof SETTINGS)[number]);
   const how = known.kind === 'service' ? ' (--label, or deploy.labels in a stack file)' : '';
@@ -90,7 +90,7 @@ export function valueProblem(kind: LabelledKind, name: string, value: string): s
 }
 
 /** Also compares endings and single words of known names: `shoal.canary` is nearest to `shoal.update.canary`. */
-function nearestSetting(name: string): (typeof SETTINGS)[number] {
+function nearestSetting(kind: LabelledKind, name: string): (typeof SETTINGS)[number] {
   const typed = name.slice('shoal.'.length, COMPARED_CHARS_MAX).toLowerCase();
   const swapped = new Set(withSwappedLetters(typed));
   // Two swapped letters are a likelier slip than a wrong one: `hots` means `host`, not `hsts`.
@@ -102,6 +102,8 @@ function nearestSetting(name: string): (typeof SETTINGS)[number] {
     const ofEndings = endings.slice(1).map((ending) => distanceTo(ending) - 0.05);
     // A whole name wins a tie with a part of another: `fonder` means `founder`, not `host-folder.follow`.
     const ofWhole = distanceTo(setting.label.slice('shoal.'.length)) - 0.1;
+    // One slip in a name of the right kind beats any part: a service's `name` means `names`, not `cluster.name`.
+    if (setting.kind === kind && ofWhole < 1) return { setting, distance: ofWhole - 1 };
     return {
       setting,
       distance: Math.min(ofWhole, ...ofEndings, ...setting.label.split(/[.-]/).map(distanceTo)),

@@ -121,6 +121,7 @@ test('warnings: their number is limited', (t) => {
 });
 
 test('warnings: a name that lacks one letter leads to its setting', (t) => {
+  t.regex(labelWarnings('service', { 'shoal.name': '' }).join(), /is shoal\.names$/);
   fc.assert(
     fc.property(fc.constantFrom(...SETTINGS), fc.nat(), ({ kind, label }, number) => {
       const at = 'shoal.'.length + (number % (label.length - 'shoal.'.length));
