@@ -93,9 +93,12 @@ export class ExitHandler implements Disposable {
     container.stopHealth = undefined;
     container.stopOomWatch?.[Symbol.dispose]();
     container.stopOomWatch = undefined;
-    const { oomKilled: seen } = container.run;
+    const { oomKilled: seen, oomKill: known } = container.run;
     noteOomKills(container, starter.cgroup(container.spec), exit.atMs);
-    const sawMore = runtime.hasOomKill(container.id) || (!seen && container.run.oomKilled);
+    const isCounted = container.run.oomKill?.count !== known?.count;
+    const isMarked = runtime.hasOomKill(container.id);
+    // One sign alone may be of a reported kill: with cgroup v2 conmon's mark stays, and with v1 the count comes late.
+    const sawMore = seen ? isCounted && isMarked : isCounted || isMarked;
     const oomKilled = seen || sawMore;
     const { status: _status, init: _init, conmon: _conmon, sandbox: _sandbox, ...before } = container.run;
     const atMs = endedAtMs(exit.atMs, before);

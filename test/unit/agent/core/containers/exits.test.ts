@@ -7,7 +7,7 @@ import { ContainerIo } from '#agent/core/execs/io.ts';
 const END = { code: 3, atMs: Date.parse('2026-01-01T00:00:05Z') };
 
 /** Returns a running container and the part of the engine that handles its exit. */
-function running(overrides: Partial<ContainerStorage>) {
+function running(overrides: Partial<ContainerStorage>, { kills = 0, isMarked = false } = {}) {
   const reported: string[] = [];
   const io = new ContainerIo({ stdinOnce: false });
   const spec = { id: 'a'.repeat(64), name: 'one', config: {}, hostConfig: {} } as unknown as ContainerSpec;
@@ -20,10 +20,13 @@ function running(overrides: Partial<ContainerStorage>) {
   };
   const container = new Container({ spec, run }, { io, storage });
   const note = (what: string) => (): void => void reported.push(what);
-  const starter = { cgroup: () => ({ oomKills: () => 0 }), releaseResources: async () => note('cleared')() };
+  const starter = {
+    cgroup: () => ({ oomKills: () => kills, memoryLimitHits: () => 0 }),
+    releaseResources: async () => note('cleared')(),
+  };
   const parts = {
-    runtime: { hasOomKill: () => false },
-    events: { emit: note('event') },
+    runtime: { hasOomKill: () => isMarked },
+    events: { emit: (_type: string, action: string) => reported.push(action) },
     log: { error: note('error') },
   };
   const exits = new ExitHandler(parts as unknown as ConstructorParameters<typeof ExitHandler>[0], {
@@ -42,7 +45,7 @@ test('exit: if the disk takes no write, the container does not count as running 
     },
   });
   await exits.handleExit(container, END);
-  t.deepEqual(reported.toSorted(), ['cleared', 'error', 'event']);
+  t.deepEqual(reported.toSorted(), ['cleared', 'error', 'die']);
   t.like(container.run, { status: 'exited', exitCode: 3 });
 });
 
@@ -55,6 +58,23 @@ test('exit: reported after it is on disk, and also if the disk write fails', asy
   t.deepEqual(reported, ['cleared']);
   disk.reject(new Error('input/output error'));
   await finished;
-  t.deepEqual(reported, ['cleared', 'error', 'event']);
+  t.deepEqual(reported, ['cleared', 'error', 'die']);
   t.is((await ended).exitCode, 3);
 });
+
+const REPORTED = { oomKilled: true, oomKill: { count: 1, atMs: 0 } };
+
+for (const [what, run, signs, events] of [
+  ['a kill that only the kernel has counted', {}, { kills: 1 }, 1],
+  ['a kill that only conmon has marked', {}, { isMarked: true }, 1],
+  ['a reported kill whose mark has stayed', REPORTED, { kills: 1, isMarked: true }, 0],
+  ['a reported kill that was counted late', { oomKilled: true }, { kills: 1 }, 0],
+  ['a second kill', REPORTED, { kills: 2, isMarked: true }, 1],
+] as const)
+  test(`exit: ${what} gives ${events === 0 ? 'no' : 'an'} oom event`, async (t) => {
+    const { container, exits, reported } = running({}, signs);
+    container.noteRun(run);
+    await exits.handleExit(container, END);
+    t.is(reported.filter((action) => action === 'oom').length, events);
+    t.true(container.run.oomKilled);
+  });
