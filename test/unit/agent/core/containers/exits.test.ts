@@ -45,7 +45,7 @@ test('exit: if the disk takes no write, the container does not count as running 
     },
   });
   await exits.handleExit(container, END);
-  t.deepEqual(reported.toSorted(), ['cleared', 'error', 'die']);
+  t.deepEqual(reported.toSorted(), ['cleared', 'die', 'error']);
   t.like(container.run, { status: 'exited', exitCode: 3 });
 });
 
