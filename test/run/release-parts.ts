@@ -37,8 +37,7 @@ const SERVERS = {
   load: { cpus: 0.6, memoryGb: 3, holdsNetwork: false },
   prepare: [prepareReleaseFiles, fetchServerRoots],
 };
-const EMULATION = { cpus: 1.5, memoryGb: 4, holdsNetwork: false };
-const ONE_EMULATED_CPU = { ...EMULATION, cpus: 1.1 };
+const EMULATION = { cpus: 1.1, memoryGb: 4, holdsNetwork: false };
 
 async function fetchTraefik(): Promise<Job['env']> {
   return { SHOAL_TEST_TRAEFIK: await programOf(PEERS, 'traefik') };
@@ -148,9 +147,9 @@ export const PARTS: readonly Part[] = [
   { name: 'guide', files: ['release/fleet/guide'], titles: ['GNU: *'], ...SERVERS },
   { name: 'guide-busybox', files: ['release/fleet/guide'], titles: ['BusyBox: *'], ...SERVERS },
   { name: 'fleet-upgrade', files: ['release/fleet/upgrade'], ...SERVERS },
-  { name: 'guest', files: ['release/fleet/guest'], ...SERVERS, load: ONE_EMULATED_CPU },
+  { name: 'guest', files: ['release/fleet/guest'], ...SERVERS, load: EMULATION },
   { name: 'vm', files: ['release/vm'], isOnline: true, load: EMULATION },
-  { name: 'small-server', files: ['release/capacity/small-server'], ...SERVERS, load: ONE_EMULATED_CPU },
+  { name: 'small-server', files: ['release/capacity/small-server'], ...SERVERS, load: EMULATION },
   { name: 'priorities', files: ['release/capacity/priorities'] },
   { name: 'build-cache', files: ['release/builds/{build-changes,build-memory}'] },
   { name: 'builders', files: ['release/builds/{build-on,builders}'], prepare: [fetchDockerd] },
