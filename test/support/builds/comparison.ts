@@ -19,8 +19,13 @@ interface ComparisonModules {
   report(text: string): void;
 }
 
-/** The seeds whose answers are recorded for `npm test`. */
-export const RECORDED_SEEDS = { buildkit: seedsFrom(1, 36), classic: seedsFrom(1, 8) } as const;
+const FAILED_SEEDS = [6_958_950];
+
+/** The seeds whose answers are recorded. `npm test` takes the first quarter. */
+export const RECORDED_SEEDS = {
+  buildkit: [...FAILED_SEEDS, ...seedsFrom(1, 36)],
+  classic: seedsFrom(1, 8),
+} as const;
 
 /** A build waits for disks and processes about half of its time. */
 const BUILDS_AT_ONCE = 4;

@@ -54,7 +54,11 @@ function between(shoal: BuildOutcome, peer: BuildOutcome): Difference[] {
   const [ours, theirs] = [factsOf(shoal), factsOf(peer)];
   return [...new Set([...ours.keys(), ...theirs.keys()])]
     .map((subject) => ({ subject, shoal: ours.get(subject) ?? 'none', peer: theirs.get(subject) ?? 'none' }))
-    .filter((difference) => difference.shoal !== difference.peer);
+    .filter((difference) => difference.shoal !== difference.peer && !isUntouchedFolder(difference));
+}
+
+function isUntouchedFolder({ subject, shoal, peer }: Difference): boolean {
+  return [shoal, peer].every((text) => text === 'none' || BASE_FOLDERS.has(`${subject} ${text}`));
 }
 
 function resultOf(outcome: BuildOutcome): string {
@@ -76,8 +80,7 @@ function factsOf({ image }: Extract<BuildOutcome, { image: unknown }>): Map<stri
   const files = Object.entries(image.files)
     // Git's own files depend on its version and on the time.
     .filter(([path]) => !path.includes('/.git/'))
-    .map(([path, text]) => [path, comparable(path, text)] as const)
-    .filter(([path, text]) => !BASE_FOLDERS.has(`${path} ${text}`));
+    .map(([path, text]) => [path, comparable(path, text)] as const);
   return new Map([...config, ...files]);
 }
 
