@@ -19,7 +19,7 @@ interface ComparisonModules {
   report(text: string): void;
 }
 
-const FAILED_SEEDS = [6_958_950];
+const FAILED_SEEDS = [6_958_950, 7_100_125];
 
 /** The seeds whose answers are recorded. `npm test` takes the first quarter. */
 export const RECORDED_SEEDS = {

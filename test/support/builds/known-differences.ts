@@ -53,6 +53,10 @@ const WITH_BUILDKIT: Rules = {
     shoal === 'built' &&
     /rules: (Undefined(Var|ArgInFrom)(, )?)+$/.test(peer) &&
     /\$\{\w+:?[-+]/.test(dockerfile),
+  'A `$` in the replacement': ({ shoal, peer }, { dockerfile }) => {
+    const withoutNames = (text: string): string => text.replace(/\$(\w+|\{\w+\})/g, '');
+    return /\$\{\w+\/\/[^}]*\$/.test(dockerfile) && withoutNames(shoal) === withoutNames(peer);
+  },
   'Empty mount points': ({ shoal, peer }) =>
     /\/(dev|proc|sys) drwx/.test(peer) &&
     shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),
