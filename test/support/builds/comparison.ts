@@ -19,12 +19,12 @@ interface ComparisonModules {
   report(text: string): void;
 }
 
-const FAILED_SEEDS = [6_958_950, 7_100_125];
+const FAILED_SEEDS = { buildkit: [6_958_950, 7_100_125], classic: [7_100_000] };
 
 /** The seeds whose answers are recorded. `npm test` takes the first quarter. */
 export const RECORDED_SEEDS = {
-  buildkit: [...FAILED_SEEDS, ...seedsFrom(1, 36)],
-  classic: seedsFrom(1, 8),
+  buildkit: [...FAILED_SEEDS.buildkit, ...seedsFrom(1, 36)],
+  classic: [...FAILED_SEEDS.classic, ...seedsFrom(1, 8)],
 } as const;
 
 /** A build waits for disks and processes about half of its time. */

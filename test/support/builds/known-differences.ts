@@ -97,7 +97,8 @@ const WITH_CLASSIC_BUILDER: Rules = {
     /^\/app(\/|$)/.test(subject) && /\/app\/\.(?!\w)/.test(dockerfile),
   '`ENV` with an empty name': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('invalid environment variable: ='),
-  '`CMD` or `ENTRYPOINT` without arguments': ({ shoal, peer }) =>
+  '`CMD` or `ENTRYPOINT` without arguments': ({ subject, shoal, peer }) =>
+    (subject === 'Entrypoint' && peer === 'none' && /"-e?c",""\]$/.test(shoal)) ||
     shoal === peer.replace(/"-e?c"\]$/, (end) => `${end.slice(0, -1)},""]`),
 };
 
