@@ -4,7 +4,7 @@ import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { LoneDaemon } from '#test/support/engine/lone-daemon.ts';
-import { timeLimit, waitFor } from '#test/support/wait-for.ts';
+import { PATIENCE_MS, waitFor } from '#test/support/wait-for.ts';
 
 /* Typical commands of the real docker client against a daemon on a machine that only has cgroup v2. */
 
@@ -12,7 +12,8 @@ const daemon = new LoneDaemon('vm');
 const cli = new DockerCli('vm');
 
 test.before(async () => {
-  await daemon.up(timeLimit());
+  // An emulated CPU needs minutes to load the daemon from its sources.
+  await daemon.up(AbortSignal.timeout(4 * PATIENCE_MS));
 });
 
 test.after.always(async () => {

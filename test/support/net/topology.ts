@@ -112,9 +112,11 @@ export class Topology implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#remotes.map((remote) => remote.end('SIGKILL')));
-    for (const node of [...this.nodes, ...this.#seconds]) {
-      await node.driver.end('SIGKILL');
+    const nodes = [...this.nodes, ...this.#seconds];
+    // All end first: after a failed teardown, one that is left would keep the test's process alive.
+    const remotes = [...this.#remotes, ...nodes.map(({ driver }) => driver)];
+    await Promise.all(remotes.map((remote) => remote.end('SIGKILL')));
+    for (const node of nodes) {
       const driver = new Remote(node.netns, 'driver.ts');
       await driver.call('teardown', node.opts).finally(() => driver.end());
     }
