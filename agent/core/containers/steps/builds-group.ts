@@ -1,3 +1,4 @@
+import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { CoreModules } from '../../core-modules.ts';
 import { engineGroup } from '../../defaults.ts';
 import { Cgroup, removeGroupIfEmpty } from '../../linux/cgroups/cgroup.ts';
@@ -18,8 +19,8 @@ export function buildsGroupPath(opts: CoreModules['opts']): string {
 /** A step's place in the cgroup of all builds. The disposal must follow the removal of the step's own cgroup. */
 export interface StepPlace extends Disposable {
   readonly host: Partial<HostConfig>;
-  /** Applies the step's limits to all builds together. Call it after the start, which creates the cgroup. */
-  limitAll(): void;
+  /** Starts the step's container, which creates the cgroup, and then applies the step's limits to all builds together. */
+  start(startContainer: () => Promise<void>): Promise<void>;
 }
 
 /** The cgroup in which the build steps of a node share one memory limit and one weight. */
@@ -43,16 +44,27 @@ export class BuildsGroup {
       readFreeSwap(),
     );
     if (requested.Memory || requested.CgroupParent)
-      return { host, limitAll: () => undefined, [Symbol.dispose]: () => undefined };
+      return { host, start: (startContainer) => startContainer(), [Symbol.dispose]: () => undefined };
     this.#steps += 1;
     return {
       host: { ...host, CgroupParent: path },
-      limitAll: () => this.#limit(host),
+      start: (startContainer) => this.#start(startContainer, host),
       [Symbol.dispose]: () => {
         this.#steps -= 1;
         if (this.#steps === 0) removeGroupIfEmpty(layout, path);
       },
     };
+  }
+
+  async #start(startContainer: () => Promise<void>, host: HostConfig): Promise<void> {
+    const hitsBefore = this.#group.memoryLimitHits();
+    try {
+      await startContainer();
+    } catch (error) {
+      const wasFull = this.#group.memoryLimitHits() > hitsBefore;
+      throw wasFull && codeOf(error) === 'INTERNAL' ? noMemoryToStart(error) : error;
+    }
+    this.#limit(host);
   }
 
   #limit(host: HostConfig): void {
@@ -72,4 +84,13 @@ export class BuildsGroup {
       log.warn('cannot change the limits of all builds', { err });
     }
   }
+}
+
+/** In a full cgroup the kernel refuses a new subgroup or kills crun. crun's message names neither: it can be "No such file". */
+function noMemoryToStart(cause: unknown): ShoalError {
+  return new ShoalError(
+    'INTERNAL',
+    `${messageOf(cause)}: the running steps use all the memory that this node can spare for builds. Run fewer builds at once, add memory or swap, or build on another machine with "shoal deploy --build-on CONTEXT"`,
+    { cause },
+  );
 }

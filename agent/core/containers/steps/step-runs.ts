@@ -77,10 +77,9 @@ export class StepRuns implements StepRunner {
       if (container.run.init) signalProcess(container.run.init, SIGKILL);
     };
     for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);
-    await starter.start(container, { files: step.files });
+    await place.start(() => starter.start(container, { files: step.files }));
     const group = starter.cgroup(container.spec);
     maybeLowerIoWeight(group);
-    place.limitAll();
     step.signal.addEventListener('abort', kill, { once: true });
     try {
       if (step.signal.aborted) kill();

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import type { RunStep } from '#agent/core/containers/steps/step-runner.ts';
@@ -133,8 +133,18 @@ test.serial(
     t.teardown(() => changeLimits(group, { memory: 2 ** 50 }));
     await waitFor('the container is large', () => readUsedMemory(group.layout, group.path) > 130 * MIB);
     const ended = new AbortController();
-    const line = 'dd if=/dev/zero of=/dev/null bs=20M count=100000';
-    const steps = [1, 2, 3, 4].map(() => lab.engine.steps.run(stepOf(line, { signal: ended.signal }).step));
+    t.teardown(() => ended.abort());
+    const source = join(lab.folder, 'shared');
+    mkdirSync(source);
+    const mounts = [
+      { type: 'bind', source, destination: '/shared', mode: '', rw: false, propagation: 'rprivate' },
+    ] as const;
+    const line =
+      'echo up; until [ -e /shared/grow ]; do sleep 0.05; done; exec dd if=/dev/zero of=/dev/null bs=20M count=100000';
+    const planned = [1, 2, 3, 4].map(() => stepOf(line, { mounts, signal: ended.signal }));
+    const steps = planned.map(({ step }) => lab.engine.steps.run(step));
+    await waitFor('all steps have started', () => planned.every(({ said }) => said.length > 0));
+    writeFileSync(join(source, 'grow'), '');
     const first = await Promise.race(steps).finally(() => ended.abort());
     await Promise.allSettled(steps);
     t.like(first, { exitCode: 137, outOfMemory: { isRequested: false } });
@@ -144,6 +154,19 @@ test.serial(
     );
   },
 );
+
+test.serial('build steps: a step that cannot start because others use all memory says so', async (t) => {
+  const builds = new Cgroup(
+    { layout: readCgroupLayout(), path: `${engineGroup(lab)}/builds` },
+    { clock: systemClock },
+  );
+  mkdirSync(builds.folder('memory'), { recursive: true });
+  changeLimits(builds, { memory: 4096 });
+  await t.throwsAsync(lab.engine.steps.run(stepOf('true').step), {
+    message: /use all the memory that this node can spare for builds/,
+  });
+  t.deepEqual(await lab.engine.steps.run(stepOf('true').step), { exitCode: 0 });
+});
 
 for (const [lacking, line] of [
   ['space', 'head -c 10200000 /dev/zero >/large'],
