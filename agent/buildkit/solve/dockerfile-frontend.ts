@@ -187,17 +187,27 @@ function checkDockerfile(
   needed: readonly number[] | undefined,
   store: Pick<ImageStore, 'table'> | undefined,
 ): LintResult {
-  const configOf = (name: string): RunConfig | undefined => {
-    const found = store && findName(store.table, name);
-    const image = found && store.table.get(found.image);
-    return image && (image.config.config ?? {});
-  };
+  const platform = targetPlatform(buildOptionsOf(options, {}));
+  const hasContext = (name: string): boolean => contextNamed(name, platform, options) !== undefined;
+  const configOf = (name: string): RunConfig | undefined =>
+    knownConfig(contextNamed(name, platform, options) ?? IMAGE_SCHEME + name, store);
   const envOf = (name: string): string[] | undefined => {
     const config = configOf(name);
     return config && (config.Env ?? []).map((item) => item.replace(/=.*$/s, ''));
   };
   const triggersOf = (name: string): readonly string[] => configOf(name)?.OnBuild ?? [];
-  return lint(text, { envOf, triggersOf, needed, check: options[CHECK_ARG] });
+  return lint(text, { envOf, triggersOf, hasContext, needed, check: options[CHECK_ARG] });
+}
+
+const IMAGE_SCHEME = 'docker-image://';
+
+/** Returns the configuration of the build context at an address, if it is known without a download. A directory has none. */
+function knownConfig(address: string, store: Pick<ImageStore, 'table'> | undefined): RunConfig | undefined {
+  if (address.startsWith('local:')) return {};
+  if (!address.startsWith(IMAGE_SCHEME)) return undefined;
+  const found = store && findName(store.table, address.slice(IMAGE_SCHEME.length));
+  const image = found && store.table.get(found.image);
+  return image && (image.config.config ?? {});
 }
 
 /** Shows the warnings to the client of a build. INVALID_ARGUMENT if the Dockerfile has `# check=error=true`. */

@@ -86,7 +86,7 @@ export function* checkCommands({ stages }: LintFile): Iterable<LintWarning> {
 /** Warns if the first WORKDIR of a stage, including its base stages, is a relative path. */
 export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
   const hasWorkdir: boolean[] = [];
-  for (const { triggers, nodes, parent } of stages) {
+  for (const { triggers, nodes, parent, isContext } of stages) {
     let isSet = parent !== undefined && hasWorkdir[parent] === true;
     for (const node of [...triggers, ...nodes].filter((one) => kindOf(one) === 'WORKDIR')) {
       const [path = ''] = node.args;
@@ -95,13 +95,14 @@ export function* checkWorkdirs({ stages }: LintFile): Iterable<LintWarning> {
       if (!isSet && !isKnown) yield warn('WorkdirRelativePath', message, node);
       isSet = true;
     }
-    hasWorkdir.push(isSet);
+    hasWorkdir.push(isSet && !isContext);
   }
 }
 
 /** Returns the indexes of a stage and of all stages that it is based on through FROM. */
 function stageAndItsBases(stages: readonly LintStage[], index: number): number[] {
-  const parent = stages[index]?.parent;
+  const { parent, isContext } = stages[index] ?? {};
+  if (isContext) return [];
   return [index, ...(parent === undefined ? [] : stageAndItsBases(stages, parent))];
 }
 

@@ -18,6 +18,8 @@ export interface LintStage {
   readonly base: string;
   /** Index of the earlier stage that FROM names; undefined if FROM names an image. */
   readonly parent: number | undefined;
+  /** A build context with the stage's name replaces it, so its instructions have no effect. */
+  readonly isContext: boolean;
 }
 
 /** A Dockerfile with the facts that several checks use. */
@@ -35,11 +37,17 @@ const PLATFORM_ARGS = ['TARGET', 'BUILD']
   .flatMap((side) => ['PLATFORM', 'OS', 'OSVERSION', 'ARCH', 'VARIANT'].map((name) => side + name))
   .concat('TARGETSTAGE');
 
-/** Returns the ONBUILD instructions of a base image; none if the image is not known. */
-export type TriggersOfImage = (name: string) => readonly string[];
+export interface LintFileOpts {
+  /** Returns the ONBUILD instructions of a base image or build context; none if it is not known. */
+  readonly triggersOf?: (name: string) => readonly string[];
+  readonly hasContext?: (name: string) => boolean;
+}
 
 /** Parses a Dockerfile for the checks. Throws DockerfileError for a syntax error. */
-export function lintFileOf(text: string, triggersOf: TriggersOfImage = () => []): LintFile {
+export function lintFileOf(
+  text: string,
+  { triggersOf = () => [], hasContext = () => false }: LintFileOpts = {},
+): LintFile {
   const { nodes, escape: escapeChar } = parseDockerfile(text);
   const first = nodes.findIndex(isFrom);
   const globals = first < 0 ? nodes : nodes.slice(0, first);
@@ -57,13 +65,15 @@ export function lintFileOf(text: string, triggersOf: TriggersOfImage = () => [])
     const [written = '', , name = ''] = from.args;
     const base = resultOrNothing(() => expandWord(written, globalArgs, { escape: escapeChar })) ?? '';
     const parent = stages.findLastIndex((stage) => stage.name !== '' && isSame(stage.name, base));
+    const builtParent = stages[parent]?.isContext ? undefined : stages[parent];
     const inherited =
-      stages[parent]?.nodes.flatMap(({ child }) => child ?? []) ??
+      builtParent?.nodes.flatMap(({ child }) => child ?? []) ??
       triggersOf(base).flatMap((trigger) => resultOrNothing(() => parseDockerfile(trigger).nodes) ?? []);
     stages.push({
       triggers: inherited.map((node) => ({ ...node, startLine: from.startLine, endLine: from.endLine })),
       ...{ from, name, base, nodes: next < 0 ? rest : rest.slice(0, next) },
       parent: parent < 0 ? undefined : parent,
+      isContext: name !== '' && hasContext(name.toLowerCase()),
     });
   }
   const lines = text.split('\n').map((line) => line.replace(/\r$/, ''));

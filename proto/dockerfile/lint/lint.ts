@@ -12,19 +12,18 @@ import {
 } from './instructions.ts';
 import {
   type LintFile,
+  type LintFileOpts,
   lintFileOf,
   parsedNode,
   resultOrNothing,
   similarName,
-  type TriggersOfImage,
   UsedVariables,
   warn,
 } from './lint-file.ts';
 import { EXPERIMENTAL, type LintWarning, type RuleName } from './rules.ts';
 
-export interface LintOpts {
+export interface LintOpts extends LintFileOpts {
   readonly envOf: EnvOfImage;
-  readonly triggersOf?: TriggersOfImage;
   /** Indexes of the stages that the build needs; default: all. */
   readonly needed?: readonly number[] | undefined;
   /** Overrides the Dockerfile's `# check=…` directive, and has the same syntax: `skip=RULE,RULE;error=true`. */
@@ -73,13 +72,14 @@ const CHECKS: readonly Check[] = [
  * Applies Docker's build checks to a Dockerfile and returns the warnings by line. Throws the errors of readDockerfile()
  * if it is invalid. Pure.
  */
-export function lint(text: string, { envOf, triggersOf, needed, check }: LintOpts): LintResult {
+export function lint(text: string, { envOf, needed, check, ...fileOpts }: LintOpts): LintResult {
   readDockerfile(text);
-  const file = lintFileOf(text, triggersOf);
+  const file = lintFileOf(text, fileOpts);
   const options = optionsIn(check ?? checkLine(file.lines));
   const [skipped, wanted] = [options.get('skip') ?? [], options.get('experimental') ?? []];
   const isNeeded = (line: number): boolean => {
     const stage = file.stages.findLastIndex(({ from }) => from.startLine <= line);
+    if (file.stages[stage]?.isContext) return false;
     return stage < 0 || (needed?.includes(stage) ?? true);
   };
   const applies = ({ rule, start }: LintWarning): boolean =>
@@ -148,7 +148,7 @@ function* checkStageCasing({ stages }: LintFile): Iterable<LintWarning> {
   }
 }
 
-/** Returns the environment variables of a base image; undefined if the image is not known. */
+/** Returns the environment variables of a base image or build context; undefined if it is not known. */
 type EnvOfImage = (name: string) => readonly string[] | undefined;
 
 /** Variables that every step has. */
@@ -157,7 +157,7 @@ const ALWAYS = ['PATH', 'HTTP_PROXY', 'HTTPS_PROXY', 'FTP_PROXY', 'NO_PROXY', 'A
 /** Warns of undefined variables. Skips stages whose base image is unknown. */
 function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarning> {
   const envOfStages: (readonly string[] | undefined)[] = [];
-  for (const { base, parent, triggers, nodes } of file.stages) {
+  for (const { name: stageName, base, parent, triggers, nodes, isContext } of file.stages) {
     const inherited = parent === undefined ? (base === 'scratch' ? [] : envOf(base)) : envOfStages[parent];
     // A stage inherits both the variables and the arguments of the stage that it starts from.
     const known = new Set([...(inherited ?? []), ...ALWAYS, ...ALWAYS.map((name) => name.toLowerCase())]);
@@ -165,7 +165,7 @@ function* checkVariables(file: LintFile, envOf: EnvOfImage): Iterable<LintWarnin
       if (inherited !== undefined && node.original.includes('$')) yield* checkNode(file, node, known);
       for (const name of definedNames(node)) known.add(name);
     }
-    envOfStages.push(inherited && [...known]);
+    envOfStages.push(isContext ? envOf(stageName.toLowerCase()) : inherited && [...known]);
   }
 }
 

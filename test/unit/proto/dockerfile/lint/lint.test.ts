@@ -174,3 +174,19 @@ test('stage that the build does not need: only the rules about syntax apply', (t
     ['MaintainerDeprecated'],
   );
 });
+
+test('a stage that a build context replaces: is not checked, and later stages inherit from the context', (t) => {
+  const text = [
+    'FROM scratch AS base',
+    'ENV OF_STAGE=$UNDEFINED',
+    'ONBUILD CMD echo',
+    'WORKDIR /src',
+    'FROM base',
+    'LABEL a=$OF_CONTEXT b=$OF_STAGE',
+    'WORKDIR sub',
+  ].join('\n');
+  t.deepEqual(found(text, { envOf: () => ['OF_CONTEXT'], hasContext: (name) => name === 'base' }), [
+    "6 UndefinedVar: Usage of undefined variable '$OF_STAGE'",
+    '7 WorkdirRelativePath: Relative workdir "sub" can have unexpected results if the base image changes',
+  ]);
+});
