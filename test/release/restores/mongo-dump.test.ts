@@ -1,5 +1,6 @@
 import test from 'ava';
 import { withDumps } from '#test/support/gallery/dumps.ts';
+import { withoutMongoLog } from '#test/support/gallery/mongo-shell.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
 const MEMBER = `install -m 400 -o mongodb <(echo keyfortests) /tmp/key
@@ -34,6 +35,6 @@ test.serial('it restores one moment of a replica set with authentication', (t) =
     };
     await Promise.all([run(WRITE), backUp()]);
     await database.assertRestores();
-    t.regex(await run(LAG), /^[01]$/);
+    t.regex(withoutMongoLog(await run(LAG)), /^[01]$/);
   }),
 );

@@ -7,6 +7,7 @@ import { type DumpRecipe, type DumpServer, dumpRecipeOf } from '../dump-recipes.
 import { type E2eCluster, withCluster } from '../e2e/e2e-cluster.ts';
 import { waitFor } from '../wait-for.ts';
 import { assertExit } from './first-deployments.ts';
+import { withoutMongoLog } from './mongo-shell.ts';
 import { numbersIn } from './records.ts';
 import { type Container, Stack, TEST_MS_MAX } from './stack.ts';
 
@@ -115,6 +116,8 @@ export class DumpedDatabase {
   }
 
   #run(script: 'fill' | 'add' | 'describe'): Promise<string> {
-    return this.stack.exec('client', 'bash', '-c', `eval "$CLIENT" </scripts/${script}.*`);
+    return this.stack
+      .exec('client', 'bash', '-c', `eval "$CLIENT" </scripts/${script}.*`)
+      .then(withoutMongoLog);
   }
 }

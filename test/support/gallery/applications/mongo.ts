@@ -1,3 +1,4 @@
+import { withoutMongoLog } from '../mongo-shell.ts';
 import type { Application } from '../records.ts';
 
 const AWAIT_PRIMARY = 'assert.soon(() => db.hello().isWritablePrimary, () => tojson(db.hello()), 30000);';
@@ -21,7 +22,7 @@ export const MONGO: Application = {
       install: () => run(INITIATE),
       write: (number) =>
         run(`db.records.insertOne({ number: ${number} }, { writeConcern: { w: 2, j: true } })`),
-      read: async () => JSON.parse(await run(READ)),
+      read: async () => JSON.parse(withoutMongoLog(await run(READ))),
     };
   },
 };
