@@ -143,7 +143,11 @@ export class PendingReport {
     for (const [id, departure] of departures) {
       if (!this.#changed.has(id) && !this.#departures.has(id)) this.#departures.set(id, departure);
     }
-    for (const [id, { statuses, stored }] of deliveries) this.deliver(id, statuses, ...stored);
+    for (const [id, { statuses, stored }] of deliveries) {
+      // The last status counts if two have the same state.
+      const newer = this.#deliveries.get(id)?.statuses ?? [];
+      this.deliver(id, [...statuses, ...newer], ...stored);
+    }
     this.resendAll();
   }
 

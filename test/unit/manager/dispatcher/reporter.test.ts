@@ -298,3 +298,20 @@ test('reporter: in a cluster of thousands of nodes, agents that connect one afte
     [3],
   );
 });
+
+test('reporter: a failed report does not replace a newer status of the same state', async (t) => {
+  await using at = await scene();
+  const answered = Promise.withResolvers<LeaderReply>();
+  const reportsOf = (passesTraffic: boolean) => [
+    ['t1' as TaskId, statusOf(TaskState.Running, { passesTraffic })] as const,
+  ];
+  at.answer = () => answered.promise;
+  at.session('n1');
+  at.reporter.deliver(id('n1'), reportsOf(true), () => undefined);
+  await settled();
+  at.reporter.deliver(id('n1'), reportsOf(false), () => undefined);
+  at.answer = async () => ({ version: 1, resend: false });
+  answered.reject(new ShoalError('UNAVAILABLE', 'no'));
+  await at.at.clock.advance(3_000);
+  t.deepEqual(at.received[1]?.nodes[0]?.reports, reportsOf(false));
+});
