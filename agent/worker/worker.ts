@@ -84,7 +84,15 @@ export class Worker implements AsyncDisposable {
     for (const taskId of this.#entries.keys()) {
       if (!assigned.tasks.has(taskId)) this.#remove(taskId);
     }
+    this.#repeatTrafficResults(assigned);
     if (!this.#swept) this.#sweep();
+  }
+
+  /** The managers discard the passed traffic checks of a node that goes down, and tasks report only changes. */
+  #repeatTrafficResults({ endpoints }: NodeAssignments): void {
+    for (const [taskId, { record }] of this.#entries)
+      if (record.status.passesTraffic && endpoints.get(taskId)?.isShut)
+        this.#modules.report(taskId, record.status);
   }
 
   /** After the first assignments, removes containers of unknown tasks, left by a crash or a lost database. */

@@ -9,6 +9,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { Change } from '../store/changes.ts';
 import type { Store } from '../store/view.ts';
 import { type NodeUpdate, nodeStatusChange } from './liveness.ts';
+import { discardTrafficResults } from './plan/traffic-results.ts';
 
 export interface StatusWriterModules {
   readonly store: Pick<Store, 'view' | 'update' | 'readBarrier'>;
@@ -72,6 +73,9 @@ export class StatusWriter {
       tasks = read();
     }
     const changes = [
+      ...[...nodes].flatMap(([id, { state }]) =>
+        state === 'down' ? discardTrafficResults(store.view(), id) : [],
+      ),
       ...[...nodes].map(([id, update]) =>
         nodeStatusChange(store.view().nodes.get(id), update, clock.wallMs()),
       ),
