@@ -1,5 +1,6 @@
 # PostgreSQL on three nodes. Applications on the network `default` reach the primary at pg:5432.
 # Deploy it with DB_PASSWORD in the environment or in the file .env.
+# Do not use Debian 12's Patroni 3.0.2: a former primary can take the leader's lock back, and confirmed writes are lost.
 services:
   etcd:
     build: .

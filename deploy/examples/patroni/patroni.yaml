@@ -20,7 +20,7 @@ bootstrap:
   initdb: [data-checksums, encoding: UTF8]
 postgresql:
   listen: 0.0.0.0:5432
-  bin_dir: /usr/lib/postgresql/15/bin
+  bin_dir: /usr/lib/postgresql/17/bin
   data_dir: /data/pg
   pgpass: /tmp/pgpass
   parameters:

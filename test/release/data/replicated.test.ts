@@ -175,6 +175,9 @@ test.serial(
       t.is(await timeline(), first + 1);
 
       await losePrimary(t, cluster, site);
+      // Until then, the former primary might still take its role back.
+      const followers = `${PSQL} "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"`;
+      await waitFor('both other members follow', async () => (await site.ask(followers)) === '2', 240_000);
       t.deepEqual(await site.lost(await site.confirmed()), []);
       const { err } = await cluster.try('m1', 'service', 'logs', '--raw', 'client');
       t.notRegex(err, /read-only transaction/, 'no write has gone to a replica');

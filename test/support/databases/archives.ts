@@ -9,10 +9,11 @@ export const EXAMPLES = join(import.meta.dirname, '../../../deploy/examples');
 export const banksArchive = (): Promise<string> => debianArchive(BANK_PACKAGES);
 export const sshdArchive = (): Promise<string> => debianArchive(['openssh-server']);
 
-/** Has the packages that the second line of the example's Dockerfile installs. */
+/** Has the release and the packages that the first two lines of the example's Dockerfile name. */
 export function exampleArchive(folder: string): Promise<string> {
-  const [, install = ''] = readFileSync(join(EXAMPLES, folder, 'Dockerfile'), 'utf8').split('\n');
-  return debianArchive(install.split('--no-install-recommends ')[1]?.split(' ') ?? []);
+  const [from = '', install = ''] = readFileSync(join(EXAMPLES, folder, 'Dockerfile'), 'utf8').split('\n');
+  const packages = install.split('--no-install-recommends ')[1]?.split(' ') ?? [];
+  return debianArchive(packages, from.includes('debian:13') ? 'trixie' : 'bookworm');
 }
 
 /** Fills the cache, so that the tests need no network. */

@@ -79,9 +79,13 @@ function serverRoot(release: DebianRelease, installed: string, fetched: string):
   ]);
 }
 
-/** Returns a tar archive of Debian 12 with these packages, for `docker import`. */
-export function debianArchive(packages: readonly string[]): Promise<string> {
-  return bootstrap(`${packages[0]}-${hash('sha256', packages.join()).slice(0, 8)}.tar`, 'bookworm', [
+/** Returns a tar archive of Debian with these packages, for `docker import`. */
+export function debianArchive(
+  packages: readonly string[],
+  release: DebianRelease = 'bookworm',
+): Promise<string> {
+  const prefix = release === 'bookworm' ? '' : `${release}-`;
+  return bootstrap(`${prefix}${packages[0]}-${hash('sha256', packages.join()).slice(0, 8)}.tar`, release, [
     '--variant=apt',
     `--include=${packages.join()}`,
     ...['doc', 'man', 'locale'].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`),
