@@ -138,7 +138,12 @@ function askUdp(
 }
 
 /** Sorted addresses or names, or the failure's name, that the resolver at 127.0.0.11 gives. */
-function askDns(name: string, type: 'A' | 'AAAA' | 'PTR', transport: 'udp' | 'tcp'): Promise<string> {
+function askDns(
+  name: string,
+  type: 'A' | 'AAAA' | 'PTR',
+  transport: 'udp' | 'tcp',
+  { timeoutMs = ANSWER_MS_MAX }: Pick<AskOpts, 'timeoutMs'> = {},
+): Promise<string> {
   const query = packet.encode({
     type: 'query',
     id: 7,
@@ -156,7 +161,7 @@ function askDns(name: string, type: 'A' | 'AAAA' | 'PTR', transport: 'udp' | 'tc
       const socket = net.connect(53, '127.0.0.11', () => {
         socket.write(Buffer.concat([Buffer.from([query.length >> 8, query.length & 255]), query]));
       });
-      socket.setTimeout(ANSWER_MS_MAX, () => fail(new Error('silence')));
+      socket.setTimeout(timeoutMs, () => fail(new Error('silence')));
       socket.on('error', fail);
       socket.on('data', (chunk: Buffer) => {
         resolve(shown(chunk.subarray(2)));
@@ -165,6 +170,8 @@ function askDns(name: string, type: 'A' | 'AAAA' | 'PTR', transport: 'udp' | 'tc
       return;
     }
     const socket = dgram.createSocket('udp4');
+    // A firewall that is being reloaded may drop the datagram.
+    setTimeout(() => fail(new Error('silence')), timeoutMs).unref();
     socket.on('error', fail);
     socket.on('message', (answer) => {
       resolve(shown(answer));

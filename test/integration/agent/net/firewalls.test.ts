@@ -45,7 +45,7 @@ async function reached(): Promise<string[]> {
     ext.call<string>('ask', lanAddress(1), 8080, SHORT),
     web.call<string>('ask', OUTSIDE_CLIENT, 80, SHORT),
     web.call<string>('ask', 'fd00:90::2', 80, SHORT),
-    web.call<string>('askDns', 'web', 'A', 'udp'),
+    web.call<string>('askDns', 'web', 'A', 'udp', SHORT),
   ]);
 }
 
