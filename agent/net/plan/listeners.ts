@@ -1,5 +1,6 @@
 import { withoutPrefixLength } from '#proto/base/ip.ts';
 import { type Item, policyRule } from './items.ts';
+import { repeatedChain } from './repeated-chain.ts';
 import type { Listener, SandboxRecord } from './sandbox-record.ts';
 
 /*
@@ -39,12 +40,14 @@ export function narrowListenersOf(
 /** Returns the fixed part of the container's table. `block` has its mesh addresses. */
 export function listenersTable(block: string, listeners: readonly Listener[]): string {
   return [
-    'chain requests { type nat hook prerouting priority -100;',
-    ...listeners.map(
-      ({ address, port, isUdp }) =>
-        `ip daddr ${block} ${isUdp ? 'udp' : 'tcp'} dport ${port} dnat to ${address}`,
+    repeatedChain(
+      'requests',
+      'dstnat',
+      ...listeners.map(
+        ({ address, port, isUdp }) =>
+          `ip daddr ${block} ${isUdp ? 'udp' : 'tcp'} dport ${port} dnat to ${address}`,
+      ),
     ),
-    '}',
     'chain answers { type route hook output priority -150;',
     `ct direction reply ct original ip daddr ${block} meta mark set ${ANSWER_MARK}`,
     '}',

@@ -20,6 +20,7 @@ import { hex } from './network-command.ts';
 import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, shortEntryChains, timeoutsOf } from './published/timeouts.ts';
+import { repeatedChain } from './repeated-chain.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 import { SEGMENT_BYTES_MAX, translated, translatorItems } from './translator.ts';
@@ -258,35 +259,38 @@ ${SETS}  ${timeouts.object}
     ${ownSourceOnly(inside)}
     iifgroup ${inside} ip daddr 127.0.0.11 meta l4proto { tcp, udp } th dport 53 accept
     ip daddr 127.0.0.0/8 iifgroup { ${inside}, ${outer} } drop
-    ${lacks.includes('zones') ? '' : `iifgroup ${outer} ct original zone set ether saddr map @maczone`}
   }
-  chain mark_pre { type filter hook prerouting priority mangle; policy accept;
-    ${answersOnly(context)}
-    iifgroup ${outer} ct state new ct mark set ether saddr map @macmark
-    iifgroup ${inside} ct direction reply meta mark set ct mark
-  }
+  ${lacks.includes('zones') ? '' : repeatedChain('zone_pre', 'raw', `iifgroup ${outer} ct original zone set ether saddr map @maczone`)}
+  ${repeatedChain(
+    'mark_pre',
+    'mangle',
+    answersOnly(context),
+    `iifgroup ${outer} ct state new ct mark set ether saddr map @macmark`,
+    `iifgroup ${inside} ct direction reply meta mark set ct mark`,
+  )}
   chain mark_post { type filter hook postrouting priority mangle; policy accept;
     oifgroup ${outer} meta mark set 0
     ${timeouts.rule('ct status dnat')}
     ${timeouts.rule(`iifgroup ${outer}`)}
   }
-  chain nat_pre { type nat hook prerouting priority dstnat; policy accept;
-    ${resolverPort === 53 ? '' : resolverElsewhere(inside, resolverPort)}
-    ${LOOPBACK_FROM_OUTSIDE}
-    ${PUBLISHED}
-  }
-  chain nat_out { type nat hook output priority -100; policy accept;
-    ip daddr vmap @balanced
-    ${PUBLISHED}
-  }
-  chain nat_post { type nat hook postrouting priority srcnat; policy accept;
-    ct status dnat iifgroup ${inside} ${sourceNat}
-    ct status dnat oifgroup ${outer} ip saddr @nodeips ${sourceNat}
-    ct status dnat oifgroup ${inside} ip saddr @gateways masquerade
-    ct status dnat ip saddr 127.0.0.0/8 oifname != "lo" ${sourceNat}
-    ${translates ? `iifname "${names.translator.ipv4}" ${sourceNat}` : ''}
-    ${outgoingNat(names)}
-  }${filterChains(context)}`;
+  ${repeatedChain(
+    'nat_pre',
+    'dstnat',
+    resolverPort === 53 ? '' : resolverElsewhere(inside, resolverPort),
+    LOOPBACK_FROM_OUTSIDE,
+    PUBLISHED,
+  )}
+  ${repeatedChain('nat_out', 'output', 'ip daddr vmap @balanced', PUBLISHED)}
+  ${repeatedChain(
+    'nat_post',
+    'srcnat',
+    `ct status dnat iifgroup ${inside} ${sourceNat}`,
+    `ct status dnat oifgroup ${outer} ip saddr @nodeips ${sourceNat}`,
+    `ct status dnat oifgroup ${inside} ip saddr @gateways masquerade`,
+    `ct status dnat ip saddr 127.0.0.0/8 oifname != "lo" ${sourceNat}`,
+    translates ? `iifname "${names.translator.ipv4}" ${sourceNat}` : '',
+    outgoingNat(names),
+  )}${filterChains(context)}`;
 }
 
 /**
@@ -294,6 +298,10 @@ ${SETS}  ${timeouts.object}
  * and providers drop larger packets without an ICMP error.
  */
 const FIT_SEGMENTS = 'tcp flags syn tcp option maxseg size set rt mtu';
+
+/** No verdict map, which a packet can find empty while the table is replaced (repeated-chain.ts). */
+const BY_STATE = `ct state established,related accept
+    ct state invalid drop`;
 
 /** Returns the chains of the node's IPv4 table that decide which packets pass. */
 function filterChains(context: PlanContext): string {
@@ -307,7 +315,7 @@ function filterChains(context: PlanContext): string {
     iifname . oifname @bridges accept
     ${FIT_SEGMENTS}
     ${refuseUnassigned(context, `iifgroup ${outer}`)}
-    ct state vmap { established : accept, related : accept, invalid : drop }
+    ${BY_STATE}
     iifname @dns_only drop
     ct status dnat accept
     iifgroup ${outer} oifgroup ${inside} accept
@@ -383,23 +391,21 @@ function nodeTable6(context: PlanContext): string {
   map ports_ip { type ipv6_addr . inet_proto . inet_service : verdict; }
   ${timeouts.object}
   ${proxiedChain(names, timeouts.rule(''))}
-  chain nat_pre { type nat hook prerouting priority dstnat; policy accept;
-    ${PUBLISHED6}
-  }
-  chain nat_out { type nat hook output priority -100; policy accept;
-    ${PUBLISHED6}
-  }
+  ${repeatedChain('nat_pre', 'dstnat', PUBLISHED6)}
+  ${repeatedChain('nat_out', 'output', PUBLISHED6)}
   chain mark_post { type filter hook postrouting priority mangle; policy accept;
     ${translates ? translatedSegments(names) : ''}
     ${timeouts.rule('ct status dnat')}
   }
-  chain nat_post { type nat hook postrouting priority srcnat; policy accept;
-    ${translates ? `oifname "${names.translator.ipv6}" snat to ${translated(names.translator.client)}` : ''}
-    ct status dnat iifgroup ${inside} masquerade
-    ct status dnat oifgroup ${inside} ip6 saddr @gateways masquerade
-    ct status dnat ip6 saddr ::1 oifname != "lo" masquerade
-    ${outgoingNat(names)}
-  }
+  ${repeatedChain(
+    'nat_post',
+    'srcnat',
+    translates ? `oifname "${names.translator.ipv6}" snat to ${translated(names.translator.client)}` : '',
+    `ct status dnat iifgroup ${inside} masquerade`,
+    `ct status dnat oifgroup ${inside} ip6 saddr @gateways masquerade`,
+    'ct status dnat ip6 saddr ::1 oifname != "lo" masquerade',
+    outgoingNat(names),
+  )}
   chain output { type filter hook output priority filter; policy accept;
     ${resetShut(context, 'ip6')}
   }
@@ -409,7 +415,7 @@ function nodeTable6(context: PlanContext): string {
     iifgroup != { ${inside}, ${outer} } oifgroup != { ${inside}, ${outer} } accept
     iifname . oifname @bridges accept
     ${FIT_SEGMENTS}
-    ct state vmap { established : accept, related : accept, invalid : drop }
+    ${BY_STATE}
     ct status dnat accept
     iifname @inside drop
     ${directAccess('ip6')}

@@ -7,6 +7,7 @@ import { routerNamespace } from './names.ts';
 import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
+import { repeatedChain } from './repeated-chain.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
 
@@ -93,12 +94,12 @@ function routerTable(context: PlanContext, family: Family, gateway: string): str
   map vips { type ${type} : verdict; }
   set self { type ${type} . ${type}; }
   set shut { type ${type}; }
-  chain pre { type nat hook prerouting priority dstnat; policy accept;
-    meta l4proto { tcp, udp, sctp } ${family} daddr vmap @vips
-  }
-  chain post { type nat hook postrouting priority srcnat; policy accept;
-    ct status dnat ${family} saddr . ${family} daddr @self snat to ${gateway}
-  }
+  ${repeatedChain('pre', 'dstnat', `meta l4proto { tcp, udp, sctp } ${family} daddr vmap @vips`)}
+  ${repeatedChain(
+    'post',
+    'srcnat',
+    `ct status dnat ${family} saddr . ${family} daddr @self snat to ${gateway}`,
+  )}
   chain forward { type filter hook forward priority filter; policy accept;
     ${resetShut(context, family)}
     ct state invalid drop

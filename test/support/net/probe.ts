@@ -18,7 +18,7 @@ export interface LoadReport {
 /** Time limit for expected answers; tests that expect none use a shorter one. */
 const ANSWER_MS_MAX = 60_000;
 
-const verbs = { serve, listenAt, ask, askAgain, askUdp, askDns, startLoad, stopLoad, reset, ...echo };
+const verbs = { serve, listenAt, ask, askAgain, askUdp, askDns, startLoad, stopLoad, flood, reset, ...echo };
 export type ProbeCalls = typeof verbs;
 
 let server: http.Server | undefined;
@@ -217,6 +217,16 @@ async function stopLoad(atLeast = 0): Promise<LoadReport> {
   if (loading === undefined) throw new Error('there is no load');
   loading.stopAt = atLeast;
   return await loading.done;
+}
+
+/** Sends datagrams from the port `from` as fast as possible, until the process ends. */
+function flood(host: string, port: number, from: number): void {
+  const socket = dgram.createSocket('udp4');
+  const send = (): void => {
+    for (let i = 0; i < 100; i++) socket.send('?');
+    setImmediate(send);
+  };
+  socket.bind(from, () => socket.connect(port, host, send));
 }
 
 interface Call {
