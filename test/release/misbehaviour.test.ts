@@ -110,7 +110,13 @@ async function ask(
 ) {
   const [id, leaving] = [randomUUID(), new AbortController()];
   const sent = send(proxy, { path: `/${behaviour}/${id}`, bodyBytes, signal: leaving.signal });
-  await waitFor(`${name} reaches a task through ${proxy.name}`, () => executions.countOf(id) > 0, 120_000);
+  const arrival = waitFor(
+    `${name} reaches a task through ${proxy.name}`,
+    () => executions.countOf(id) > 0,
+    120_000,
+  );
+  // A request that nginx or Caddy loses is logged with 0 runs.
+  await (isShoal(proxy) ? arrival : arrival.catch(() => undefined));
   using _timer = setTimeout(() => leaving.abort(), leavesAfterMs);
   return { id, outcome: await sent };
 }
