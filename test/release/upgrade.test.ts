@@ -54,9 +54,7 @@ test.serial(
       await untilAnotherLeads(cluster, second, old);
       await checkStopIsRefused(t, cluster, [first, second]);
       for (const name of [second, 'w1']) await replace(name);
-      await waitFor('enough requests are answered', () => {
-        return traffic.answered >= ANSWERED_MIN || traffic.failures.length > 0;
-      });
+      await untilEnoughAnswers(traffic);
       await traffic.stop();
       t.log(`${traffic.answered} requests answered`);
       t.deepEqual(traffic.failures, []);
@@ -159,6 +157,15 @@ test.serial('upgrade: a volume is adopted where its task runs, and then moves wi
     t.is(await runWithVolume(cluster, `${aside}`, 'cat /data/journal'), 'stray');
   });
 });
+
+/** The time limit applies to each thousand, so that it asserts no speed. */
+async function untilEnoughAnswers(traffic: Traffic): Promise<void> {
+  for (let count = 1_000; count <= ANSWERED_MIN; count += 1_000)
+    await waitFor(
+      `${count} requests are answered`,
+      () => traffic.answered >= count || traffic.failures.length > 0,
+    );
+}
 
 /** On a busy machine, a restart takes longer than three default heartbeats. The leader would then replace the node's tasks. */
 async function allowSlowRestarts(cluster: E2eCluster): Promise<void> {
