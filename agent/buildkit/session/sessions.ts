@@ -10,8 +10,11 @@ const HEADER = 'x-docker-expose-session-';
 /** How long a build waits for its session, which the client opens at the same time. */
 const OPEN_WAIT_MS = 5_000;
 const HEALTH_PERIOD_MS = 5_000;
-/** A client that does not answer for this long, such as a sleeping laptop, is disconnected, which ends its builds. */
-const HEALTH_TIMEOUT_MS = 15_000;
+/**
+ * A client that does not answer for this long, such as a sleeping laptop, is disconnected, which ends its builds. On a slow
+ * link the response waits behind the build context. BuildKit allows two checks, of 30 s and 45 s (session/grpc.go).
+ */
+const HEALTH_TIMEOUT_MS = 75_000;
 
 type Connection = Pick<TakenSocket, 'socket'>;
 
