@@ -116,19 +116,22 @@ export class Gate implements Disposable {
     if (!this.#isWatching) this.#watch().catch(() => undefined);
   }
 
-  /** Runs while requests are open. Rejects when the gate is disposed of. */
+  /**
+   * Runs while requests are open. Rejects when the gate is disposed of. It counts checks instead of reading the clock: while
+   * this process stalls, it serves no request and cannot hear the leader's response.
+   */
   async #watch(): Promise<void> {
     const { manager, clock } = this.#modules;
     const barrier = new SharedBarrier(manager.store, clock);
-    let confirmedMs = clock.monotonicMs();
+    let confirmedCheck = 0;
     this.#isWatching = true;
-    while (this.#open.size > 0) {
+    for (let check = 1; this.#open.size > 0; check++) {
       await clock.sleep(CHECK_EVERY_MS, this.#stopping.signal);
       this.#endRevoked();
-      const askedMs = clock.monotonicMs();
-      const leftMs = Math.max(CHECK_EVERY_MS, confirmedMs + UNCONFIRMED_MS_MAX - askedMs);
-      if (await barrier.pass(leftMs)) confirmedMs = askedMs;
-      else if (clock.monotonicMs() - confirmedMs >= UNCONFIRMED_MS_MAX) this.#endUnconfirmed();
+      if ((check - confirmedCheck) * CHECK_EVERY_MS >= UNCONFIRMED_MS_MAX) this.#endUnconfirmed();
+      void barrier.pass(UNCONFIRMED_MS_MAX).then((isConfirmed) => {
+        if (isConfirmed) confirmedCheck = check;
+      });
     }
     this.#isWatching = false;
   }

@@ -75,7 +75,7 @@ test.serial(
     t.log(
       `${inserts} inserts and ${pages} pages during the build`,
       err.split('\n').at(-2),
-      await inGuest('free -m'),
+      await inGuest('free -m; journalctl -u shoal -n 30 -o cat'),
     );
     t.not(code, 0);
     t.regex(

@@ -81,6 +81,21 @@ test('without a leader, new requests are refused, and open ones outlast an elect
   t.regex(warnings.join(), /no leader confirms their credentials/);
 });
 
+test('a stall of the daemon does not count as time without a leader', async (t) => {
+  await using lab = await LoginLab.open();
+  using gate = gateOf(lab);
+  const { log, clock } = lab.api.opened;
+  const { socket } = await open(gate, await tokenOfAnn(lab));
+  await clock.advance(20_000);
+  const unstalledMs = clock.monotonicMs.bind(clock);
+  clock.monotonicMs = () => unstalledMs() + 10_000;
+  log.loseLeadership();
+  await clock.advance(4_000);
+  t.false(socket.destroyed);
+  await clock.advance(1_000);
+  t.true(socket.destroyed);
+});
+
 test('connections without a credential: the oldest gives way, and all end after 30 seconds', async (t) => {
   const clock = new VirtualClock();
   const connections = new AnonymousConnections(clock);
