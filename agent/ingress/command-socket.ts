@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 
 /* HAProxy's runtime API: sections 9.3 and 9.4 of its management guide. */
@@ -63,7 +63,7 @@ export class CommandSocket {
   #restartTimeout(): void {
     this.#cancelTimeout();
     if (this.#waiting.length === 0) return;
-    this.#cancelTimeout = this.#clock.timer(SILENT_MS_MAX, () => {
+    this.#cancelTimeout = timerWithoutStalls(this.#clock, SILENT_MS_MAX, () => {
       this.#failure = `it sent nothing for ${SILENT_MS_MAX} ms`;
       this.close();
     });
@@ -77,7 +77,7 @@ export class CommandSocket {
 /** Sends one command over a new connection. Returns an empty text if there is no answer. */
 export function askOnce(path: string, command: string, clock: Pick<Clock, 'timer'>): Promise<string> {
   const socket = connect({ path }).setEncoding('utf8');
-  const cancel = clock.timer(SILENT_MS_MAX, () => socket.destroy());
+  const cancel = timerWithoutStalls(clock, SILENT_MS_MAX, () => socket.destroy());
   let answer = '';
   socket.on('data', (text: string) => (answer += text)).on('error', () => socket.destroy());
   socket.end(`${command}\n`);

@@ -1,6 +1,6 @@
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -225,10 +225,12 @@ export class Haproxy implements Disposable {
   ): Promise<T | undefined> {
     const { clock } = this.#modules;
     const startMs = clock.monotonicMs();
+    let isLate = false;
+    using _limit = { [Symbol.dispose]: timerWithoutStalls(clock, msMax, () => (isLate = true)) };
     for (;;) {
       const result = await attempt();
       const waitedMs = clock.monotonicMs() - startMs;
-      if (result !== undefined || waitedMs > msMax) return result;
+      if (result !== undefined || isLate) return result;
       await clock.sleep(Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, waitedMs / 20)), signal);
     }
   }

@@ -2,7 +2,7 @@ import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { Mutex } from '#proto/base/mutex.ts';
@@ -252,7 +252,7 @@ class Connection<Reply> {
     const answer = Promise.withResolvers<Reply>();
     this.#waiting.push(answer);
     const { clock, kill } = this.#modules;
-    const cancel = clock.timer(ANSWER_MS_MAX, () => {
+    const cancel = timerWithoutStalls(clock, ANSWER_MS_MAX, () => {
       kill();
       this.socket.destroy();
       answer.reject(this.#unanswered(`no response within ${ANSWER_MS_MAX} ms`));

@@ -48,3 +48,19 @@ export function sleepOn(clock: Pick<Clock, 'timer'>, ms: number, signal?: AbortS
     signal?.addEventListener('abort', onAbort, { once: true });
   });
 }
+
+const RUNNING_STEP_MS = 250;
+
+/**
+ * Like `Clock.timer`, but a stall of this process counts as one short step. Use it for the time limit of another process's
+ * response: after a stall, Node fires the timers before it reads the responses that have arrived meanwhile.
+ */
+export function timerWithoutStalls(clock: Pick<Clock, 'timer'>, ms: number, fire: () => void): () => void {
+  let cancel: () => void;
+  const wait = (leftMs: number): void => {
+    const stepMs = Math.min(leftMs, RUNNING_STEP_MS);
+    cancel = clock.timer(stepMs, () => (leftMs > stepMs ? wait(leftMs - stepMs) : fire()));
+  };
+  wait(ms);
+  return () => cancel();
+}

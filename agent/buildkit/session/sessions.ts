@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { type Clock, sleepOn } from '#proto/base/clock.ts';
+import { type Clock, sleepOn, timerWithoutStalls } from '#proto/base/clock.ts';
 import type { BuildInput, BuildMessage, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { CallbackClient, type CallOpts, type Exchange, type RemoteMethod } from '#proto/rpc/h2/client.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
@@ -69,7 +69,7 @@ export class ClientSession {
     while (!this.closed.aborted) {
       await sleepOn(clock, HEALTH_PERIOD_MS, this.closed).catch(() => undefined);
       if (this.closed.aborted || !this.offers(CHECK_HEALTH)) continue;
-      const cancelTimeout = clock.timer(HEALTH_TIMEOUT_MS, () => this.close());
+      const cancelTimeout = timerWithoutStalls(clock, HEALTH_TIMEOUT_MS, () => this.close());
       await this.call(CHECK_HEALTH, {}).catch(() => undefined);
       cancelTimeout();
     }

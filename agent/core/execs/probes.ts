@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import { timestamp } from '../containers/record.ts';
@@ -50,7 +50,8 @@ async function answerOf(
 ): Promise<Answer> {
   const timeout = new AbortController();
   const exceeded = `Health check exceeded timeout (${goDuration(probe.timeoutMs)})`;
-  const abortAfter = (ms: number): (() => void) => clock.timer(ms, () => timeout.abort(new Error(exceeded)));
+  const abortAfter = (ms: number): (() => void) =>
+    timerWithoutStalls(clock, ms, () => timeout.abort(new Error(exceeded)));
   let cancel = abortAfter(probe.timeoutMs + START_SLACK_MS);
   // As in Docker, the timeout begins when the command runs: on a busy machine its start alone can take longer.
   const onStart = (): void => {

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { inNetworkNamespace, inNewNetworkNamespace } from '../sys.ts';
 
@@ -42,7 +42,7 @@ export async function runProgram(
 ): Promise<ProgramResult> {
   const [program, ...args] = argv;
   const child = spawnIn(netns, program, args);
-  const cancel = modules.clock.timer(RUN_MS_MAX, () => child.kill('SIGKILL'));
+  const cancel = timerWithoutStalls(modules.clock, RUN_MS_MAX, () => child.kill('SIGKILL'));
   try {
     const stdout = collect(child.stdout, STDOUT_BYTES_MAX, child);
     const stderr = collect(child.stderr, STDERR_BYTES_MAX, child);

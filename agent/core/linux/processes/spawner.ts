@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { unlessLate } from '#proto/base/wake.ts';
@@ -104,7 +104,7 @@ export class Spawner implements AsyncDisposable {
 
   #answerOf(worker: Worker, script: string): Promise<string> {
     return new Promise((resolve, reject) => {
-      const cancel = this.#clock.timer(this.#opts.timeoutMs, () => {
+      const cancel = timerWithoutStalls(this.#clock, this.#opts.timeoutMs, () => {
         reject(
           new ShoalError('DEADLINE_EXCEEDED', `no response within ${this.#opts.timeoutMs} ms: ${script}`),
         );
