@@ -19,16 +19,13 @@ export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   sleep: (ms, signal) => sleepOn(systemClock, ms, signal),
-  timer(ms, fire) {
-    let handle: NodeJS.Timeout;
-    const wait = (leftMs: number): void => {
-      const stepMs = Math.min(leftMs, TIMEOUT_MS_MAX);
-      handle = setTimeout(() => (leftMs > stepMs ? wait(leftMs - stepMs) : fire()), stepMs);
-    };
-    wait(ms);
-    return () => clearTimeout(handle);
-  },
+  timer: (ms, fire) => timerInSteps({ timer: nodeTimer }, TIMEOUT_MS_MAX, ms, fire),
 };
+
+function nodeTimer(ms: number, fire: () => void): () => void {
+  const handle = setTimeout(fire, ms);
+  return () => clearTimeout(handle);
+}
 
 /** 24.8 days. setTimeout of Node fires after 1 ms if the delay is longer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
@@ -56,9 +53,18 @@ const RUNNING_STEP_MS = 250;
  * response: after a stall, Node fires the timers before it reads the responses that have arrived meanwhile.
  */
 export function timerWithoutStalls(clock: Pick<Clock, 'timer'>, ms: number, fire: () => void): () => void {
+  return timerInSteps(clock, RUNNING_STEP_MS, ms, fire);
+}
+
+function timerInSteps(
+  clock: Pick<Clock, 'timer'>,
+  stepMsMax: number,
+  ms: number,
+  fire: () => void,
+): () => void {
   let cancel: () => void;
   const wait = (leftMs: number): void => {
-    const stepMs = Math.min(leftMs, RUNNING_STEP_MS);
+    const stepMs = Math.min(leftMs, stepMsMax);
     cancel = clock.timer(stepMs, () => (leftMs > stepMs ? wait(leftMs - stepMs) : fire()));
   };
   wait(ms);

@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { GrpcError } from '#proto/rpc/h2/status.ts';
 import { BuildRecord } from './build-record.ts';
 
@@ -29,7 +29,7 @@ export class Builds {
 
   /** Ends a build for which no Control.Solve arrives. */
   #endUnlessRequested(record: BuildRecord): void {
-    const cancelTimer = this.#clock.timer(REQUEST_WAIT_MS, () => {
+    const cancelTimer = timerWithoutStalls(this.#clock, REQUEST_WAIT_MS, () => {
       record.request.reject(new GrpcError('NOT_FOUND', `no such build: ${record.ref}`));
       this.end(record);
     });

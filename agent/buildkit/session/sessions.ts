@@ -111,7 +111,7 @@ export class Sessions {
     const found = Promise.withResolvers<ClientSession>();
     const waiting = this.#waiters(id);
     waiting.add(found.resolve);
-    const cancelTimer = this.#clock.timer(OPEN_WAIT_MS, () =>
+    const cancelTimer = timerWithoutStalls(this.#clock, OPEN_WAIT_MS, () =>
       found.reject(
         new GrpcError('NOT_FOUND', `no active session for ${id}: the build client has not opened it`),
       ),

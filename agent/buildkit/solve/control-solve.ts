@@ -1,3 +1,4 @@
+import { timerWithoutStalls } from '#proto/base/clock.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Digest } from '#proto/image/digest.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
@@ -99,7 +100,7 @@ async function returnedResult(
   build: BuildRecord,
   { results, clock }: FrontendModules,
 ): Promise<BuildResult | undefined> {
-  const cancelTimer = clock.timer(GATEWAY_WAIT_MS, () => {
+  const cancelTimer = timerWithoutStalls(clock, GATEWAY_WAIT_MS, () => {
     if (!build.isDirected)
       build.returned.reject(invalid('the request names no frontend: use the frontend dockerfile.v0'));
   });
