@@ -21,12 +21,17 @@ const ANSWERED_MIN = IS_EXHAUSTIVE ? 100_000 : 10_000;
 const PAUSE_MS = IS_EXHAUSTIVE ? 0 : 40;
 /** Clients of each node. */
 const CLIENTS = 3;
+/**
+ * A node with 0.5.0 refuses a connection that begins during a commit of its nftables rules: see repeated-chain.ts. A port that
+ * is closed for a tenth of a second exceeds this limit.
+ */
+const OLD_REFUSALS_MAX = ANSWERED_MIN / 2_000;
 const JOURNAL_IMAGE = '127.0.0.1:1/journal:1';
 /** Each task appends the name of its node, so the file tells which tasks have had this data. */
 const JOURNAL = 'echo $NODE >>/data/journal; touch /started; exec sh /serve.sh';
 
 test.serial(
-  'upgrade: no request fails and no container restarts while nodes change to a new release one by one, and one of them back',
+  'upgrade: the new release drops no request and no container restarts while nodes change to it one by one, and one of them back',
   async (t) => {
     t.timeout(15 * 60_000);
     const old = await releasedDaemon(PREVIOUS_RELEASE);
@@ -36,14 +41,20 @@ test.serial(
       await createWeb(cluster, REPLICAS, ['-p', '8080:80', '--update-monitor', '100ms', ...fastWeb(cluster)]);
       const addresses = cluster.nodes.map(({ address }) => address);
       await using traffic = new Traffic(addresses, 8080, CLIENTS, PAUSE_MS);
+      for (const address of addresses) traffic.mayRefuse.add(address);
       const leader = await cluster.leader('m1');
       const [first, second] = ['m1', 'm2', 'm3'].filter((name) => name !== leader) as [string, string];
       const replace = async (name: string, program?: string): Promise<void> => {
         const before = await runningContainers(cluster, name);
+        const { address } = cluster.node(name);
         await cluster.stop(name);
+        traffic.mayRefuse.add(address);
         await cluster.start(name, program);
         t.deepEqual(await runningContainers(cluster, name), before, `containers of ${name}`);
-        await updateWeb(cluster, name.startsWith('m') ? name : 'm1');
+        const manager = name.startsWith('m') ? name : 'm1';
+        await waitFor('all nodes are ready', () => cluster.allReady(manager));
+        if (program !== old) traffic.mayRefuse.delete(address);
+        await updateWeb(cluster, manager);
         t.log(`restart of ${name}: ${traffic.answered} requests answered, ${traffic.failures.length} failed`);
       };
       await replace(first);
@@ -56,8 +67,9 @@ test.serial(
       for (const name of [second, 'w1']) await replace(name);
       await untilEnoughAnswers(traffic);
       await traffic.stop();
-      t.log(`${traffic.answered} requests answered`);
+      t.log(`${traffic.answered} requests answered, ${traffic.refusals.length} refused by the old release`);
       t.deepEqual(traffic.failures, []);
+      t.true(traffic.refusals.length <= OLD_REFUSALS_MAX, traffic.refusals.join('\n'));
       await cluster.shoal(first, STOP);
       t.deepEqual(await runningTasks(cluster, first, 'web'), []);
     });
@@ -238,9 +250,7 @@ async function checkWarnings(t: ExecutionContext, cluster: E2eCluster, warning: 
   t.regex(await cluster.shoal('m1', ['doctor']).catch(String), warning);
 }
 
-/** Checks that all nodes return, and that an update of the service works. */
 async function updateWeb(cluster: E2eCluster, by: string): Promise<void> {
-  await waitFor('all nodes are ready', () => cluster.allReady(by));
   await cluster.docker(by, 'service', 'update', '-d', '-q', '--force', 'web');
   await waitFor('the update of the service is complete', async () => {
     const { UpdateStatus } = await cluster.get<{ UpdateStatus?: { State: string } }>(by, '/services/web');

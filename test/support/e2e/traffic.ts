@@ -9,6 +9,9 @@ const REQUEST = 'GET / HTTP/1.0\r\n\r\n';
 /** Requests to published ports, each with a connection of its own, until they are stopped. */
 export class Traffic implements AsyncDisposable {
   readonly failures: string[] = [];
+  /** While an address is in this set, a refused connection to it is added to `refusals` instead of `failures`. */
+  readonly mayRefuse = new Set<string>();
+  readonly refusals: string[] = [];
   answered = 0;
   #isStopping = false;
   readonly #clients: Promise<unknown>;
@@ -38,7 +41,9 @@ export class Traffic implements AsyncDisposable {
         await answerOf(host, port);
         this.answered++;
       } catch (error) {
-        this.failures.push(`${startedAt} ${host}: ${(error as Error).message}`);
+        const { code, message } = error as NodeJS.ErrnoException;
+        const list = code === 'ECONNREFUSED' && this.mayRefuse.has(host) ? this.refusals : this.failures;
+        list.push(`${startedAt} ${host}: ${message}`);
       }
       if (pauseMs > 0) await sleep(pauseMs);
     }
