@@ -113,10 +113,19 @@ test.serial('S3, with the fewest connections', async (t) => {
   await checkStorage(t, lab, 'AWS_SECRET_ACCESS_KEY');
 });
 
+/** Ends after the first line of ssh's message, as restic does at times on a busy machine. */
+const HASTY_RESTIC = `#!/bin/sh
+[ "$1" != version ] || exec /usr/bin/restic version
+echo 'subprocess ssh: @@@@@@' >&2
+echo 'Fatal: unable to start the sftp session, error: EOF' >&2
+exit 1
+`;
+
 test.serial.skipIf(RCLONE === undefined)(
   'SFTP server: needs the right key, and must have the known one',
   async (t) => {
-    await using lab = new BackupLab();
+    let restic = findProgram('restic');
+    await using lab = new BackupLab({ findRestic: () => restic });
     const [own, host, other] = ['own', 'host', 'other'].map((name) => join(lab.folder, name)) as [
       string,
       string,
@@ -146,10 +155,17 @@ test.serial.skipIf(RCLONE === undefined)(
     const job = lab.job();
     await lab.restore(job);
     t.is(readFileSync(join(job.stagingPath, 'rows'), 'utf8'), 'orders');
-    use(other, host);
-    await t.throwsAsync(lab.backUp(), { message: /denies access .*Permission denied/ });
-    use(own, other);
-    await t.throwsAsync(lab.backUp(), { message: /denies access .*Host key verification failed/ });
+    const hasty = join(lab.folder, 'restic');
+    writeFileSync(hasty, HASTY_RESTIC, { mode: 0o755 });
+    for (const program of [restic, hasty]) {
+      restic = program;
+      use(other, host);
+      await t.throwsAsync(lab.backUp(), { message: /denies access .*Permission denied/ });
+      use(own, other);
+      await t.throwsAsync(lab.backUp(), { message: /denies access .*Host key verification failed/ });
+    }
+    use(own, host);
+    await t.throwsAsync(lab.backUp(), { message: /gives no SFTP session/ });
   },
 );
 

@@ -28,8 +28,11 @@ const LOCK_VANISHED = /Load\(<lock\/.*(no such file or directory|does not exist)
 
 /** The first match counts. */
 const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
-  // restic may end before it has passed on what ssh said.
-  ['no-session', /^(?!.*subprocess ssh:).*unable to start the sftp session/s],
+  // restic may end before it has passed on the line in which ssh names the cause.
+  [
+    'no-session',
+    /^(?!.*(Permission denied|Host key verification failed|ssh: ssh: |timed out)).*unable to start the sftp session/s,
+  ],
   ['password', /wrong password or no key found/],
   ['locked', /repository is already locked/],
   ['locked', LOCK_VANISHED],

@@ -1,12 +1,9 @@
 import { mkdir } from 'node:fs/promises';
-import { retry } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
-import { findProgram } from '#proto/base/find-program.ts';
 import type { ProxyOpts } from '#proto/http/outgoing/proxies.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
-import { SSH_FILES } from '#proto/types/volumes/keys.ts';
 import { PRIORITIES } from '../../core/containers/priorities.ts';
 import {
   type ConfinedMount,
@@ -16,6 +13,7 @@ import {
 import type { Connections } from './connections.ts';
 import { detailOf, failureKindOf, hasFailed, ResticError } from './failures.ts';
 import { type Patience, ResticRun, type RunOpts, type RunResult } from './run.ts';
+import { sftpLoginSpec, sshFilesOf } from './sftp.ts';
 
 export interface ResticOpts {
   /** The machine's name, for messages. */
@@ -62,18 +60,6 @@ const INCOMPLETE = 3;
 const BACKGROUND_COMMANDS = ['backup', 'check', 'forget', 'prune'];
 const REPOSITORY_PATH = '/repository';
 const CACHE_PATH = '/cache';
-/** The limits let an ssh end whose restic was killed while the server does not answer. */
-const SSH_CONFIG = `BatchMode yes
-StrictHostKeyChecking yes
-UpdateHostKeys no
-IdentityFile /etc/ssh/key
-ConnectTimeout 20
-ServerAliveInterval 60
-ServerAliveCountMax 5
-`;
-
-/** Another attempt usually shows why ssh has failed. Servers ban a client after about five refused logins. */
-const SESSION_ATTEMPTS_MAX = 3;
 
 export function isFolder({ repository }: Pick<Credentials, 'repository'>): boolean {
   return repository.startsWith('/');
@@ -117,11 +103,7 @@ export class Restic {
     const run = (count: number): Promise<readonly Buffer[]> => {
       // For SFTP, the option counts requests within one connection.
       const limit = backend === 'sftp' ? [] : [`--option=${backend}.connections=${count}`];
-      return retry(
-        () => this.#run(access, { ...call, args: [...call.args, ...limit] }),
-        (error, attempt) =>
-          hasFailed(error, 'no-session') && !call.input && attempt + 1 < SESSION_ATTEMPTS_MAX,
-      );
+      return this.#run(access, { ...call, args: [...call.args, ...limit] });
     };
     return this.#modules.connections.use({ repository, isBrief: call.patience === BRIEF }, run, call.signal);
   }
@@ -132,7 +114,20 @@ export class Restic {
     // restic 0.14 goes on after a file that it cannot restore.
     if (result.code === 0 && !result.gaveUp && !result.stderr.includes('ignoring error for'))
       return result.output;
-    throw this.#failureOf(result, access, call);
+    const failure = this.#failureOf(result, access, call);
+    if (!hasFailed(failure, 'no-session')) throw failure;
+    throw (await this.#loginFailure(access, call.signal)) ?? failure;
+  }
+
+  /** Logs in once more, to get ssh's whole message. Not more often: servers ban a client after about five refused logins. */
+  async #loginFailure(access: Credentials, signal: AbortSignal): Promise<ResticError | undefined> {
+    const spec = sftpLoginSpec(access, this.#opts.hostname);
+    if (spec === undefined) return undefined;
+    const { code, stderr } = await ResticRun.toEnd(spec, { patience: BRIEF, signal }, this.#modules.clock);
+    const kind = failureKindOf(stderr);
+    return code === 0 || kind === 'other'
+      ? undefined
+      : new ResticError(kind, access.repository, detailOf(stderr));
   }
 
   /** Returns whether restic has version 0.`wanted` or a later one. */
@@ -174,26 +169,13 @@ export class Restic {
         ...(cache === undefined ? [] : [{ source: cache, target: CACHE_PATH, isWritable: true }]),
         ...mounts,
       ],
-      ...(access.repository.startsWith('sftp:') && { files: this.#sshFiles(access) }),
+      ...(access.repository.startsWith('sftp:') && { files: sshFilesOf(access, this.#opts.hostname) }),
       hasNetwork: !isFolder(access),
       hostname: lockHost,
       isSingleProcess: true,
       ...(BACKGROUND_COMMANDS.includes(args[0] ?? '') && {
         background: { oomScoreAdj: PRIORITIES.backup.OomScoreAdj, cgroup },
       }),
-    };
-  }
-
-  #sshFiles({ env }: Credentials): Record<string, string> {
-    if (findProgram('ssh') === undefined)
-      throw refused(
-        `ssh is not installed on ${this.#opts.hostname}: install it there, for example with "apt-get install openssh-client"`,
-      );
-    return {
-      '/etc/passwd': 'root:x:0:0::/tmp:/bin/sh\n',
-      '/etc/ssh/ssh_config': SSH_CONFIG,
-      '/etc/ssh/key': env[SSH_FILES.key] ?? '',
-      '/etc/ssh/ssh_known_hosts': env[SSH_FILES.knownHosts] ?? '',
     };
   }
 

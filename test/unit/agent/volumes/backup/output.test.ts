@@ -23,6 +23,7 @@ test('errors of restic 0.14 and 0.18: only a repository that answers counts as m
     ['password', '{"message_type":"exit_error","code":12,"message":"Fatal: wrong password or no key found"}'],
     ['locked', 'unable to create lock in backend: repository is already locked exclusively by PID 7'],
     ['no-session', 'Fatal: unable to start the sftp session, error: read |0: file already closed'],
+    ['no-session', 'subprocess ssh: @@@@@@\nFatal: unable to start the sftp session, error: EOF'],
     [
       'denied',
       'subprocess ssh: Permission denied (publickey).\nFatal: unable to start the sftp session, error: EOF',
