@@ -74,6 +74,11 @@ class Channel {
     };
   }
 
+  /** Whether the last attempt to connect has failed. */
+  hasFailed(): boolean {
+    return this.client.getChannel().getConnectivityState(false) === grpc.connectivityState.TRANSIENT_FAILURE;
+  }
+
   retire(): void {
     this.#retired = true;
     this.#maybeClose();
@@ -124,6 +129,8 @@ class Channels implements RpcDialer, AsyncDisposable {
 
   #channel(addr: string, expect: Expect): Channel {
     const key = keyOf(addr, expect);
+    // Until its next attempt, grpc-js would fail every call with the old error, even if the node is back.
+    if (this.#channels.get(key)?.hasFailed()) this.#retire(key);
     const channel = this.#channels.get(key) ?? new Channel(this.#connect(addr, expect));
     this.#channels.delete(key);
     this.#channels.set(key, channel);
