@@ -70,3 +70,8 @@ export function asApiError(error: unknown): ApiError {
     ? error
     : new ApiError(0, error instanceof Error ? error.message : `${error}`);
 }
+
+/** Whether the same request may succeed later. */
+export function isPassing(error: ApiError | undefined): boolean {
+  return error !== undefined && (error.status === 0 || (error.status >= 500 && error.status !== 501));
+}

@@ -1,7 +1,7 @@
 import type { IdentityView, NewSessionView, SessionView } from '#proto/api/access.ts';
 import { ApiError } from '#proto/api/client.ts';
 import type { CodeFlowView } from '#proto/api/single-sign-on.ts';
-import { request, SESSION_KEY } from './api.ts';
+import { asApiError, isPassing, request, SESSION_KEY } from './api.ts';
 
 /* Logs this browser in and out. */
 
@@ -34,20 +34,27 @@ export function readSession(): Promise<SessionView> {
   return request('GET /shoal/access/session', timely());
 }
 
-/** Completes the login that the page's address carries, and removes its secrets from the address and the history. */
+/**
+ * Completes the login that the page's address carries, and removes its secrets from the address and the history. Without a
+ * leader it throws, and the address stays for the next try.
+ */
 export async function resumeSession(): Promise<Arrival> {
   const fragment = new URLSearchParams(location.hash.slice(1));
   const [link, Invitation] = [fragment.get('code'), fragment.get('invitation')];
   const query = new URLSearchParams(location.search).has('state') ? location.search : null;
-  // Without a leader this throws, and the address stays for the next try.
   const session = await readSession();
   if ((link ?? Invitation ?? query) === null) return session;
+  const { href } = location;
   history.replaceState(null, '', '/');
   if (Invitation !== null) return { SingleSignOn: session.SingleSignOn, Invitation };
   try {
     if (link !== null) await logIn({ Link: link });
     else if (query !== null) await finishSingleSignOn(query);
   } catch (error) {
+    if (link !== null && isPassing(asApiError(error))) {
+      history.replaceState(null, '', href);
+      throw error;
+    }
     return { ...session, Failure: error instanceof Error ? error.message : String(error) };
   }
   return await readSession();

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { ApiError } from '#proto/api/client.ts';
 import { type ArgList, type Line, prepared, type ReplyOf } from '#proto/api/client.ts';
 import type { ObjectKind } from '#proto/api/watch.ts';
-import { asApiError, send } from './api.ts';
+import { asApiError, isPassing, send } from './api.ts';
 import { onChange } from './live.ts';
 
 /** Both are undefined until the first reply. While the manager does not answer, the last data stays beside the error. */
@@ -39,10 +39,6 @@ export function useApi<Of extends Line>(line: Of, ...args: ArgList<Of, ReloadOpt
     return () => ended.abort();
   }, [path, opts.on?.join(), opts.everyMs]);
   return state.path === path ? state : {};
-}
-
-function isPassing(error: ApiError | undefined): boolean {
-  return error !== undefined && (error.status === 0 || (error.status >= 500 && error.status !== 501));
 }
 
 async function keepLoading<T>(

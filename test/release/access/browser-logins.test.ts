@@ -26,6 +26,7 @@ test.serial(
       await cluster.stop('m1');
       await open(link);
       await page.getByText(/no contact to a leader/).waitFor();
+      await failNextLogin(page);
       await cluster.start('m1');
       await page.locator('.node-tile', { hasText: 'm2' }).waitFor();
       t.notRegex(page.url(), /code=/);
@@ -62,6 +63,14 @@ test.serial(
 
 function press(page: Page, name: string): Promise<void> {
   return page.getByRole('button', { name, exact: true }).click();
+}
+
+/** Responds like a manager that loses its leader between the page's check and its login. */
+async function failNextLogin(page: Page): Promise<void> {
+  let logins = 0;
+  await page.route('**/shoal/access/session', (route) =>
+    route.request().method() === 'POST' && ++logins === 1 ? route.fulfill({ status: 503 }) : route.continue(),
+  );
 }
 
 async function logOut(page: Page): Promise<void> {
