@@ -52,6 +52,8 @@ export class LeaderLoop {
   readonly #usage: UsageCounters;
   readonly #metrics: PassMetrics;
   #wake = (): void => undefined;
+  /** On the monotonic clock, because the wall clock may be set. */
+  #firstPassMs: number | undefined;
 
   constructor(opts: ReconcileOpts, modules: LeaderLoopModules) {
     const { store, measuredCpus, log, metrics } = modules;
@@ -143,7 +145,9 @@ export class LeaderLoop {
     assert(this.#usage.version === draft.version, 'the usage counters have followed every entry');
     const nowMs = Math.floor(clock.wallMs());
     const scope = this.#work.take(draft, nowMs);
-    const context = { nowMs, scope, usage: this.#usage };
+    this.#firstPassMs ??= startedMs;
+    const leadsSinceMs = nowMs - Math.ceil(startedMs - this.#firstPassMs);
+    const context = { nowMs, leadsSinceMs, scope, usage: this.#usage };
     for (const input of inputs) Object.assign(context, input.observations());
     const result = reconcile(this.#opts, draft, context, (controller, err) => {
       log.error('controller failed', { controller, err });

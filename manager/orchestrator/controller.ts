@@ -54,6 +54,8 @@ export interface ImageOnNode {
 
 export interface ReconcileContext extends Observations {
   readonly nowMs: number;
+  /** The time of this leader's first pass. Absent in forecasts. */
+  readonly leadsSinceMs?: number;
   readonly scope: Scope;
   readonly usage: Usage;
   /** The pass is part of a forecast: no client writes further services, and updates do not wait for dependencies. */

@@ -103,7 +103,7 @@ function continueUpdate(state: ServiceState, status: UpdateStatus, context: Reco
   if (!isUpdating(state.service)) return EMPTY_PLAN;
   const progress: Progress = { state, config: updateConfigOf(state.service), nowMs: context.nowMs };
   const { policy, detail, isTrial, checkAtMs } = phaseOf(progress, status, context);
-  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, context.nowMs);
+  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, context);
   if (verdict === undefined) {
     const message = status.state === 'updating' ? `${IN_PROGRESS}${detail}` : status.message;
     const changes = message === status.message ? [] : [setStatus(state, { ...status, message })];

@@ -13,7 +13,8 @@ const FAILED_SEEDS = {
   // 40: a reset begins and ends in one transaction. 320: a task waits for a volume on a node that is at its limit of replicas.
   volumes: [40, 320],
   // 71, 92, 98: a node's clock is behind while a crashing version is observed. 93: a stop coincides with a rollback.
-  deployments: [71, 92, 93, 98],
+  // 6444262: the next leader's clock is ahead by more than the time of observation.
+  deployments: [71, 92, 93, 98, 6_444_262],
 };
 
 function seedsTo(last: number): number[] {

@@ -129,16 +129,17 @@ function verdictFor(state: ServiceState, query: URLSearchParams, nowMs: number):
   const sinceMs = since === null ? nowMs : Date.parse(since);
   if (Number.isNaN(sinceMs))
     throw invalid(`invalid since ${JSON.stringify(since)}: expected a time as in RFC 3339`);
-  if (volume !== null) return judgeRollout(state, volumeStartPolicy(state, volume, sinceMs), nowMs).verdict;
+  if (volume !== null)
+    return judgeRollout(state, volumeStartPolicy(state, volume, sinceMs), { nowMs }).verdict;
   if (service.schedule !== undefined) return verdictOfSchedule(view, service);
   if (service.stopped && service.asleep) return { result: 'succeeded', slots: 0 };
   if (isUpdating(service)) return undefined;
   const stored = currentVerdictOf(view, service);
   // Only the leader knows what the nodes have applied.
   if (awaitsNodes(state)) return stored;
-  if (since === null) return stored ?? judgeStart(state, nowMs).verdict;
+  if (since === null) return stored ?? judgeStart(state, { nowMs }).verdict;
   if (hasFailed(stored) && currentUpdateOf(service)?.state.endsWith('paused')) return stored;
-  return judgeRollout(state, ownStartPolicy(state, sinceMs, { nowMs }), nowMs).verdict;
+  return judgeRollout(state, ownStartPolicy(state, sinceMs, { nowMs }), { nowMs }).verdict;
 }
 
 function awaitsNodes(state: ServiceState): boolean {

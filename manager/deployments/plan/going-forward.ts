@@ -125,7 +125,7 @@ function check(input: StepInput, members: Members, member: WrittenMember): Check
   }
   if (interference === 'rolled-back') return { cause: causeOfStoppedUpdate(state) };
   const { service } = state;
-  const { verdict, dueAtMs } = judgeRollout(state, policyOf(input, members, member, state), input.nowMs);
+  const { verdict, dueAtMs } = judgeRollout(state, policyOf(input, members, member, state), input);
   // A restart has written no spec, so it says nothing about one.
   const changes = verdict && entry.action !== 'restart' ? [verdictChange(service, verdict)] : [];
   if (verdict?.cause && hasFailed(verdict)) return { cause: failureOf(state, verdict.cause), changes };

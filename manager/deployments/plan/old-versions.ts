@@ -132,7 +132,7 @@ function watchVersion(
     return left(entry, interferenceMessage(entry.name, service ? 'changed' : 'removed'));
   const state = stateOf(view, service);
   const policy = policyOf(input, entry, state);
-  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, nowMs);
+  const { verdict, failedSlots, dueAtMs } = judgeRollout(state, policy, input);
   if (verdict?.result === 'succeeded') return { entry };
   // A pause without a failed task lasts.
   const pause = isPaused(service) && failedSlots === 0 ? causeOfStoppedUpdate(state) : undefined;

@@ -6,7 +6,7 @@ import type {
 } from '#proto/types/deployment.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { isOver } from '#scheduler/slots.ts';
-import type { Observations } from '../../orchestrator/controller.ts';
+import type { ReconcileContext } from '../../orchestrator/controller.ts';
 import { isLost } from '../../orchestrator/slots.ts';
 import { keptDeployments } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
@@ -19,8 +19,8 @@ const STOP_WAIT_MS_MAX = 120_000;
 /** Everything from which the next step of a deployment is decided. */
 export interface StepInput
   extends Pick<
-    Observations,
-    'imageFetches' | 'failureLogs' | 'requests' | 'appliedVersions' | 'silentMachines'
+    ReconcileContext,
+    'imageFetches' | 'failureLogs' | 'requests' | 'appliedVersions' | 'silentMachines' | 'leadsSinceMs'
   > {
   readonly view: StoreView;
   readonly deployment: Deployment;

@@ -9,7 +9,7 @@ import { EMPTY_PLAN, joinPlans, waitUntil } from '../plans.ts';
 import type { ServiceState } from '../service-state.ts';
 import { isBeingDeployed } from '../stacks.ts';
 import { lastStartMsOf } from '../stops.ts';
-import { type Judgement, judgeRollout, UNPLACED_MS_MAX } from './judge.ts';
+import { type Judgement, type JudgingTime, judgeRollout, UNPLACED_MS_MAX } from './judge.ts';
 import { ownStartPolicy } from './policies.ts';
 import { isUpdating, readinessOf } from './readiness.ts';
 import { awaitsRoutes, judgeRoutes } from './routes.ts';
@@ -49,7 +49,7 @@ function planCurrent(state: ServiceState, context: ReconcileContext): Plan {
   const { view, service } = state;
   const stored = currentVerdictOf(view, service);
   if (isFinal(state, stored) || isUpdating(service) || isBeingDeployed(view, service)) return EMPTY_PLAN;
-  const ofTasks = judgeStart(state, context.nowMs);
+  const ofTasks = judgeStart(state, context);
   const ofRoutes = ofTasks.verdict?.result === 'succeeded' ? judgeRoutes(state, context) : undefined;
   const { verdict, dueAtMs } = ofRoutes ?? ofTasks;
   if (stored === undefined)
@@ -68,7 +68,8 @@ function isFinal({ tasks }: ServiceState, verdict: Verdict | undefined): boolean
 }
 
 /** Judges the tasks since the current spec was written. Decodes none while they all start in the usual time. */
-export function judgeStart(state: ServiceState, nowMs: number): Judgement {
+export function judgeStart(state: ServiceState, time: JudgingTime): Judgement {
+  const { nowMs } = time;
   const { view, service, tasks } = state;
   const writtenMs = view.revision(service.id, service.specVersion)?.createdAtMs ?? service.updatedAtMs;
   const sinceMs = Math.max(writtenMs, lastStartMsOf(service));
@@ -76,5 +77,5 @@ export function judgeStart(state: ServiceState, nowMs: number): Judgement {
   const dueAtMs = sinceMs + Math.min(UNPLACED_MS_MAX, updateDeadlineMs);
   const isEarly = nowMs < dueAtMs && dependsOn === undefined && !tasks.some((task) => isTerminal(task.state));
   if (isEarly && !readinessOf(state).isUp) return { failedSlots: 0, dueAtMs };
-  return judgeRollout(state, ownStartPolicy(state, sinceMs, { nowMs }), nowMs);
+  return judgeRollout(state, ownStartPolicy(state, sinceMs, time), time);
 }

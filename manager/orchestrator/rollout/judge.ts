@@ -1,4 +1,5 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
+import { LIMITS } from '#proto/base/limits.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -8,6 +9,7 @@ import { TaskState } from '#proto/types/states.ts';
 import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, watchedSinceMs } from '#scheduler/slots.ts';
+import type { ReconcileContext } from '../controller.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
@@ -46,8 +48,11 @@ export interface Judgement {
   readonly dueAtMs: number;
 }
 
+export type JudgingTime = Pick<ReconcileContext, 'nowMs' | 'leadsSinceMs'>;
+
 /** Judges the rollout of a service's current spec. */
-export function judgeRollout(state: ServiceState, policy: RolloutPolicy, nowMs: number): Judgement {
+export function judgeRollout(state: ServiceState, policy: RolloutPolicy, time: JudgingTime): Judgement {
+  const { nowMs } = time;
   const failures = failuresOf(state, policy, nowMs);
   const first = failures[0] && causeOfFailure(state, failures[0]);
   const counts = { failedSlots: failures.length, dueAtMs: Number.POSITIVE_INFINITY };
@@ -66,7 +71,8 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, nowMs: 
   if (obstacle !== undefined) return ended('failed', obstacle.cause());
   if (settledMs <= nowMs) {
     const closed = trafficLimitOf(state);
-    if (closed && closed.atMs > nowMs) return { ...counts, dueAtMs: closed.atMs };
+    const dueAtMs = Math.max(closed?.atMs ?? 0, settledMs > 0 ? ownWatchEndMs(policy, time) : 0);
+    if (dueAtMs > nowMs) return { ...counts, dueAtMs };
     const failure = policy.unproven ?? closed?.cause();
     return ended(failure ? 'failed' : 'succeeded', failure ?? first);
   }
@@ -76,6 +82,14 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, nowMs: 
   if (missed !== undefined) return { ...ended('failed', missed.cause()), dueAtMs: settledMs };
   const deadlines = [...limits, ...(policy.obstacles ?? [])].map(({ atMs }) => atMs);
   return { ...counts, dueAtMs: deadlines.reduce((a, b) => Math.min(a, b), settledMs) };
+}
+
+/**
+ * Returns until when a new leader watches the tasks itself. Nodes could report no failure during the election, and its clock may
+ * be ahead of the last leader's by a step that is too small to be corrected.
+ */
+function ownWatchEndMs({ watchMs }: RolloutPolicy, { leadsSinceMs }: JudgingTime): number {
+  return leadsSinceMs === undefined ? 0 : leadsSinceMs + Math.min(watchMs, LIMITS.clockStepMsMin);
 }
 
 /** A database needs some time to elect its primary. */

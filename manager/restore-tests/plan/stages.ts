@@ -148,7 +148,7 @@ function awaitDeployment(test: Test, nowMs: number): Outcome {
 function awaitHealth(test: Test, nowMs: number): Outcome {
   const verdicts = servicesOfStack(test.view, test.run.copy).map((service) => {
     const state = stateOf(test.view, service);
-    return judgeRollout(state, startPolicy(state, test.run.sinceMs), nowMs).verdict;
+    return judgeRollout(state, startPolicy(state, test.run.sinceMs), { nowMs }).verdict;
   });
   const failed = verdicts.find((verdict) => verdict?.result === 'failed');
   if (failed) return { error: `a service does not keep running: ${failed.cause?.message}` };

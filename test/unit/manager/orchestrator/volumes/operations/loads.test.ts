@@ -175,7 +175,7 @@ test('restore: a task that refuses its data after three seconds has failed', (t)
   const sinceMs = cluster.nowMs;
   const result = () => {
     const state = new ServiceState(cluster.view, cluster.view.services.get(db) as Service);
-    return judgeRollout(state, volumeStartPolicy(state, 'data', sinceMs), cluster.nowMs).verdict?.result;
+    return judgeRollout(state, volumeStartPolicy(state, 'data', sinceMs), cluster).verdict?.result;
   };
   cluster.advance(3_000);
   t.is(result(), undefined);
