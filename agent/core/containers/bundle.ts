@@ -34,6 +34,7 @@ import {
   userNamespaceOf,
 } from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
+import { workdirForRuntime } from './working-directory.ts';
 
 type Modules = Pick<
   CoreModules,
@@ -116,16 +117,17 @@ export class BundleWriter {
     const fromLinks = linkVariables(spec.name, requireRunningLinks(spec, containers));
     const named = profileOf(hostConfig, opts.defaults);
     const profile = named === undefined ? undefined : applicableProfile(named);
+    const root = join(this.#modules.runtime.bundle(spec.id), 'rootfs');
     const plan: ContainerPlan = {
-      config: { ...config, Env: [...fromLinks, ...(config.Env ?? []), ...variables] },
+      config: {
+        ...config,
+        Env: [...fromLinks, ...(config.Env ?? []), ...variables],
+        WorkingDir: workdirForRuntime(root, spec),
+      },
       hostConfig,
       args: withInit ? [INIT_PLACE, '--', ...command] : command,
       hostname: this.hostnameOf(spec),
-      user: resolveUser(
-        config.User ?? '',
-        hostConfig.GroupAdd ?? [],
-        accountsIn(join(this.#modules.runtime.bundle(spec.id), 'rootfs')),
-      ),
+      user: resolveUser(config.User ?? '', hostConfig.GroupAdd ?? [], accountsIn(root)),
       namespaces: namespacesOf(spec, sandbox, containers, users),
       mounts: [
         ...this.#sharedMemory(spec),
