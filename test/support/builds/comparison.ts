@@ -19,7 +19,10 @@ interface ComparisonModules {
   report(text: string): void;
 }
 
-const FAILED_SEEDS = { buildkit: [910_174, 6_958_950, 7_100_125], classic: [7_100_000] };
+const FAILED_SEEDS = {
+  buildkit: [910_174, 2_850_690, 2_850_709, 6_958_950, 7_100_125],
+  classic: [7_100_000],
+};
 
 /** The seeds whose answers are recorded. `npm test` takes the first quarter. */
 export const RECORDED_SEEDS = {

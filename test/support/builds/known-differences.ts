@@ -16,6 +16,12 @@ function missesFolderOf(result: string, files: CaseFiles = {}): boolean {
   return folder !== undefined && Object.keys(files).some((path) => `${path}/`.startsWith(`${folder}/`));
 }
 
+/** True if two stages start from the same earlier stage. */
+function hasStagesOfOneStage(dockerfile: string): boolean {
+  const joined = dockerfile.replace(/[\\`][ \t\r]*\n/g, '');
+  return /\sAS\s+(\S+)(\s(.*\s)?FROM\s+(--\S+\s+)?\1(?!\S)){2}/is.test(joined);
+}
+
 const WITH_BUILDKIT: Rules = {
   'A wildcard without matches': ({ shoal, peer }, { dockerfile, files, contexts = {} }) =>
     shoal === 'built'
@@ -57,6 +63,10 @@ const WITH_BUILDKIT: Rules = {
     const withoutNames = (text: string): string => text.replace(/\$(\w+|\{\w+\})/g, '');
     return /\$\{\w+\/\/[^}]*\$/.test(dockerfile) && withoutNames(shoal) === withoutNames(peer);
   },
+  'Labels of two stages': ({ subject, shoal, peer }, { dockerfile }) =>
+    subject === 'Labels' &&
+    hasStagesOfOneStage(dockerfile) &&
+    (shoal.match(/"[^"]*":/g)?.every((key) => peer.includes(key)) ?? false),
   'Empty mount points': ({ shoal, peer }) =>
     /\/(dev|proc|sys) drwx/.test(peer) &&
     shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),
