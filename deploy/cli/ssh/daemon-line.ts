@@ -30,13 +30,16 @@ async function relayTo(address: string): Promise<Relay> {
   throw sshFailure(target, opened);
 }
 
+/** Gets the cause of a failed connection, of which the other program sees only the end. */
+export type OnDialFailure = (error: unknown) => void;
+
 /** Returns an address for other programs, such as buildx: for `ssh://`, a socket of this process that shares its connection. */
-export async function addressForPrograms(address: string): Promise<string> {
-  return address.startsWith('ssh://') ? await socketFor(() => connectBySsh(address)) : address;
+export async function addressForPrograms(address: string, onFailure: OnDialFailure): Promise<string> {
+  return address.startsWith('ssh://') ? await socketFor(() => connectBySsh(address), onFailure) : address;
 }
 
 /** Returns the address of a private socket that joins each connection to one of `dial`, for as long as this process runs. */
-export async function socketFor(dial: () => Promise<Duplex>): Promise<string> {
+export async function socketFor(dial: () => Promise<Duplex>, onFailure: OnDialFailure): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   const server = process.getBuiltinModule('node:net').createServer({ allowHalfOpen: true }, (socket) => {
@@ -47,7 +50,10 @@ export async function socketFor(dial: () => Promise<Duplex>): Promise<string> {
         stream.on('error', () => socket.destroy());
         socket.pipe(stream).pipe(socket);
       },
-      () => socket.destroy(),
+      (error: unknown) => {
+        onFailure(error);
+        socket.destroy();
+      },
     );
   });
   const path = join(folder, 'socket');

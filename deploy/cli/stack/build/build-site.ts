@@ -58,10 +58,17 @@ function onManager({ view, client, address }: Builder): BuildSite {
     warnings: view?.Warnings ?? [],
     problemsOf: (order) => (view?.Problem && order.size > 0 ? [{ Key: 'build', Message: view.Problem }] : []),
     open: async () => {
-      const opened = await address();
+      let lost: string | undefined;
+      const opened = await address((cause) => {
+        lost = `A connection to ${view?.Hostname ?? 'the manager'} has failed: ${messageOf(cause)}`;
+      });
       return onDaemon((call, opts) =>
         runBuildx(call, { ...opts, address: opened }).catch((error: unknown) =>
-          blameLostManager(error, { view, client }, opts.signal),
+          blameLostManager(
+            lost === undefined ? error : withSentence(error, lost),
+            { view, client },
+            opts.signal,
+          ),
         ),
       );
     },
@@ -79,9 +86,13 @@ async function blameLostManager(
       if (silence instanceof ApiError && silence.status < 500) return;
       const manager = view ? `Manager ${view.Hostname}` : 'The manager';
       const advice = `${manager} does not respond now: if "shoal status" shows it as down, deploy again`;
-      throw new BuildError(`${messageOf(error)}. ${advice}`, error instanceof BuildError ? error.output : []);
+      throw withSentence(error, advice);
     });
   throw error;
+}
+
+function withSentence(error: unknown, sentence: string): BuildError {
+  return new BuildError(`${messageOf(error)}. ${sentence}`, error instanceof BuildError ? error.output : []);
 }
 
 function severalPlatforms(order: BuildOrder): StackProblem[] {

@@ -2,7 +2,7 @@ import type { BuilderQuery, BuilderView } from '#proto/api/builds.ts';
 import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { type Dial, EngineClient } from '../../engine-client.ts';
-import { addressForPrograms, socketFor } from '../../ssh/daemon-line.ts';
+import { addressForPrograms, type OnDialFailure, socketFor } from '../../ssh/daemon-line.ts';
 import type { StackClient } from '../stack-client.ts';
 
 /** The manager that builds the images of a stack, or receives them. */
@@ -11,7 +11,7 @@ export interface Builder {
   readonly view: BuilderView | undefined;
   readonly client: EngineClient;
   /** Returns its address for buildx. */
-  address(): Promise<string>;
+  address(onFailure: OnDialFailure): Promise<string>;
 }
 
 /** The manager that the client talks to. */
@@ -28,13 +28,17 @@ const PROBE_MS_MAX = 10_000;
 export async function findBuilder(connected: Connected, query: BuilderQuery): Promise<Builder> {
   const view = await askForBuilder(connected, query);
   if (view === undefined || view.IsLocal)
-    return { view, client: connected.client, address: () => addressForPrograms(connected.address) };
+    return {
+      view,
+      client: connected.client,
+      address: (onFailure) => addressForPrograms(connected.address, onFailure),
+    };
   const dial: Dial = () =>
     connected.client.hijack(...requestOf('POST /shoal/builders/{id}/connect', { id: view.NodeID }));
   const client = new EngineClient(dial);
   try {
     await probe(client);
-    return { view, client, address: () => socketFor(dial) };
+    return { view, client, address: (onFailure) => socketFor(dial, onFailure) };
   } catch (error) {
     const next = await findBuilder(connected, { ...query, without: [...(query.without ?? []), view.NodeID] });
     const warning = `manager ${view.Hostname} is left out: ${messageOf(error)}`;
