@@ -64,8 +64,8 @@ export class ChaosRun implements AsyncDisposable {
     for (const node of NODES) await cluster.docker(node, 'run', '--rm', 'web:1', 'true');
     for (const node of NODES)
       await waitFor(`${node} is empty`, async () => (await cluster.lines(node, 'ps', '-aq')).length === 0);
-    this.#idle = await belongingsOf(cluster);
-    this.#usualWarnings = await usualWarnings(cluster);
+    this.#idle = await waitFor('the nodes list what they have', () => belongingsOf(cluster));
+    this.#usualWarnings = await waitFor('the nodes give their warnings', () => usualWarnings(cluster));
   }
 
   /** Returns the time from the end of the fault until every node was ready and served, and its alerts, as text. */
