@@ -17,6 +17,8 @@ import { isOlderEngine } from '#proto/types/version.ts';
 const SINCE = '0.4.0';
 /** A machine that is off refuses nothing. Once a node has accepted, the pings of the connection notice its loss. */
 const ACCEPT_MS_MAX = 5_000;
+/** A build can overload its manager, and ends with its connection. */
+const TO_BUILDER = { pingMsMax: 30_000 };
 const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface NodeCallModules {
@@ -126,7 +128,7 @@ function connect(addr: string, opening: Opening, modules: NodeCallModules, onAcc
     caller: callerConverter.toWire(caller),
     ...(task && { task }),
   };
-  const client = modules.dialer.client('ApiRelay', addr, 'node');
+  const client = modules.dialer.client('ApiRelay', addr, 'node', forBuilds ? TO_BUILDER : {});
   const cancel = modules.clock.timer(ACCEPT_MS_MAX, () =>
     connection.destroy(new Error(`no response within ${ACCEPT_MS_MAX / 1_000} seconds`)),
   );

@@ -5,7 +5,7 @@ import { channelCredentials } from './credentials.ts';
 import { invoke } from './invoke.ts';
 import { methodsOf } from './methods.ts';
 import { serverName } from './tls.ts';
-import type { Client, IdentitySource, RpcDialer, ServiceName } from './types.ts';
+import type { Client, ConnectionOpts, IdentitySource, RpcDialer, ServiceName } from './types.ts';
 
 export interface RpcDialerOpts {
   /** Maximum number of open connections. Beyond it, the least recently used one is closed. */
@@ -107,12 +107,17 @@ class Channels implements RpcDialer, AsyncDisposable {
     this.#unfollow = modules.identity?.onChange(() => this.#retireAll());
   }
 
-  client<Name extends ServiceName>(service: Name, addr: string, expect: Expect): Client<Name> {
+  client<Name extends ServiceName>(
+    service: Name,
+    addr: string,
+    expect: Expect,
+    opts?: ConnectionOpts,
+  ): Client<Name> {
     const route = {
       addr,
       closing: this.#closing.signal,
       open: () => {
-        const channel = this.#channel(addr, expect);
+        const channel = this.#channel(addr, expect, opts?.pingMsMax ?? this.#keepaliveMs);
         return { client: channel.client, ended: channel.begin() };
       },
     };
@@ -127,18 +132,18 @@ class Channels implements RpcDialer, AsyncDisposable {
     return Promise.resolve();
   }
 
-  #channel(addr: string, expect: Expect): Channel {
-    const key = keyOf(addr, expect);
+  #channel(addr: string, expect: Expect, pingMsMax: number): Channel {
+    const key = `${expect} ${addr} ${pingMsMax}`;
     // Until its next attempt, grpc-js would fail every call with the old error, even if the node is back.
     if (this.#channels.get(key)?.hasFailed()) this.#retire(key);
-    const channel = this.#channels.get(key) ?? new Channel(this.#connect(addr, expect));
+    const channel = this.#channels.get(key) ?? new Channel(this.#connect(addr, expect, pingMsMax));
     this.#channels.delete(key);
     this.#channels.set(key, channel);
     if (this.#channels.size > this.#channelsMax) this.#retire(this.#channels.keys().next().value as string);
     return channel;
   }
 
-  #connect(addr: string, expect: Expect): grpc.Client {
+  #connect(addr: string, expect: Expect, pingMsMax: number): grpc.Client {
     const credentials =
       expect === 'anyone'
         ? channelCredentials(undefined, 'node')
@@ -146,7 +151,7 @@ class Channels implements RpcDialer, AsyncDisposable {
     return new grpc.Client(`dns:${this.#redirect(addr)}`, credentials, {
       ...CHANNEL_OPTIONS,
       'grpc.keepalive_time_ms': this.#keepaliveMs,
-      'grpc.keepalive_timeout_ms': this.#keepaliveMs,
+      'grpc.keepalive_timeout_ms': pingMsMax,
       'grpc.ssl_target_name_override': serverName(expect),
     });
   }
@@ -160,8 +165,4 @@ class Channels implements RpcDialer, AsyncDisposable {
   #retireAll(): void {
     for (const key of [...this.#channels.keys()]) this.#retire(key);
   }
-}
-
-function keyOf(addr: string, expect: Expect): string {
-  return `${expect} ${addr}`;
 }

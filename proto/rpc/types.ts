@@ -81,6 +81,11 @@ export type Client<Name extends ServiceName> = {
     : never;
 };
 
+export interface ConnectionOpts {
+  /** How long the peer may take to respond to a ping, in place of the dialer's limit. Such calls get their own connection. */
+  readonly pingMsMax?: number;
+}
+
 /** Provides clients for services of other nodes. Keeps one connection per address, opened at the first call. */
 export interface RpcDialer {
   /**
@@ -91,6 +96,7 @@ export interface RpcDialer {
     service: Name,
     addr: string,
     expect: NodeRole | 'node' | 'anyone',
+    opts?: ConnectionOpts,
   ): Client<Name>;
 }
 
