@@ -162,7 +162,7 @@ test.serial.skipIf(RCLONE === undefined)(
       use(other, host);
       await t.throwsAsync(lab.backUp(), { message: /denies access .*Permission denied/ });
       use(own, other);
-      await t.throwsAsync(lab.backUp(), { message: /denies access .*Host key verification failed/ });
+      await t.throwsAsync(lab.backUp(), { message: /unknown host key .*Host key verification failed/ });
     }
     use(own, host);
     await t.throwsAsync(lab.backUp(), { message: /gives no SFTP session/ });

@@ -9,6 +9,7 @@ export type FailureKind =
   | 'locked'
   | 'full'
   | 'denied'
+  | 'host-key'
   | 'unreachable'
   | 'incomplete'
   | 'damaged'
@@ -37,9 +38,10 @@ const PATTERNS: readonly (readonly [FailureKind, RegExp])[] = [
   ['locked', /repository is already locked/],
   ['locked', LOCK_VANISHED],
   ['full', DISK_FULL],
+  ['host-key', /Host key verification failed/],
   [
     'denied',
-    /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system|host key verification failed/i,
+    /\(40[13]\)|unauthorized|forbidden|access denied|signature|access key|permission denied|read-only file system/i,
   ],
   [
     'missing',
@@ -71,12 +73,17 @@ const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: stri
   denied: [
     'FAILED_PRECONDITION',
     'denies access',
-    'Check its permissions, and the keys in the secret that shoal.backup.keys-secret names',
+    'Check its permissions, and the keys of --keys-file or of the secret that shoal.backup.keys-secret names',
+  ],
+  'host-key': [
+    'FAILED_PRECONDITION',
+    'has an unknown host key',
+    'If you expect a new key, put the output of "ssh-keyscan" into the keys file, and run "shoal backup enable" with --keys-file again',
   ],
   unreachable: [
     'UNAVAILABLE',
     'is unreachable',
-    'Check its address, its server and its certificate, then try again',
+    'Check its address, its server and, for HTTPS, its certificate, then try again',
   ],
   incomplete: [
     'UNAVAILABLE',
