@@ -3,6 +3,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
 import { WakeSignal } from '#proto/base/wake.ts';
+import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
@@ -129,7 +130,7 @@ async function isWorthAnotherTry(
 function gapReason({ id, nodeId }: Task, error: unknown): string {
   const code = codeOf(error);
   if (code === 'UNAVAILABLE' || code === 'DEADLINE_EXCEEDED')
-    return `node ${nodeId} is not available: ${messageOf(error)}`;
+    return `node ${nodeId} is not available: ${transportFailureOf(error)?.cause ?? messageOf(error)}`;
   return `node ${nodeId} cannot read the output of task ${id}: ${messageOf(error)}`;
 }
 
