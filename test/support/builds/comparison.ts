@@ -21,7 +21,7 @@ interface ComparisonModules {
 
 const FAILED_SEEDS = {
   buildkit: [910_174, 2_850_690, 2_850_709, 6_958_950, 7_100_125],
-  classic: [7_100_000],
+  classic: [7_100_000, 8_017_189],
 };
 
 /** The seeds whose answers are recorded. `npm test` takes the first quarter. */

@@ -105,6 +105,10 @@ const WITH_CLASSIC_BUILDER: Rules = {
     shoal === 'directory 2755 0:200' && peer === 'directory 2755 0:0',
   'A destination that ends in `/.`': ({ subject }, { dockerfile }) =>
     /^\/app(\/|$)/.test(subject) && /\/app\/\.(?!\w)/.test(dockerfile),
+  'The destination `.`, if the working directory is missing': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' &&
+    peer.endsWith('/usr/src is not a directory') &&
+    /[\s"]\.("\s*\])?\s*$/m.test(dockerfile),
   '`ENV` with an empty name': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('invalid environment variable: ='),
   '`CMD` or `ENTRYPOINT` without arguments': ({ subject, shoal, peer }) =>
