@@ -10,7 +10,7 @@ import { type ServiceState, updateConfigOf } from '../service-state.ts';
 import { activeOf, endedByItself, hasSucceeded, newestOf, type Slot } from '../slots.ts';
 import { isOfUpdate } from '../update-progress.ts';
 import { causeOfDelay, causeOfFailure } from './causes.ts';
-import { isCurrent } from './readiness.ts';
+import { isCurrent, readinessOf } from './readiness.ts';
 
 /** The differences between rollouts that are meant: Swarm's updates, Compose's deployments, first starts. */
 export interface RolloutPolicy {
@@ -98,7 +98,9 @@ export function ownStartPolicy(
 ): RolloutPolicy {
   const wait = waitOfFirstTasks(state.view, state.service, context);
   const policy = startPolicy(state, sinceMs);
-  return wait === undefined ? policy : { ...policy, ...awaiting(state, wait, sinceMs) };
+  // A spec that starts no task, such as a job that a rollback has restored, needs no dependency.
+  if (wait === undefined || readinessOf(state).isUp) return policy;
+  return { ...policy, ...awaiting(state, wait, sinceMs) };
 }
 
 /** Returns the rules while no task may start. The rollout fails with the dependency, or if that makes no progress in time. */

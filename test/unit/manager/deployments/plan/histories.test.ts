@@ -6,6 +6,7 @@ import { assert } from '#proto/base/assert.ts';
 import { type Random, randomInt, seededRandom } from '#proto/base/random.ts';
 import { newId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { testSeeds } from '#test/support/seeds.ts';
 import { pick } from '#test/support/sim/cluster/random-specs.ts';
 import { brokenRule, stackDifference } from '#test/support/sim/deployments/deployment-rules.ts';
 import { RandomStacks, STACK } from '#test/support/sim/deployments/random-stacks.ts';
@@ -14,12 +15,13 @@ import { SimulatedStack } from './simulated-stack.ts';
 
 /* Histories without Raft and sessions, which are many times cheaper than those of test/sim.test.ts. */
 
-const FIRST_SEED = Number(process.env['SHOAL_TEST_SEED'] ?? 1);
+/** 10660: a rollback restores a job while its dependency is not healthy. */
+const FAILED_SEEDS = [10_660];
 const HISTORIES = sized({ short: 2, full: 30 });
 const EVENTS = 40;
 
 test('random deployments, aborts and node failures: the stack ends wholly new or wholly old', (t) => {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + HISTORIES; seed++)
+  for (const seed of [...FAILED_SEEDS, ...testSeeds(HISTORIES)])
     t.notThrows(() => runHistory(seededRandom(seed), seed % 2 === 0), `SHOAL_TEST_SEED=${seed}`);
 });
 
