@@ -97,7 +97,13 @@ export const SCHEMA = {
     waitsFor: 'managers',
     notifies: ['dispatcher', 'clients'],
   },
-  revision: { converter: revision, rows: RevisionRows, since: undefined, waitsFor: 'managers', notifies: [] },
+  revision: {
+    converter: revision,
+    rows: RevisionRows,
+    since: undefined,
+    waitsFor: 'managers',
+    notifies: ['dispatcher'],
+  },
   task: { converter: task, rows: TaskRows, since: undefined, waitsFor: 'managers', notifies: ['dispatcher'] },
   secret: {
     converter: secretOrConfig,

@@ -16,7 +16,7 @@ import {
 import { changesPreStop } from './hooks.ts';
 import { ingressChanges } from './ingress/changed.ts';
 import { isLeaving } from './ingress/nodes.ts';
-import { mayChangeRoutePorts } from './ingress/task-routes.ts';
+import { mayChangeRoutePorts, tasksLabelledBy } from './ingress/task-routes.ts';
 import { changesLifecycle } from './lifecycle.ts';
 import { pacingFor } from './pacing.ts';
 import {
@@ -105,6 +105,8 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
       return taskTouches(event, view);
     case 'service':
       return serviceTouches(event, view);
+    case 'revision':
+      return revisionTouches(event, view);
     case 'network':
       return networkTouches(event);
     case 'node':
@@ -238,6 +240,14 @@ function ownTaskTouches({ id, row, previous }: RowEvent<'service', Service>, vie
   return tasks.flatMap((task) =>
     ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
   );
+}
+
+function revisionTouches({ row, previous }: RowEvent<'revision'>, view: StoreView): ChangedRow[] {
+  if (row !== undefined || previous === undefined) return [];
+  return tasksLabelledBy(view, previous).flatMap((task) => [
+    ...ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
+    ...endpointScopes([task], view).map((scope) => ({ scope, topic: 'endpoints', id: task.id }) as const),
+  ]);
 }
 
 function drainFactsOf(service: Service | undefined): object {

@@ -2,7 +2,7 @@ import type { AssignedTask } from '#proto/types/assignments.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { HttpRoute } from '#proto/types/ingress/route.ts';
 import { tunnelAddress } from '#proto/types/mesh.ts';
-import type { Service, Task } from '#proto/types/objects.ts';
+import type { Revision, Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { type LabelMap, type TaskSpec, withPinnedImage } from '#proto/types/specs.ts';
 import { carriesTraffic } from '#proto/types/wireguard.ts';
@@ -61,6 +61,16 @@ export function newestLabelsFor(view: StoreView, { serviceId, specVersion }: Tas
   const own = view.revision(serviceId, specVersion);
   if (own === undefined) return undefined;
   return view.revisionsOf(serviceId).findLast(({ task }) => haveSameContainer(task, own.task))?.serviceLabels;
+}
+
+/** Returns the tasks that took their labels from a revision that has left the history. */
+export function tasksLabelledBy(view: StoreView, dropped: Revision): Task[] {
+  const versions = view
+    .revisionsOf(dropped.serviceId)
+    .filter(({ task }) => haveSameContainer(task, dropped.task))
+    .map(({ specVersion }) => specVersion);
+  if (versions.length === 0 || versions.some((version) => version > dropped.specVersion)) return [];
+  return view.tasks.byService(dropped.serviceId).filter(({ specVersion }) => versions.includes(specVersion));
 }
 
 function haveSameContainer(a: TaskSpec, b: TaskSpec): boolean {

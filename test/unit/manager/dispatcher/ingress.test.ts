@@ -261,6 +261,18 @@ test('ingress: an agent resumes with its files, unless its last manager sent not
   t.is(stateOf(n1)?.certificates.size, 1);
 });
 
+test("ingress: nodes agree on an old task's port after its labels have left the history", async (t) => {
+  await using at = await cluster(...NODES, ...routed('web', { 'shoal.http.port': '81' }));
+  await runTask(at, 'web', 1, 'n1');
+  const n1 = new Listener(at, 'n1');
+  await commit(at, ...routed('web', { 'shoal.http.port': '82' }));
+  for (const other of ['a', 'b']) {
+    await commit(at, ...routed('web', { other }, 'next'));
+    n1.next();
+  }
+  t.deepEqual({ ...n1.known, version: 0 }, { ...new Listener(at, 'n1').known, version: 0 });
+});
+
 type Step = (at: TestStore, node: Listener) => unknown;
 
 const name = fc.constantFrom('a', 'b');
