@@ -43,6 +43,16 @@ test('generators: each has tests, and every test in test/explore has one', (t) =
     if (file.path.startsWith('test/explore/')) t.true(taken.includes(file), file.path);
 });
 
+test('generators: each title pattern begins like the title of a test', (t) => {
+  // The simulations compute their titles.
+  for (const generator of GENERATORS.filter(({ name }) => !name.startsWith('sim-')))
+    for (const pattern of generator.titles ?? [])
+      t.true(
+        filesOf(generator, FILES).some(({ text }) => text.includes(pattern.replace('*', ''))),
+        pattern,
+      );
+});
+
 test('release tests: every allowed skip names a test', (t) => {
   for (const title of Object.keys(ALLOWED_SKIPS))
     t.true(

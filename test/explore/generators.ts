@@ -76,7 +76,7 @@ export const GENERATORS: readonly Generator[] = [
   {
     name: 'upgrade',
     files: ['release/upgrade'],
-    titles: ['upgrade: no request fails *'],
+    titles: ['upgrade: the new release drops no request *'],
     prepare: [fetchReleases],
     minutes: 8,
   },
