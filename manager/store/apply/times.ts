@@ -12,7 +12,7 @@ export function shiftTimes(
   writer: Writer,
   { byMs, afterMs, withReboots = false }: ChangeOf<'shiftTimes'>,
 ): void {
-  const shift: Shift = (atMs) => (atMs > afterMs ? Math.max(0, atMs + byMs) : atMs);
+  const shift: Shift = (atMs) => (atMs > afterMs ? storable(atMs + byMs) : atMs);
   for (const task of [...writer.tables.all('task')]) writer.redateTask(shiftedTask(task, shift));
   for (const { id } of writer.tables.services.all())
     writer.change('service', id, (service) => shiftedService(service, shift));
@@ -29,6 +29,11 @@ export function shiftTimes(
   for (const { id, run } of writer.tables.restoreTests.all())
     if (run)
       writer.change('restoreTest', id, (row) => ({ ...row, run: { ...run, sinceMs: shift(run.sinceMs) } }));
+}
+
+/** A snapshot with a time outside this range cannot be restored. */
+function storable(atMs: number): number {
+  return Math.min(Math.max(0, atMs), Number.MAX_SAFE_INTEGER);
 }
 
 function shiftedName(name: DnsName, shift: Shift): DnsName {
@@ -51,7 +56,7 @@ function shiftedTask(task: Task, shift: Shift): Task {
     status: Object.freeze({ ...status, atMs: shift(status.atMs), ...started }),
     // The restart delay keeps its length.
     ...(startAfterMs !== undefined && {
-      startAfterMs: Math.max(0, startAfterMs + createdAtMs - task.createdAtMs),
+      startAfterMs: storable(startAfterMs + createdAtMs - task.createdAtMs),
     }),
   };
 }
@@ -148,6 +153,6 @@ function shiftedStack(stack: Stack, shift: Shift): Stack {
   if (expiry === undefined) return stack;
   return {
     ...stack,
-    expiry: { ...expiry, atMs: shift(expiry.atMs - expiry.lifetimeMs) + expiry.lifetimeMs },
+    expiry: { ...expiry, atMs: storable(shift(expiry.atMs - expiry.lifetimeMs) + expiry.lifetimeMs) },
   };
 }

@@ -48,6 +48,16 @@ test('snapshot: restores the same state, however the stream is cut', async (t) =
   await fc.assert(property, { numRuns: sized({ short: 20, full: 60 }) });
 });
 
+test('snapshot: restores the largest time after a step of the clock', async (t) => {
+  const box = sandbox();
+  const startedAtMs = Number.MAX_SAFE_INTEGER;
+  const update = { state: 'updating', startedAtMs, message: '', targetVersion: 0 } as const;
+  box.apply({ kind: 'setUpdateStatus', serviceId: S1, update });
+  box.apply({ kind: 'shiftTimes', byMs: 60_000, afterMs: 0 });
+  const { tables } = await readSnapshot(pieces(await bytesOf(box.tables, box.version), 100));
+  t.is(tables.services.get(S1)?.update?.startedAtMs, startedAtMs);
+});
+
 test('snapshot: a restored state accepts changes like the original', async (t) => {
   const box = sandbox();
   const { tables } = await readSnapshot(pieces(await bytesOf(box.tables, 1), 10));
