@@ -24,7 +24,8 @@ interface RunOpts {
 const SHOAL = join(import.meta.dirname, '..', '..', 'deploy', 'bin', 'shoal');
 /** The release tests also run with the newest plugins. */
 const PLUGINS = process.env['SHOAL_TEST_PLUGINS'] ?? DOCKER_PLUGINS;
-const COMMAND_MAX_MS = 300_000;
+/** Guards against hanging. A backup has a low priority, and takes over 5 minutes on a busy machine. */
+const COMMAND_MAX_MS = 600_000;
 
 /**
  * The real docker CLI with its own folder for configuration and temporary files: the machine's configuration has no
@@ -107,7 +108,10 @@ export class DockerCli implements Disposable {
       let err = '';
       child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text));
       child.stderr.setEncoding('utf8').on('data', (text: string) => (err += text));
-      child.on('error', reject).on('close', (code) => resolve({ code, out, err }));
+      child.on('error', reject).on('close', (code) => {
+        if (child.killed) err += `The test killed the command after ${timeoutMs / 1_000} s.\n`;
+        resolve({ code, out, err });
+      });
       // A command may end without reading its input: only its exit code counts.
       child.stdin.on('error', () => undefined).end(input);
     });
