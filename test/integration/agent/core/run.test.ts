@@ -34,6 +34,15 @@ test('run: sets environment, hostname and user, and creates a missing working di
   t.is(out, '1 yes boxy /usr/sbin\n/not/there\nboxy\nuid=1(daemon) gid=1(daemon) groups=1(daemon)\n');
 });
 
+test('run: creates the target of a working directory that is a link', async (t) => {
+  const script =
+    'if [ -L /app ]; then [ "$(pwd -P)" = /new/app ]; else rmdir /app && ln -s /new/app /app; fi';
+  const id = await lab.run({ Cmd: ['sh', '-c', script], WorkingDir: '/app' });
+  t.is((await lab.engine.containers.wait(id, 'not-running')).exitCode, 0);
+  await lab.engine.containers.start(id);
+  t.is((await lab.engine.containers.wait(id, 'not-running')).exitCode, 0);
+});
+
 test('run: only root has effective capabilities; system calls are filtered', async (t) => {
   const look = "grep -E 'CapEff|CapBnd|Seccomp:' /proc/self/status | tr '\\t\\n' '  '";
   t.is((await lab.shell(look)).out, 'CapEff: 00000000a80425fb CapBnd: 00000000a80425fb Seccomp: 2 ');
