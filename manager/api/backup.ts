@@ -6,7 +6,7 @@ import type { ApiRequest, Reply } from '#proto/http/types.ts';
 import { boolQuery, streamReply } from '#proto/http/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
-import type { LeaderlessTimer } from '../consensus/client/leaderless-timer.ts';
+import type { LeadershipTimer } from '../consensus/client/leadership-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreMachine } from '../store/machine.ts';
 import type { Store } from '../store/view.ts';
@@ -24,7 +24,7 @@ export interface BackupModules {
   readonly nodeId: NodeId;
   readonly store: Pick<Store, 'view' | 'readBarrier'>;
   readonly consensus: Pick<Consensus, 'status' | 'leadership'>;
-  readonly leadWatch: Pick<LeaderlessTimer, 'leaderless'>;
+  readonly leadWatch: Pick<LeadershipTimer, 'leaderless'>;
   /** Takes a snapshot of the state at the moment when its first chunk is read. */
   readonly machine: Pick<StoreMachine, 'snapshot' | 'snapshotWithoutSecrets'>;
 }

@@ -5,7 +5,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { TimeWithoutLeader } from '../consensus/client/leaderless-timer.ts';
+import type { TimeWithoutLeader } from '../consensus/client/leadership-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { Control } from '../control/control.ts';
 import type { MeasuredLoads } from '../dispatcher/measured-loads.ts';
@@ -28,6 +28,8 @@ export interface ManagerApiModules {
   readonly requests?: RouteRequests;
   /** Returns how long there has been no leader, or undefined if there is one. */
   readonly leaderless?: () => TimeWithoutLeader | undefined;
+  /** Returns how long the present leader has been known. */
+  readonly leaderForMs?: () => number;
   /** Returns whether the disk of the Raft log is full. This manager then accepts no writes and replicates no log entries. */
   readonly diskFull?: () => boolean;
   /** Returns the message of this node's ClockOff condition; undefined if the condition is not set. */

@@ -2,7 +2,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import type { RaftStandingReply } from '#proto/gen/shoal.ts';
 import type { Implementation, RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { LeaderlessTimer } from '../consensus/client/leaderless-timer.ts';
+import type { LeadershipTimer } from '../consensus/client/leadership-timer.ts';
 import type { RaftHealth } from '../consensus/client/raft-health.ts';
 import type { Consensus, Member } from '../consensus/consensus.ts';
 import type { Store, StoreView } from '../store/view.ts';
@@ -14,7 +14,7 @@ export interface RaftStatusSources {
   readonly store: Pick<Store, 'view'>;
   readonly consensus: Pick<Consensus, 'leadership' | 'status'>;
   readonly health: Pick<RaftHealth, 'fsync' | 'tickLate' | 'diskBytes' | 'diskFull'>;
-  readonly leadWatch: Pick<LeaderlessTimer, 'leaderless'>;
+  readonly leadWatch: Pick<LeadershipTimer, 'leaderless'>;
 }
 
 export interface RaftStatusModules extends RaftStatusSources {

@@ -33,11 +33,12 @@ export function keepRestoresTested(modules: TesterModules, signal: AbortSignal):
   const concerns = (event: StoreEvent): boolean =>
     event.table === 'service' &&
     [event.row, event.previous].some((each) => settingsOf(each?.spec).testSchedule);
+  const electedMs = modules.clock.monotonicMs();
   const step = async (): Promise<number> => {
     const view = modules.store.view();
     let waitMs = Infinity;
     for (const stack of managersRun(view, RESTORE_TESTS.release) ? testedStacksOf(view) : [])
-      waitMs = Math.min(waitMs, await takeStep(stack, modules, signal));
+      waitMs = Math.min(waitMs, await takeStep(stack, electedMs, modules, signal));
     return waitMs;
   };
   return runDuty(
@@ -47,8 +48,13 @@ export function keepRestoresTested(modules: TesterModules, signal: AbortSignal):
   );
 }
 
-/** Returns the time until the stack's next step. */
-async function takeStep(stack: string, modules: TesterModules, signal: AbortSignal): Promise<number> {
+/** Returns the time until the stack's next step. `electedMs` is on the monotonic clock. */
+async function takeStep(
+  stack: string,
+  electedMs: number,
+  modules: TesterModules,
+  signal: AbortSignal,
+): Promise<number> {
   const { store, clock, random, loads } = modules;
   const run = store.view().restoreTests.get(stack)?.run;
   const survey =
@@ -56,9 +62,10 @@ async function takeStep(stack: string, modules: TesterModules, signal: AbortSign
       ? await surveyOf(stack, run, modules, signal)
       : undefined;
   const [view, nowMs] = [store.view(), Math.floor(clock.wallMs())];
+  const leadsSinceMs = nowMs - (clock.monotonicMs() - electedMs);
   const row = view.restoreTests.get(stack);
   const changes = row?.run
-    ? advance(view, row, { nowMs, loads, survey })
+    ? advance(view, row, { nowMs, leadsSinceMs, loads, survey })
     : planSchedule({ view, stack }, { random, nowMs });
   if (changes.length > 0) await store.update(updateOf({ view, stack }, changes));
   return row?.run ? POLL_MS : nextTestAtMs(row) - nowMs;

@@ -97,6 +97,7 @@ export class ClusterApi {
         callReceiver: httpCaller(sendHttp),
         clockOff,
         leaderless: () => manager.leadWatch.leaderless(),
+        leaderForMs: () => manager.leadWatch.leaderForMs(),
         diskFull: () => manager.health.diskFull,
       },
       operator: { ...manager, dialer, clockOff },

@@ -4,7 +4,7 @@ import { backupOf } from '#manager/api/backup.ts';
 import { raftReportService } from '#manager/api/raft-status.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
 import { CaService } from '#manager/ca/service.ts';
-import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
+import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import { RaftHealth } from '#manager/consensus/client/raft-health.ts';
 import type { Consensus, Leadership, Membership, RaftModules } from '#manager/consensus/consensus.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
@@ -94,7 +94,7 @@ export interface LocalManager extends Omit<RaftModules, 'raftLog'> {
   readonly nodeId: NodeId;
   readonly store: ReplicatedStore;
   readonly health: RaftHealth;
-  readonly leadWatch: LeaderlessTimer;
+  readonly leadWatch: LeadershipTimer;
   readonly logs: LogBroker;
   readonly loads: RunningDispatcher['loads'];
   readonly requests: RunningDispatcher['requests'];
@@ -133,7 +133,7 @@ export async function startManager(
   const health = new RaftHealth(opts.stateDir, modules);
   const raft = stack.use(await openConsensus(opts, machine, { ...modules, metrics: health.metrics }));
   const { consensus, raftLog, membership, storage } = raft;
-  const leadWatch = stack.use(new LeaderlessTimer({ consensus, clock }));
+  const leadWatch = stack.use(new LeadershipTimer({ consensus, clock }));
   const store = stack.use(
     new ReplicatedStore(PROPOSER_OPTS, { machine, consensus, raftLog, clock, random, metrics }),
   );

@@ -3,7 +3,7 @@ import type { CauseView, RevisionView, RolloutView, VerdictView } from '#proto/a
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { invalid } from '#proto/base/errors.ts';
 import type { Route } from '#proto/http/router.ts';
-import { type ApiRequest, emptyReply, json } from '#proto/http/types.ts';
+import { type ApiHandler, type ApiRequest, boolQuery, emptyReply, json } from '#proto/http/types.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
 import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
@@ -12,7 +12,7 @@ import { findService } from '../../control/lookup.ts';
 import { withLoginOf } from '../../control/registry-auth.ts';
 import { revisionsOf, type ServiceRevision, specOfRevision } from '../../control/revisions.ts';
 import { judgeStart } from '../../orchestrator/rollout/controller.ts';
-import { judgeRollout } from '../../orchestrator/rollout/judge.ts';
+import { type JudgingTime, judgeRollout } from '../../orchestrator/rollout/judge.ts';
 import { ownStartPolicy, volumeStartPolicy } from '../../orchestrator/rollout/policies.ts';
 import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts';
 import { awaitsRoutes } from '../../orchestrator/rollout/routes.ts';
@@ -24,25 +24,26 @@ import {
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
 import { currentUpdateOf, ServiceState } from '../../orchestrator/service-state.ts';
 import { shownUpdateOf } from '../../orchestrator/updates/shown-status.ts';
+import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from '../convert/time.ts';
 import { type Handlers, numberQuery } from '../handlers.ts';
-import type { ClusterApiModules, ManagerApiModules } from '../manager.ts';
+import { type ClusterApiModules, type ManagerApiModules, requireManager } from '../manager.ts';
+
+type Modules = Pick<ClusterApiModules, 'manager' | 'clock'>;
+
+/** The first release that has the route for rollouts. */
+const ROLLOUT_RELEASE = '0.5.0';
 
 /** Returns the routes for earlier specs of services, and for canaries of updates. */
-export function revisionRoutes(
-  { reads, writes }: Handlers,
-  { clock }: Pick<ClusterApiModules, 'clock'>,
-): Route[] {
+export function revisionRoutes(handlers: Handlers, modules: Modules): Route[] {
+  const { reads, writes } = handlers;
   return [
     implement(
       'GET /shoal/services/{id}/revisions',
       reads((view, request) => json(revisionsOf(view, findService(view, request.ref)).map(revisionView))),
     ),
-    implement(
-      'GET /shoal/services/{id}/rollout',
-      reads((view, { ref, query }) => json(rolloutView(view, findService(view, ref), query, clock.wallMs()))),
-    ),
+    implement('GET /shoal/services/{id}/rollout', rolloutHandler(handlers, modules)),
     implement('POST /shoal/services/{id}/rollback', writes(rollBackService)),
     implement(
       'POST /shoal/services/{id}/promote',
@@ -52,6 +53,24 @@ export function revisionRoutes(
       }),
     ),
   ];
+}
+
+/** The leader responds if it can: the times of tasks are from its clock, and a clock that is ahead would shorten their watch. */
+function rolloutHandler(
+  { reads, writes }: Handlers,
+  modules: Modules,
+): ApiHandler<Answer<'GET /shoal/services/{id}/rollout'>> {
+  const answer = (view: StoreView, { ref, query }: ApiRequest, { leaderForMs }: ManagerApiModules) => {
+    const nowMs = modules.clock.wallMs();
+    const time = { nowMs, ...(leaderForMs && { leadsSinceMs: nowMs - leaderForMs() }) };
+    return json(rolloutView(view, findService(view, ref), query, time));
+  };
+  const here = reads(answer);
+  const onLeader = writes(async (manager, request) => answer(manager.store.view(), request, manager));
+  return (request) => {
+    const hasRoute = managersRun(requireManager(modules).store.view(), ROLLOUT_RELEASE);
+    return hasRoute && !boolQuery(request.query, 'stale') ? onLeader(request) : here(request);
+  };
 }
 
 function revisionView(revision: ServiceRevision): RevisionView {
@@ -98,11 +117,11 @@ export function rolloutView(
   view: StoreView,
   service: Service,
   query: URLSearchParams,
-  nowMs: number,
+  time: JudgingTime,
 ): RolloutView {
   const state = new ServiceState(view, service);
   const readiness = readinessOf(state);
-  const verdict = verdictFor(state, query, nowMs);
+  const verdict = verdictFor(state, query, time);
   const update = currentUpdateOf(service);
   const undone = isAutomaticRollback(view, service) ? stoppingVerdictOf(view, service)?.cause : undefined;
   const ofRoutes = awaitsNodes(state) ? 'waits until its new routes are confirmed' : undefined;
@@ -118,28 +137,27 @@ export function rolloutView(
     HasVolumes: state.hasVolumes,
     ...{ Ready: readiness.ready, Desired: readiness.desired },
     ...(waitsFor !== undefined && { WaitsFor: waitsFor }),
-    Now: timestamp(nowMs),
+    Now: timestamp(time.nowMs),
   };
 }
 
 /** A leader of release 0.4.0 stores no verdict on a first spec, so that is judged here. */
-function verdictFor(state: ServiceState, query: URLSearchParams, nowMs: number): Verdict | undefined {
+function verdictFor(state: ServiceState, query: URLSearchParams, time: JudgingTime): Verdict | undefined {
   const { view, service } = state;
   const [since, volume] = [query.get('since'), query.get('volume')];
-  const sinceMs = since === null ? nowMs : Date.parse(since);
+  const sinceMs = since === null ? time.nowMs : Date.parse(since);
   if (Number.isNaN(sinceMs))
     throw invalid(`invalid since ${JSON.stringify(since)}: expected a time as in RFC 3339`);
-  if (volume !== null)
-    return judgeRollout(state, volumeStartPolicy(state, volume, sinceMs), { nowMs }).verdict;
+  if (volume !== null) return judgeRollout(state, volumeStartPolicy(state, volume, sinceMs), time).verdict;
   if (service.schedule !== undefined) return verdictOfSchedule(view, service);
   if (service.stopped && service.asleep) return { result: 'succeeded', slots: 0 };
   if (isUpdating(service)) return undefined;
   const stored = currentVerdictOf(view, service);
   // Only the leader knows what the nodes have applied.
   if (awaitsNodes(state)) return stored;
-  if (since === null) return stored ?? judgeStart(state, { nowMs }).verdict;
+  if (since === null) return stored ?? judgeStart(state, time).verdict;
   if (hasFailed(stored) && currentUpdateOf(service)?.state.endsWith('paused')) return stored;
-  return judgeRollout(state, ownStartPolicy(state, sinceMs, { nowMs }), { nowMs }).verdict;
+  return judgeRollout(state, ownStartPolicy(state, sinceMs, time), time).verdict;
 }
 
 function awaitsNodes(state: ServiceState): boolean {

@@ -3,7 +3,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { TEST_ACTIVITIES } from '#proto/text/restore-tests.ts';
 import type { RestoreTest, TestResult, TestRun } from '#proto/types/volumes/restore-test.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
-import { judgeRollout } from '../../orchestrator/rollout/judge.ts';
+import { type JudgingTime, judgeRollout } from '../../orchestrator/rollout/judge.ts';
 import { startPolicy } from '../../orchestrator/rollout/policies.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { wantedTasksOf } from '../../orchestrator/volumes/operations/load-tasks.ts';
@@ -24,8 +24,7 @@ import { checkSpecsOf, copyOfSpec, hostnameChanges } from './specs.ts';
 
 /* Takes a test through its stages. Each step is one transaction with the test's row, so a new leader continues it. */
 
-export interface Facts {
-  readonly nowMs: number;
+export interface Facts extends JudgingTime {
   readonly loads: Loads;
   /** The stage `planning` waits for it. */
   readonly survey?: Survey | { readonly error: string } | undefined;
@@ -89,13 +88,14 @@ function outcomeInTime(test: Test, facts: Facts): Outcome {
   }
 }
 
-function outcomeOfStage(test: Test, { nowMs, loads, survey }: Facts): Outcome {
+function outcomeOfStage(test: Test, facts: Facts): Outcome {
+  const { nowMs, loads, survey } = facts;
   const { stage } = test.run;
   if (stage === 'planning')
     return survey && ('error' in survey ? survey : beginDownloads(test, { ...survey, nowMs, loads }));
   const error = whyNotRestored(test) ?? whyDiskRunsOut(test, loads);
   if (error !== undefined) return { error };
-  return stage === 'restoring' ? awaitDownloads(test, nowMs) : awaitDeployment(test, nowMs);
+  return stage === 'restoring' ? awaitDownloads(test, nowMs) : awaitDeployment(test, facts);
 }
 
 function whyNotRestored(test: Test): string | undefined {
@@ -129,7 +129,7 @@ function awaitDownloads(test: Test, nowMs: number): Outcome {
   return { run, changes: [...hostnames, deploymentOf({ ...test, run }, specs, nowMs)] };
 }
 
-function awaitDeployment(test: Test, nowMs: number): Outcome {
+function awaitDeployment(test: Test, time: JudgingTime): Outcome {
   const { view, run } = test;
   const status = view.deployments.get(deploymentIdOf(run))?.status;
   if (status === undefined || status.abortRequested)
@@ -141,21 +141,21 @@ function awaitDeployment(test: Test, nowMs: number): Outcome {
     return { error: `${what}: ${failure.message}`, logLines: failure.logLines ?? [] };
   }
   if (result !== 'succeeded' || isRestoring(test)) return undefined;
-  return run.stage === 'checking' ? {} : awaitHealth(test, nowMs);
+  return run.stage === 'checking' ? {} : awaitHealth(test, time);
 }
 
 /** The deployment may have ended before the dumps were loaded. */
-function awaitHealth(test: Test, nowMs: number): Outcome {
+function awaitHealth(test: Test, time: JudgingTime): Outcome {
   const verdicts = servicesOfStack(test.view, test.run.copy).map((service) => {
     const state = stateOf(test.view, service);
-    return judgeRollout(state, startPolicy(state, test.run.sinceMs), { nowMs }).verdict;
+    return judgeRollout(state, startPolicy(state, test.run.sinceMs), time).verdict;
   });
   const failed = verdicts.find((verdict) => verdict?.result === 'failed');
   if (failed) return { error: `a service does not keep running: ${failed.cause?.message}` };
   if (verdicts.includes(undefined)) return undefined;
   if (test.run.checks.length === 0) return {};
   const run: TestRun = { ...test.run, stage: 'checking' };
-  return { run, changes: [deploymentOf({ ...test, run }, checkSpecsOf(test), nowMs)] };
+  return { run, changes: [deploymentOf({ ...test, run }, checkSpecsOf(test), time.nowMs)] };
 }
 
 function remove(test: Test, { run: _, ...row }: RestoreTest, nowMs: number): Change[] {

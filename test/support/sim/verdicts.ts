@@ -93,7 +93,7 @@ class History {
       if (byShoal && result !== undefined) return result === 'succeeded';
       const seen = byShoal
         ? undefined
-        : rolloutView(sim.view, this.#stack.service('web'), new URLSearchParams(), sim.nowMs);
+        : rolloutView(sim.view, this.#stack.service('web'), new URLSearchParams(), sim);
       if (seen?.Result !== undefined) return seen.Result === 'succeeded' && seen.RolledBack === undefined;
     }
     return undefined;

@@ -16,7 +16,7 @@ function clientOf(sim: SimulatedStack): Client {
       sim.view,
       sim.get(sim.idOf('web')),
       new URLSearchParams(path.split('?')[1]),
-      sim.nowMs,
+      sim,
     );
     sim.advance(4_000);
     return seen;

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { type BackupModules, backup, readBackup } from '#manager/api/backup.ts';
-import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
+import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
 import { BACKUP_TYPE } from '#proto/api/managers.ts';
 import { ShoalError } from '#proto/base/errors.ts';
@@ -15,7 +15,7 @@ const NOW_MS = 1_800_000_000_000;
 
 function modulesOf({ opened }: ApiLab): BackupModules {
   const { store, log, machine, clock } = opened;
-  const leadWatch = new LeaderlessTimer({ consensus: log, clock });
+  const leadWatch = new LeadershipTimer({ consensus: log, clock });
   return { nodeId: SELF, store, consensus: log, leadWatch, machine };
 }
 

@@ -7,8 +7,11 @@ import { decode, encode } from '#proto/rpc/codec.ts';
 import { NotLeaderError } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
 import type { NodeId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { engineVersionOf } from '#proto/types/version.ts';
 import { callerOf, callRoutes, recordingCheck } from '#test/support/routes.ts';
-import { ApiLab, web } from './lab.ts';
+import { placeTask, taskStatusIs } from '#test/support/store-changes.ts';
+import { ApiLab, node, SELF, web } from './lab.ts';
 
 const LEADER = {
   raftId: 2,
@@ -294,4 +297,48 @@ test('reads: every manager answers them itself', async (t) => {
   await lab.create(web());
   t.is((await lab.get('/services/web')).status, 200);
   t.deepEqual(calls, []);
+});
+
+/** A manager whose service `web` has just started its task. */
+async function withStartedTask(release: string, dialer = dialerTo({})): Promise<ApiLab> {
+  const lab = await ApiLab.open({ dialer });
+  const service = await lab.create(web());
+  await lab.write(node(SELF, { role: 'manager', engineVersion: engineVersionOf(release) }));
+  const id = await placeTask(lab.opened, { service, slot: 1, node: SELF });
+  await lab.write(taskStatusIs(id, TaskState.Running, { atMs: lab.opened.clock.wallMs() }));
+  return lab;
+}
+
+const ROLLOUT = '/shoal/services/web/rollout';
+const WATCHED = { status: 200, body: { Ready: 1, Result: undefined } };
+const SUCCEEDED = { status: 200, body: { Result: 'succeeded' } };
+
+test('follower: its clock does not shorten the watch of a new task', async (t) => {
+  await using leader = await withStartedTask('0.6.0');
+  await using lab = await withStartedTask('0.6.0', dialerTo({ 'leader:2377': leader }));
+  lab.opened.log.loseLeadership(LEADER);
+  await lab.opened.clock.advance(30_000);
+  t.like(await lab.get(ROLLOUT), WATCHED);
+  await leader.opened.clock.advance(5_000);
+  t.like(await lab.get(ROLLOUT), SUCCEEDED);
+});
+
+test('follower: judges a rollout itself for a stale read, or if a manager lacks the route', async (t) => {
+  for (const [release, query] of Object.entries({ '0.6.0': '?stale=1', '0.4.0': '' })) {
+    await using lab = await withStartedTask(release);
+    lab.opened.log.loseLeadership(LEADER);
+    Object.assign(lab.opened.store, { readBarrier: async () => undefined });
+    t.like(await lab.get(`${ROLLOUT}${query}`), WATCHED, release);
+  }
+});
+
+test('new leader: watches a task itself before it reports a success', async (t) => {
+  await using lab = await withStartedTask('0.6.0');
+  await lab.opened.clock.advance(30_000);
+  for (const query of ['', '?since=2000-01-01T00:00:00Z']) {
+    Object.assign(lab.manager, { leaderForMs: () => 4_999 });
+    t.like(await lab.get(`${ROLLOUT}${query}`), WATCHED);
+    Object.assign(lab.manager, { leaderForMs: () => 5_000 });
+    t.like(await lab.get(`${ROLLOUT}${query}`), SUCCEEDED);
+  }
 });

@@ -4,7 +4,7 @@ import { raftView } from '#manager/api/convert/raft-view.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
 import { quorumOf, quorumText } from '#manager/api/quorum.ts';
 import { collectRaftReport, type RaftStatusModules, raftReportService } from '#manager/api/raft-status.ts';
-import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
+import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import type { ConsensusStatus, Member } from '#manager/consensus/consensus.ts';
 import type { RaftView } from '#proto/api/managers.ts';
 import { systemClock } from '#proto/base/clock.ts';
@@ -42,7 +42,7 @@ function modulesOf(
       diskBytes: async () => 5_000,
       diskFull: false,
     },
-    leadWatch: new LeaderlessTimer({ consensus: log, clock }),
+    leadWatch: new LeadershipTimer({ consensus: log, clock }),
     dialer,
     machine: lab.opened.machine,
   };

@@ -47,7 +47,7 @@ class Shop extends ControlledStack {
   }
 
   get result(): string | undefined {
-    return rolloutView(this.sim.view, this.service('web'), new URLSearchParams(), this.sim.nowMs).Result;
+    return rolloutView(this.sim.view, this.service('web'), new URLSearchParams(), this.sim).Result;
   }
 
   get problems(): string[] {

@@ -20,7 +20,7 @@ function relabel(before: LabelMap, after: LabelMap, replicas = 1) {
   sim.silentNodes.add(late);
   sim.service('web', { labels: after });
   sim.settle();
-  return { sim, rollout: () => rolloutView(sim.view, sim.get(web), new URLSearchParams(), sim.nowMs) };
+  return { sim, rollout: () => rolloutView(sim.view, sim.get(web), new URLSearchParams(), sim) };
 }
 
 test('a change of routes succeeds when the last ingress node has applied it', (t) => {

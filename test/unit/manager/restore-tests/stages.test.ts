@@ -43,6 +43,15 @@ test('restore test: fails if the service crashes with the restored data', (t) =>
   t.deepEqual(cluster.leftovers, []);
 });
 
+test('restore test: does not succeed before one leader has watched the tasks', (t) => {
+  const cluster = shop();
+  cluster.begin();
+  cluster.until('starting');
+  for (let step = 0; step < 30; step++) cluster.tick(cluster.nowMs);
+  t.is(cluster.row?.run?.stage, 'starting');
+  t.like(cluster.until(), { error: undefined, volumes: ['shop_data'] });
+});
+
 test('restore test: waits for the dump, and fails with its restore command', (t) => {
   const cluster = shop({}, { 'shoal.backup.restore-command': 'load' });
   cluster.stall('copy', 'load');

@@ -108,7 +108,7 @@ export class TestedCluster extends OperatedCluster {
   }
 
   /** Takes one step of the leader's duty, and lets two seconds pass. */
-  tick(): void {
+  tick(leadsSinceMs = 0): void {
     const loads = { of: () => undefined, machineOf: (id: string) => ({ ...IDLE, ...this.machines[id] }) };
     const catalog = { backups: this.backups, access: repositoryAccessOf(this.view, REPOSITORY) };
     for (const stack of testedStacksOf(this.view)) {
@@ -117,7 +117,7 @@ export class TestedCluster extends OperatedCluster {
       const survey = { catalog, random, usage: this.context.usage, draft: this.draft() };
       this.commit(
         row?.run
-          ? advance(view, row, { nowMs, loads, survey })
+          ? advance(view, row, { nowMs, leadsSinceMs, loads, survey })
           : planSchedule({ view, stack }, { random, nowMs }),
       );
     }

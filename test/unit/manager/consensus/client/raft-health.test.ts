@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { LeaderlessTimer } from '#manager/consensus/client/leaderless-timer.ts';
+import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import { RaftHealth } from '#manager/consensus/client/raft-health.ts';
 import { RaftMetrics } from '#manager/consensus/raft-metrics.ts';
 import { nullMetrics } from '#proto/base/metrics.ts';
@@ -60,9 +60,9 @@ test('health: diskBytes is the size of log and snapshots, 0 without state', asyn
   t.is(await health.diskBytes(), 2_000);
 });
 
-test('leaderless timer: starts when the leader is lost, stops when one is known', async (t) => {
+test('leadership timer: starts when the leader is lost, stops when one is known', async (t) => {
   const { log, clock } = openTestStore();
-  using watch = new LeaderlessTimer({ consensus: log, clock });
+  using watch = new LeadershipTimer({ consensus: log, clock });
   t.is(watch.leaderless(), undefined);
   const lostAtMs = Math.floor(clock.wallMs());
   log.loseLeadership();
@@ -73,10 +73,23 @@ test('leaderless timer: starts when the leader is lost, stops when one is known'
   t.is(watch.leaderless(), undefined);
 });
 
-test('leaderless timer: without a leader since the start, counts from the start', async (t) => {
+test('leadership timer: without a leader since the start, counts from the start', async (t) => {
   const { log, clock } = openTestStore();
   log.loseLeadership();
-  using watch = new LeaderlessTimer({ consensus: log, clock });
+  using watch = new LeadershipTimer({ consensus: log, clock });
   await clock.advance(10);
   t.is(watch.leaderless()?.forMs, 10);
+});
+
+test('leadership timer: counts the time of each leader from its election', async (t) => {
+  const { log, clock } = openTestStore();
+  using watch = new LeadershipTimer({ consensus: log, clock });
+  await clock.advance(3_000);
+  t.is(watch.leaderForMs(), 3_000);
+  log.loseLeadership();
+  await clock.advance(2_000);
+  t.is(watch.leaderForMs(), 0);
+  log.lead();
+  await clock.advance(1_000);
+  t.is(watch.leaderForMs(), 1_000);
 });

@@ -353,7 +353,7 @@ test('move: the start of the next task is a success after a second, and its fail
     cluster.outcome = ({ nodeId }, _spec, step) => (nodeId === 'b' && step === 'run' ? outcome : 'works');
     move(cluster, 'data', 'b');
     cluster.advance(ms);
-    const { Result, Cause } = rolloutView(cluster.view, cluster.get(db), query, cluster.nowMs);
+    const { Result, Cause } = rolloutView(cluster.view, cluster.get(db), query, cluster);
     return Cause?.Message ?? Result;
   };
   t.deepEqual(
@@ -378,7 +378,7 @@ test('move: the wait for tasks leaves out finished steps and jobs', (t) => {
   t.is(cluster.describe('data'), 'b 2 ready');
   const query = new URLSearchParams({ volume: 'data' });
   for (const id of ids)
-    t.like(rolloutView(cluster.view, cluster.get(id), query, cluster.nowMs), {
+    t.like(rolloutView(cluster.view, cluster.get(id), query, cluster), {
       Result: 'succeeded',
       Slots: 0,
     });

@@ -7,11 +7,12 @@ export interface TimeWithoutLeader {
   readonly forMs: number;
 }
 
-/** Measures how long no leader has been known. */
-export class LeaderlessTimer implements Disposable {
+/** Measures how long no leader has been known, and how long the present one has. */
+export class LeadershipTimer implements Disposable {
   readonly #clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly #unfollow: () => void;
   #since: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
+  #elected = { term: -1, monotonicMs: 0 };
 
   constructor({
     consensus,
@@ -21,7 +22,8 @@ export class LeaderlessTimer implements Disposable {
     readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   }) {
     this.#clock = clock;
-    const follow = ({ leader }: Leadership): void => {
+    const follow = ({ leader, term }: Leadership): void => {
+      if (leader && term !== this.#elected.term) this.#elected = { term, monotonicMs: clock.monotonicMs() };
       if (leader !== undefined) this.#since = undefined;
       else this.#since ??= { wallMs: Math.floor(clock.wallMs()), monotonicMs: clock.monotonicMs() };
     };
@@ -34,6 +36,11 @@ export class LeaderlessTimer implements Disposable {
     const since = this.#since;
     if (since === undefined) return undefined;
     return { sinceMs: since.wallMs, forMs: this.#clock.monotonicMs() - since.monotonicMs };
+  }
+
+  /** Returns how long the leader has been known; 0 while there is none. */
+  leaderForMs(): number {
+    return this.#since ? 0 : this.#clock.monotonicMs() - this.#elected.monotonicMs;
   }
 
   [Symbol.dispose](): void {
