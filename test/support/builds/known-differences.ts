@@ -36,6 +36,15 @@ const WITH_BUILDKIT: Rules = {
     shoal === 'built' &&
     /--exclude|--parents/.test(dockerfile) &&
     /failed to stat .*not a directory/.test(peer),
+  'A link without a target, with `--exclude`': ({ shoal, peer }, { dockerfile, files = {} }) => {
+    const missing = files[/"\/(.*)": not found$/.exec(peer)?.[1] ?? ''];
+    return (
+      shoal === 'built' &&
+      dockerfile.includes('--exclude') &&
+      typeof missing === 'object' &&
+      'link' in missing
+    );
+  },
   '`COPY --parents` of `.`, or of a missing file': ({ shoal, peer }, { dockerfile }) => {
     const missing = /"\/(.*)": not found$/.exec(shoal)?.[1];
     return (
@@ -63,8 +72,8 @@ const WITH_BUILDKIT: Rules = {
     const withoutNames = (text: string): string => text.replace(/\$(\w+|\{\w+\})/g, '');
     return /\$\{\w+\/\/[^}]*\$/.test(dockerfile) && withoutNames(shoal) === withoutNames(peer);
   },
-  'Labels of two stages': ({ subject, shoal, peer }, { dockerfile }) =>
-    subject === 'Labels' &&
+  'Labels, ports and volumes of two stages': ({ subject, shoal, peer }, { dockerfile }) =>
+    ['Labels', 'ExposedPorts', 'Volumes'].includes(subject) &&
     hasStagesOfOneStage(dockerfile) &&
     (shoal.match(/"[^"]*":/g)?.every((key) => peer.includes(key)) ?? false),
   'Empty mount points': ({ shoal, peer }) =>
@@ -79,12 +88,19 @@ const WITH_BUILDKIT: Rules = {
 
 /** The working folder and the volumes of the base image `linked`, and the volumes that generated builds declare. */
 const CONTAINER_FOLDER = /^\/(usr\/src|data|rel|v|srv|srv\/data)(\/|$)/;
+/** Has the names of the links to directories in generated builds. */
+const WILDCARD_BELOW_LINK = /\b(soft|sub|lib|link|clash\/app)\/[^\s"]*[*?[]|[*?\]]\/[\s"]/;
 
 const WITH_CLASSIC_BUILDER: Rules = {
   'Set-uid bits and capabilities': ({ shoal, peer }) =>
     shoal.replace(/^file [246](?=\d{3} )/, 'file ').replace(/ security\.capability=\w+/, '') === peer,
   'Missing working directories and volumes': ({ subject, shoal, peer }, { dockerfile }) =>
     (shoal === 'none' && peer === 'directory 755 0:0' && CONTAINER_FOLDER.test(subject)) ||
+    // `--chown` applies to a destination only if the copy creates it.
+    (subject === '/usr/src' &&
+      peer === 'directory 755 0:0' &&
+      shoal.startsWith('directory 755 ') &&
+      dockerfile.includes('--chown')) ||
     // Docker takes the missing working folder for the name of the downloaded file.
     (subject.startsWith('/usr/src') && /^ADD .*http:\S+ \.$/im.test(dockerfile)),
   'Changes of `RUN` below a `VOLUME`': ({ subject, shoal, peer }, { dockerfile }) =>
@@ -97,18 +113,23 @@ const WITH_CLASSIC_BUILDER: Rules = {
       .slice(1, -1)
       .split(',')
       .every((field) => peer.includes(field)),
-  'Wildcards below a link': ({ shoal, peer }, { dockerfile }) =>
+  'Wildcards below a link': ({ shoal, peer }, { dockerfile, buildArgs = {} }) =>
     (peer === 'none' || peer.includes('no source files were specified')) &&
     !shoal.startsWith('refused') &&
-    /(\b(soft|sub|lib|link)\/[^\s"]*[*?[]|[*?\]]\/[\s"])/.test(dockerfile),
+    [dockerfile, ...Object.values(buildArgs)].some((text) => WILDCARD_BELOW_LINK.test(`${text}\n`)),
   'The group of new directories below a set-gid directory': ({ shoal, peer }) =>
     shoal === 'directory 2755 0:200' && peer === 'directory 2755 0:0',
-  'A destination that ends in `/.`': ({ subject }, { dockerfile }) =>
-    /^\/app(\/|$)/.test(subject) && /\/app\/\.(?!\w)/.test(dockerfile),
+  'A destination that ends in `/.`': ({ subject, shoal, peer }, { dockerfile }) =>
+    (/^\/app(\/|$)/.test(subject) || (shoal === 'built' && /\/app\b.*not a directory/.test(peer))) &&
+    /\/app\/\.(?!\w)/.test(dockerfile),
   'The destination `.`, if the working directory is missing': ({ shoal, peer }, { dockerfile }) =>
     shoal === 'built' &&
     peer.endsWith('/usr/src is not a directory') &&
     /[\s"]\.("\s*\])?\s*$/m.test(dockerfile),
+  'A `VOLUME` at the path of a file': ({ shoal, peer }) =>
+    shoal === 'built' && peer.includes('cannot mount volume over existing file'),
+  '`RUN` without a command': ({ shoal, peer }) =>
+    shoal === 'built' && /The command '\S+ -e?c' returned a non-zero code: 2$/.test(peer),
   '`ENV` with an empty name': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('invalid environment variable: ='),
   '`CMD` or `ENTRYPOINT` without arguments': ({ subject, shoal, peer }) =>
