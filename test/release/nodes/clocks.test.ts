@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { restartAt, setClock } from '../../support/e2e/clocks.ts';
 
@@ -59,5 +60,19 @@ test.serial('clocks: a manager that is cut off by its clock says so, and returns
     t.notRegex(await info(cluster, 'm1'), /clock/);
     setClock(cluster, 'm3', '+0');
     await healed(cluster);
+  }),
+);
+
+test.serial('clocks: a follower that is ahead does not call a crashing service a success', (t) =>
+  withCluster(t, { managers: 3, workers: 0 }, async (cluster) => {
+    await restartAt(cluster, 'm3', '+45');
+    await healed(cluster);
+    await buildWebImage(cluster, 'm3', '1');
+    const { code, err } = await cluster.tryShoal('m3', [
+      ...['service', 'create', '--name=web', '--update-monitor=40s', '--restart-condition=none'],
+      ...['--entrypoint=sh', 'web:1', '-c', 'sleep 2; exit 7'],
+    ]);
+    t.is(code, 1);
+    t.regex(err, /exit\D+7\b/);
   }),
 );
