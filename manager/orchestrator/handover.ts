@@ -10,7 +10,7 @@ import { serviceStates } from './in-scope.ts';
 import { EMPTY_PLAN, joinPlans, waitUntil } from './plans.ts';
 import { isMeantToEnd } from './rollout/done.ts';
 import { hasCanariesBeside, type ServiceState } from './service-state.ts';
-import { activeOf, isUnplaced, newestOf, type Slot } from './slots.ts';
+import { activeOf, isRunning, isUnplaced, newestOf, type Slot } from './slots.ts';
 import { isUp, taskToKeep } from './update-progress.ts';
 import { slotOrderOf } from './volumes/writers.ts';
 
@@ -43,6 +43,8 @@ function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
   const others = active.filter((task) => task !== successor);
   // Only the most advanced old task has to run until the successor takes over.
   const keeper = mostAdvanced(others);
+  if (successor && wouldStartTooEarly(state, slot, keeper, successor))
+    return { changes: [shutDown(successor)] };
   return joinPlans(
     others.map((task): Plan => {
       const fromMs = task === keeper ? mayStopAtMs(state, slot, task, successor) : 0;
@@ -50,6 +52,16 @@ function planSlot(state: ServiceState, slot: Slot, nowMs: number): Plan {
       return { changes: [shutDown(task)] };
     }),
   );
+}
+
+/**
+ * Whether a successor is about to start beside a task that must stop first: that task's node has returned, or the order has
+ * changed. A desired state cannot go back, so the slot gets another successor, which waits.
+ */
+function wouldStartTooEarly(state: ServiceState, slot: Slot, task: Task, successor: Task): boolean {
+  const isAboutToStart =
+    successor.desired === TaskState.Running && successor.status.state < TaskState.Starting;
+  return isAboutToStart && isRunning(task) && slotOrderOf(state, slot) === 'stop-first';
 }
 
 function shutDown({ id }: Task): Change {
@@ -78,8 +90,6 @@ function mayStopAtMs(state: ServiceState, slot: Slot, task: Task, successor: Tas
     return isUnplaced(successor) && (mustGo || makesRoom) ? 0 : Number.POSITIVE_INFINITY;
   }
   if (isUnplaced(successor)) return 0;
-  // The successor was started while the order was still start-first.
-  if (successor.desired === TaskState.Running) return Number.POSITIVE_INFINITY;
   return successor.status.state >= TaskState.Ready ? (successor.startAfterMs ?? 0) : Number.POSITIVE_INFINITY;
 }
 

@@ -13,7 +13,9 @@ import { checkInvariants, checkSlots } from '../leader/invariants.ts';
 import { clusterRow, networkRow } from '../leader/rows.ts';
 import { type Outcome, SimulatedCluster } from '../leader/simulated-cluster.ts';
 
-const SEEDS = testSeeds(sized({ short: 11, full: 40 }));
+/** A node returns with an old task before its successor starts. */
+const FAILED_SEEDS = [8_770_865];
+const SEEDS = new Set([...FAILED_SEEDS, ...testSeeds(sized({ short: 11, full: 40 }))]);
 const EVENTS = 60;
 const NODES = ['a', 'b', 'c', 'd'];
 const HOUR_MS = 3_600_000;

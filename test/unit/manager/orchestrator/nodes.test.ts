@@ -70,6 +70,36 @@ test('node down: when the service is updated meanwhile, the leader replaces the 
   t.is(sim.describeTasks(web), '1:web:2@a');
 });
 
+/** Node a returns with a task of web:1, when its successor with web:2 has reached this state. */
+function returnDuringUpdate(state: TaskState) {
+  const sim = new SimulatedCluster();
+  sim.node('a');
+  const web = sim.service('web', { update: { parallelism: 1, order: 'stop-first' } });
+  sim.settle();
+  sim.node('b');
+  sim.nodeState('a', 'down');
+  sim.image(web, 'web:2');
+  sim.reconcile();
+  for (const task of sim.tasks(web)) if (task.nodeId === 'b') sim.report(task, { state });
+  sim.nodeState('a', 'ready');
+  sim.reconcile();
+  const meantToRun = sim.tasks(web).filter(({ desired }) => desired === TaskState.Running);
+  return { sim, web, images: meantToRun.map((task) => sim.imageOf(task)) };
+}
+
+test('node down: when the node returns during a stop-first update, only one version is meant to run', (t) => {
+  for (const [image, state] of Object.entries({
+    'web:1': TaskState.Preparing,
+    'web:2': TaskState.Starting,
+  })) {
+    const { sim, web, images } = returnDuringUpdate(state);
+    t.deepEqual(images, [image]);
+    sim.advance(60_000);
+    t.regex(sim.describeTasks(web), /^1:web:2@.$/);
+    t.is(sim.get(web).update?.state, 'completed');
+  }
+});
+
 test('node down: when the restart condition is none, the leader replaces the tasks all the same', (t) => {
   const { sim, web } = cluster(3);
   sim.template(web, { restart: { condition: 'none' } });
