@@ -92,6 +92,8 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
 - **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.
 - **A file that a task has written is never overwritten.** If the project has changed the same file, the deployment warns of it, as does \`docker service ps\`.
   To get the project's version, delete the file in the container and restart the task.
+- **If you remove the last writable mount, read-only mounts get the project's files again.** They no longer see what tasks have written, and the plan says
+  \`DANGER\`. The data stays in the volume. To keep using it, remove \`:ro\` from one mount. Mounts of a missing or empty directory keep the volume anyway.
 
 The volume is named after the path, such as \`shop_data-1a2b3c4d\`, and has the directory below \`files\`. A renamed directory is another volume. Nothing is
 copied back to your machine. The long syntax has two extensions:

@@ -131,6 +131,19 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
         past.reports.some(({ text }) => text.includes(`+ volumes: ./${source}:${target}:ro`)),
     ),
 
+  'the readers of a folder leave its volume with the last writer, and the plan calls that a danger': (
+    { kind, subject, found },
+    { name, mounts, replicas },
+    { steps, earlier, reports },
+  ) =>
+    mounts.some(({ kind: mountKind, source, target }) => {
+      if (mountKind !== 'project' || isWritten(source, steps.at(-1))) return false;
+      const danger = new RegExp(`^DANGER: service ${name}: .* is no longer used at ${target};`, 'm');
+      const isNamed = ({ text }: Report): boolean => danger.test(text);
+      if (kind === 'count') return found === String(replicas) && reports.some(isNamed);
+      return kind === 'file' && isWithin(subject, target) && [...earlier, ...reports].some(isNamed);
+    }),
+
   'a new one-shot service runs again in each repeated deployment, and each plan lists it': (
     { moment, kind, found },
     service,

@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { installNewestClients } from '../../run/newest-clients.ts';
 import { interruption } from '../interruption.ts';
-import { ComposeAnswers, RECORDED_COUNT } from './answers.ts';
+import { ComposeAnswers, FAILED_SEEDS, RECORDED_COUNT } from './answers.ts';
 import { compareProject, forEachHistory, seedsFrom, type Verdict } from './comparison.ts';
 import { startComposeEngine } from './engines/compose-engine.ts';
 import type { Clients } from './engines/engine.ts';
@@ -14,7 +14,10 @@ const opts = new Command('npm run projects --')
   .option('--seeds <list>', 'seeds and ranges of seeds, such as 7,20-29; a single project is printed', '1-20')
   .option('--print', 'only print the projects')
   .option('--dockerd', "compare dockerd with its own answers, which shows a project's races")
-  .option('--record', `record dockerd's answers for the seeds 1 to ${RECORDED_COUNT}`)
+  .option(
+    '--record',
+    `record dockerd's answers for the seeds 1 to ${RECORDED_COUNT}, and those that have failed`,
+  )
   .parse()
   .opts<{ seeds: string; print?: true; dockerd?: true; record?: true }>();
 
@@ -50,7 +53,7 @@ function summarize(verdicts: readonly Verdict[]): void {
 
 async function record(clients: Clients, signal: AbortSignal): Promise<void> {
   await using answers = new ComposeAnswers(clients);
-  const all = seedsFrom(1, RECORDED_COUNT);
+  const all = [...seedsFrom(1, RECORDED_COUNT), ...FAILED_SEEDS];
   await forEachHistory(all, (history) => {
     signal.throwIfAborted();
     return answers.factsOf(history);
