@@ -21,7 +21,9 @@ interface ComparisonModules {
 
 const FAILED_SEEDS = {
   buildkit: [910_174, 2_850_690, 2_850_709, 6_958_950, 7_100_125, 8_869_438, 9_100_089],
-  classic: [7_100_000, 8_017_189, 8_869_404, 9_200_013, 9_200_121, 9_200_126, 9_200_328, 9_200_444],
+  classic: [
+    6_870_386, 7_100_000, 8_017_189, 8_869_404, 9_200_013, 9_200_121, 9_200_126, 9_200_328, 9_200_444,
+  ],
 };
 
 /** The seeds whose answers are recorded. `npm test` takes the first quarter. */

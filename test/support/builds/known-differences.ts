@@ -128,6 +128,9 @@ const WITH_CLASSIC_BUILDER: Rules = {
     /[\s"]\.("\s*\])?\s*$/m.test(dockerfile),
   'A `VOLUME` at the path of a file': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('cannot mount volume over existing file'),
+  // https://github.com/moby/moby/issues/40591
+  'A copy after one that changed nothing': ({ shoal, peer }) =>
+    shoal === 'built' && /failed to get layer \S+ layer does not exist$/.test(peer),
   '`RUN` without a command': ({ shoal, peer }) =>
     shoal === 'built' && /The command '\S+ -e?c' returned a non-zero code: 2$/.test(peer),
   '`ENV` with an empty name': ({ shoal, peer }) =>
