@@ -122,8 +122,15 @@ export function serveConnection(opts: ConnectionOpts, connection: Duplex, { log 
 }
 
 function handleRequests(server: Server, handler: Handler, limits: ServerLimits): void {
-  server.on('request', (request, response) => void handler.plain(request, response));
-  server.on('upgrade', (request, socket, early) => void handler.upgraded([request, socket, early]));
+  // Node still parses what arrives after a timeout. That request must not run: its client is told that it may repeat it.
+  server.on('request', (request, response) => {
+    if (request.socket.writableEnded) request.resume();
+    else void handler.plain(request, response);
+  });
+  server.on('upgrade', (request, socket, early) => {
+    if (socket.writableEnded) socket.on('error', () => undefined).resume();
+    else void handler.upgraded([request, socket, early]);
+  });
   server.on('clientError', (error, socket) => refuse(refusalOf(error, limits), socket));
 }
 
@@ -221,6 +228,11 @@ function refusalOf({ code, message }: NodeJS.ErrnoException, { headerBytesMax }:
     ];
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
     return ['408 Request Timeout', 'the headers of the request did not end in time: an empty line ends them'];
+  if (code === 'ERR_TLS_HANDSHAKE_TIMEOUT')
+    return [
+      '408 Request Timeout',
+      'the TLS handshake did not end in time, so the request did not run: try again',
+    ];
   return ['400 Bad Request', `invalid HTTP request: ${message}`];
 }
 

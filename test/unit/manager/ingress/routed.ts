@@ -1,6 +1,6 @@
-import { execFileSync } from 'node:child_process';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
+import { selfSignedPem } from '#test/support/self-signed.ts';
 import type { Answer, ApiLab } from '../api/lab.ts';
 import { service } from '../deployments/api/stack-lab.ts';
 
@@ -36,9 +36,6 @@ export async function labelSwarm(lab: ApiLab, Labels: LabelMap): Promise<string>
 
 /** Returns a certificate that is valid for a day, and its key, in PEM. */
 export function selfSigned(host: string): { readonly chain: string; readonly key: string } {
-  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -keyout -'.split(' ');
-  const names = ['-subj', `/CN=${host}`, '-addext', `subjectAltName=DNS:${host}`];
-  const pem = execFileSync('openssl', [...request, ...names], { encoding: 'utf8', stdio: 'pipe' });
-  const at = pem.indexOf('-----BEGIN CERTIFICATE');
-  return { key: pem.slice(0, at), chain: pem.slice(at) };
+  const { cert, key } = selfSignedPem(`/CN=${host}`, `DNS:${host}`);
+  return { key, chain: cert };
 }

@@ -1,6 +1,5 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, type Socket } from 'node:net';
@@ -15,6 +14,7 @@ import { type Route, route } from '#proto/http/router.ts';
 import { type ApiServer, serveApi } from '#proto/http/server.ts';
 import { emptyReply, json, streamReply } from '#proto/http/types.ts';
 import { ADMINISTERED } from '#test/support/routes.ts';
+import { selfSignedPem } from '#test/support/self-signed.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'shoal-test-http-'));
 const path = join(folder, 'api.sock');
@@ -277,30 +277,8 @@ test('sockets: a leftover socket file is replaced; closing does not wait for idl
 });
 
 test('TLS: if client certificates are required, clients without one are refused', async (t) => {
-  const file = (name: string) => join(folder, name);
-  const openssl = (...args: string[]) => execFileSync('openssl', args, { stdio: 'ignore' });
-  for (const name of ['ca', 'node'])
-    openssl(
-      'req',
-      '-x509',
-      '-newkey',
-      'ec',
-      '-pkeyopt',
-      'ec_paramgen_curve:P-256',
-      '-nodes',
-      '-days',
-      '2',
-      '-subj',
-      `/CN=${name}`,
-      '-addext',
-      'subjectAltName=IP:127.0.0.1',
-      '-keyout',
-      file(`${name}.key`),
-      '-out',
-      file(`${name}.crt`),
-    );
-  const pem = (name: string) => readFileSync(file(name), 'utf8');
-  const tls = { cert: pem('node.crt'), key: pem('node.key'), ca: pem('ca.crt') };
+  const client = selfSignedPem('/CN=client');
+  const tls = { ...selfSignedPem(), ca: client.cert };
   await using secure = await serveApi(
     { listen: [{ kind: 'tcp', host: '127.0.0.1', port: 0, tls }], routes, ...ADMINISTERED },
     { log: nullLog },
@@ -311,7 +289,7 @@ test('TLS: if client certificates are required, clients without one are refused'
       host: '127.0.0.1',
       port,
       path: '/thing/a',
-      ca: pem('node.crt'),
+      ca: tls.cert,
       agent: false,
       ...opts,
     });
@@ -320,7 +298,7 @@ test('TLS: if client certificates are required, clients without one are refused'
     response.resume();
     return response.statusCode;
   };
-  t.is(await answer({ cert: pem('ca.crt'), key: pem('ca.key') }), 200);
+  t.is(await answer({ cert: client.cert, key: client.key }), 200);
   await t.throwsAsync(answer({}));
 });
 
