@@ -100,7 +100,11 @@ class TlsLineServer implements LineServer, AsyncDisposable {
     this.#server.maxConnections = LINES_MAX;
     this.#server.on('secureConnection', (socket) => this.#arrived(socket));
     this.#server.on('error', (error) => log.warn('cannot accept line', { err: error }));
-    this.#server.on('tlsClientError', (error) => log.debug('line refused', { err: error }));
+    this.#server.on('tlsClientError', (error, socket) => {
+      log.debug('line refused', { err: error });
+      // Node leaves the connection open after a timeout, where it would count against the limit and delay the stop.
+      socket.destroy();
+    });
     this.#unfollow = identity.onChange((changed) => this.#server.setSecureContext(contextOf(changed)));
   }
 

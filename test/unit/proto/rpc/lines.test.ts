@@ -1,4 +1,6 @@
 import { getEventListeners } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
 import test from 'ava';
 import { systemClock } from '#proto/base/clock.ts';
 import { nullLog } from '#proto/base/log.ts';
@@ -231,4 +233,10 @@ test('listen: a port in use fails with an error that names it', async (t) => {
   await using server = await listenLines({ host: '127.0.0.1', port: 0 }, modules);
   const error = await t.throwsAsync(listenLines({ host: '127.0.0.1', port: server.port }, modules));
   t.regex(error?.message ?? '', /^can't listen on 127\.0\.0\.1:\d+: .*EADDRINUSE/);
+});
+
+test('line: a connection that never begins its handshake is closed', async (t) => {
+  await using server = await wire();
+  await using silent = connect(Number(server.addr.split(':')[1]), '127.0.0.1');
+  t.is(await text(silent), '');
 });
