@@ -1,14 +1,8 @@
-import type { NodeId } from '#proto/types/ids.ts';
 import type { Demand } from './demand.ts';
+import { FAILURES_MIN, type Failures } from './failures.ts';
 import { fits, isAvoided } from './filters.ts';
 import { Heap } from './heap.ts';
 import type { NodeLoad } from './node-load.ts';
-
-/** If a revision has recently failed this many times on a node, other nodes are preferred. */
-const FAILURES_MIN = 5;
-
-/** For each node, the number of recently failed tasks of the revision that is being placed. */
-export type Failures = ReadonlyMap<NodeId, number>;
 
 interface Candidate {
   readonly load: NodeLoad;

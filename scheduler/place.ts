@@ -7,13 +7,13 @@ import { type ClusterFacts, placedTasks, servicesOnHostPort } from './cluster-fa
 import { avoidedConditions } from './conditions.ts';
 import { type Demand, hasAntiAffinity } from './demand.ts';
 import { Demands } from './demands.ts';
+import { countFailuresByNode, countRejectionsByNode, failedRecently } from './failures.ts';
 import { attemptsFor, explain, fits } from './filters.ts';
 import { neighboursOf } from './neighbours.ts';
 import type { NodeLoad } from './node-load.ts';
 import type { NodeLoads } from './node-loads.ts';
-import type { Failures } from './node-ranking.ts';
 import type { SlotKey } from './slots.ts';
-import { compareAge, endedAtMs, isActive, slotKeyOf } from './slots.ts';
+import { compareAge, isActive, slotKeyOf } from './slots.ts';
 import { Spreader } from './spread.ts';
 import { uncounted } from './uncounted.ts';
 
@@ -152,7 +152,7 @@ class PlacementPass {
   #placeRevision(tasks: readonly Task[], failed: readonly LazyTask[]): void {
     const demand = this.#demandOf(tasks[0] as Task);
     if (typeof demand === 'string') return this.#refuse(tasks, demand);
-    const avoidedNodes = countFailuresByNode(failed.filter(({ state }) => state === TaskState.Rejected));
+    const avoidedNodes = countRejectionsByNode(failed);
     let next = 0;
     for (const attempt of attemptsFor(demand, this.#hasAvoidedNodes, avoidedNodes))
       for (const load of this.#spreader.bestNodes(attempt, countFailuresByNode(failed))) {
@@ -207,9 +207,6 @@ class PlacementPass {
   }
 }
 
-/** For this long, a failed task counts against its node. */
-const FAILURE_MEMORY_MS = 5 * 60_000;
-
 /** Where the tasks of a service are when a placement begins. */
 interface ServiceNodes {
   /** The node of the newest active task of each slot, if that task is assigned. */
@@ -239,21 +236,9 @@ function serviceNodesOf(tasks: readonly LazyTask[], nowMs: number): ServiceNodes
   return { current: assignedNodes(newest.values()), replaced: assignedNodes(older), stoppingFirst, failed };
 }
 
-/** Counts the failed tasks of each node; undefined if there are none. */
-function countFailuresByNode(failed: readonly LazyTask[]): Failures | undefined {
-  const counts = new Map<NodeId, number>();
-  for (const nodeId of assignedNodes(failed)) counts.set(nodeId, (counts.get(nodeId) ?? 0) + 1);
-  return counts.size === 0 ? undefined : counts;
-}
-
 function assignedNodes(tasks: Iterable<LazyTask>): NodeId[] {
   const nodeIds: NodeId[] = [];
   for (const { state, nodeId } of tasks)
     if (state >= TaskState.Assigned && nodeId !== undefined) nodeIds.push(nodeId);
   return nodeIds;
-}
-
-function failedRecently(task: LazyTask, nowMs: number): boolean {
-  const failed = task.state === TaskState.Failed || task.state === TaskState.Rejected;
-  return failed && endedAtMs(task.task) > nowMs - FAILURE_MEMORY_MS;
 }

@@ -1,9 +1,10 @@
 import { isNodeLabel, labelOf } from './comparisons.ts';
 import type { Demand } from './demand.ts';
+import type { Failures } from './failures.ts';
 import { Heap } from './heap.ts';
 import type { NodeLoad } from './node-load.ts';
 import type { NodeLoads } from './node-loads.ts';
-import { type Failures, NodeRanking } from './node-ranking.ts';
+import { NodeRanking } from './node-ranking.ts';
 
 /** Maximum number of node trees that one placement caches. Each takes about 60 bytes per node. */
 const TREES_MAX = 100;

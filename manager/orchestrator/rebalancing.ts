@@ -2,6 +2,7 @@ import { MINUTE_MS, NS_PER_MS } from '#proto/base/duration.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { placedTasks } from '#scheduler/cluster-facts.ts';
+import { nodesTriedLast } from '#scheduler/failures.ts';
 import { filterNodes } from '#scheduler/filter-nodes.ts';
 import { expectedBytesOf } from '#scheduler/memory.ts';
 import type { CountedNodes } from '#scheduler/node-loads.ts';
@@ -54,11 +55,15 @@ export function planRebalancing(
   if (!isRebalanced(state.service) && (isForecast || !sharesOneNode(state))) return EMPTY_PLAN;
   const fromMs = mayRebalanceAtMs(progress);
   if (fromMs > progress.nowMs) return waitUntil(fromMs);
-  const slots = slotsToMove(progress, nodesToMoveFrom(progress, usage, claims));
+  const slotsAvoiding = (avoided: readonly NodeId[]): Slot[] =>
+    slotsToMove(progress, nodesToMoveFrom(progress, usage, claims, avoided));
+  // A task that is meant for such a node would restart where it is. A requested rebalancing waits for the node.
+  const { id: serviceId, specVersion } = state.service;
+  const slots = slotsAvoiding(nodesTriedLast(state.view, { serviceId, specVersion }, progress.nowMs));
   // The next pass knows which nodes the moved tasks have got.
   if (slots.length === 0 && claims.bytes > 0) return waitUntil(progress.nowMs);
-  if (slots.length === 0 && state.service.rebalancing)
-    return { changes: [{ kind: 'setRebalancing', serviceId: state.service.id, on: false }] };
+  if (slots.length === 0 && state.service.rebalancing && slotsAvoiding([]).length === 0)
+    return { changes: [{ kind: 'setRebalancing', serviceId, on: false }] };
   // Poll, because this service is not queued when tasks of other services end and free resources.
   if (slots.length === 0) return waitUntil(nextCheckMs(progress));
   claims.bytes += slots.length * taskBytesOf(state);
@@ -121,7 +126,12 @@ function slotsToMove(progress: Progress, sources: readonly NodeId[]): Slot[] {
 }
 
 /** The nodes from which one task each should move now. */
-function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes, claims: Claims): NodeId[] {
+function nodesToMoveFrom(
+  { state, config, nowMs }: Progress,
+  usage: CountedNodes,
+  claims: Claims,
+  avoided: readonly NodeId[],
+): NodeId[] {
   const { view, service, slots } = state;
   const { preferences = [] } = service.spec.task.placement ?? {};
   const used = slots.map((slot) => newestOf(slot).nodeId);
@@ -130,7 +140,7 @@ function nodesToMoveFrom({ state, config, nowMs }: Progress, usage: CountedNodes
   const revision = view.revision(service.id, service.specVersion);
   if (revision === undefined) return [];
   const found = filterNodes(view, usage, revision, false);
-  const failing = nodesWithFailures(state);
+  const failing = new Set([...nodesWithFailures(state), ...avoided]);
   const shares = taskSharesPerNode(found, isRebalanced(service) ? preferences : [], failing, claims.bytes);
   if (isRebalanced(service)) return crowdedNodes(shares, config.parallelism || MOVES_MAX);
   // The scheduler may choose any node with room.

@@ -15,6 +15,8 @@ const FAILED_SEEDS = {
   // 71, 92, 98: a node's clock is behind while a crashing version is observed. 93: a stop coincides with a rollback.
   // 6444262: the next leader's clock is ahead by more than the time of observation.
   deployments: [71, 92, 93, 98, 6_444_262],
+  // A power cut ends five tasks of a rebalanced service on one node.
+  memory: [8_229_960],
 };
 
 function seedsTo(last: number): number[] {
@@ -58,5 +60,5 @@ test.serial(
   'memory: no task is put where it does not fit while an allowed node has room, and measurements move none back and forth',
   checkHistories,
   'memory',
-  seedsTo(sized({ short: 2, full: 10 })),
+  [...seedsTo(sized({ short: 2, full: 10 })), ...FAILED_SEEDS.memory],
 );

@@ -70,3 +70,27 @@ test('rebalancing: waits until an update has ended', (t) => {
     before,
   );
 });
+
+const SETBACKS = [
+  { what: 'a power cut has ended five tasks', state: TaskState.Failed, count: 5 },
+  { what: 'it has rejected a task before a reboot', state: TaskState.Rejected, count: 1 },
+];
+for (const { what, state, count } of SETBACKS)
+  test(`rebalancing: restarts no task while placement avoids a node because ${what}`, (t) => {
+    const sim = new SimulatedCluster();
+    sim.node('a');
+    sim.node('b');
+    const web = sim.service('web', { mode: { kind: 'replicated', replicas: 2 * count } });
+    sim.advance(10_000);
+    const lost = sim.running(web).filter(({ nodeId }) => nodeId === 'b');
+    sim.nodeState('b', 'down');
+    for (const task of lost) sim.report(task, { state });
+    sim.advance(60_000);
+    sim.nodeState('b', 'ready');
+    const { tasksMade } = sim.get(web);
+    sim.commit([{ kind: 'setRebalancing', serviceId: web, on: true }]);
+    sim.advance(10 * 60_000);
+    t.is(shares(sim), `a${count} b${count}`);
+    t.is(sim.get(web).tasksMade, tasksMade + count);
+    t.is(sim.get(web).rebalancing, undefined);
+  });
