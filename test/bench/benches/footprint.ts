@@ -5,7 +5,7 @@ import { EngineClient } from '#deploy/cli/engine-client.ts';
 import { StackClient } from '#deploy/cli/stack/stack-client.ts';
 import { clientOf } from '#deploy/local/cluster.ts';
 import { namespaceOf, runCommand } from '#deploy/local/lan.ts';
-import { selfSigned } from '#test/support/e2e/https/self-signed.ts';
+import { selfSignedFiles } from '#test/support/self-signed.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import { type Usage, usageIn } from '../engines/accounting.ts';
 import { DockerEngine } from '../engines/docker-engine.ts';
@@ -107,7 +107,7 @@ async function startPeer(
   await createServices(engine.socket, { EndpointSpec: { Ports } }, signal, false);
   const folder = join(engine.folder, 'traefik');
   mkdirSync(folder);
-  const files = await selfSigned(join(folder, 'site'), `DNS:${HOST}`);
+  const files = selfSignedFiles(join(folder, 'site'), `DNS:${HOST}`);
   const opts = { ...files, folder, host: HOST, port: 443, target: `127.0.0.1:${PUBLISHED}`, logs: false };
   const programs = stack.use(await GroupedPrograms.open(proxies));
   await programs.serve(`/run/netns/${engine.namespace}`, 443, 'traefik', ...PROXIES.traefik(opts));

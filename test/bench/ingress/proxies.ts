@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { CertificateFiles } from '#test/support/e2e/https/self-signed.ts';
+import type { CertificateFiles } from '#test/support/self-signed.ts';
 import { fromCondaForge } from '../peers/conda-forge.ts';
 import type { Peer } from '../peers/peer.ts';
 

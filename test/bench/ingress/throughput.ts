@@ -8,7 +8,7 @@ import { findProgram } from '#proto/base/find-program.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { clusterSite, haproxyPids, ingressFolder, untilServed } from '#test/support/e2e/https/routes.ts';
-import { selfSigned } from '#test/support/e2e/https/self-signed.ts';
+import { selfSignedFiles } from '#test/support/self-signed.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Load } from '../network/load.ts';
 import { GroupedPrograms } from '../network/programs.ts';
@@ -132,7 +132,7 @@ export class Throughput {
 
   async #startPeers(target: string, { peers, logs, compared }: ThroughputOpts): Promise<void> {
     const { folder } = this.#cluster;
-    const files = await selfSigned(join(folder, 'site'), `DNS:${HOST}`);
+    const files = selfSignedFiles(join(folder, 'site'), `DNS:${HOST}`);
     const netns = `/run/netns/${this.#cluster.namespace(NODE)}`;
     for (const [index, name] of compared.entries()) {
       const port = FIRST_PEER_PORT + index;

@@ -11,7 +11,7 @@ import { hostAndPort } from '#proto/http/hosts.ts';
 import { busyboxContext } from '../../support/busybox-image.ts';
 import { type Access, enableAccess, type Laptop } from '../../support/e2e/access.ts';
 import { type E2eCluster, withCluster } from '../../support/e2e/e2e-cluster.ts';
-import { selfSigned } from '../../support/e2e/https/self-signed.ts';
+import { selfSignedFiles } from '../../support/self-signed.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 const PASSWORD = 'correct horse battery';
@@ -96,7 +96,7 @@ async function useToken(t: ExecutionContext, access: Access, laptop: Laptop): Pr
 }
 
 async function usePublicCertificate(t: ExecutionContext, cluster: E2eCluster, access: Access): Promise<void> {
-  const { certificate, key } = await selfSigned(join(cluster.folder, 'public'), 'DNS:localhost');
+  const { certificate, key } = selfSignedFiles(join(cluster.folder, 'public'), 'DNS:localhost');
   await cluster.shoal(
     'm1',
     ['secret', 'create', 'tls', '-'],

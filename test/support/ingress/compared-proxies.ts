@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { RouteTask } from '#proto/types/ingress/state.ts';
 import { PEERS, TOOLS } from '../../bench/ingress/proxies.ts';
-import { type CertificateFiles, selfSigned } from '../e2e/https/self-signed.ts';
 import { freePort } from '../free-port.ts';
+import { type CertificateFiles, selfSignedFiles } from '../self-signed.ts';
 import { waitFor } from '../wait-for.ts';
 import { HAPROXY_VERSIONS, openHaproxy, programOf } from './haproxy-versions.ts';
 import { PlanLab } from './plan-lab.ts';
@@ -42,7 +42,7 @@ export async function startProxies(
     proxies.push({ name, httpPort: lab.httpPort, httpsPort: lab.httpsPort });
   }
   const site = {
-    ...(await selfSigned(join(folder, 'site'), 'DNS:localhost')),
+    ...selfSignedFiles(join(folder, 'site'), 'DNS:localhost'),
     folder,
     targets: tasks.map(({ address, port }) => `${address}:${port}`),
   };

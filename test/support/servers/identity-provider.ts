@@ -10,7 +10,7 @@ import { SignJWT } from 'jose';
 import Provider, { type Configuration } from 'oidc-provider';
 import { httpsFetch } from '#manager/access/oidc/issuer.ts';
 import { httpSender } from '#proto/http/outgoing/send.ts';
-import { selfSigned } from '../e2e/https/self-signed.ts';
+import { selfSignedFiles } from '../self-signed.ts';
 
 export const CLIENT = { id: 'shoal', secret: 'planted-client-secret' };
 const KEY = generateKeyPairSync('rsa', { modulusLength: 2_048 }).privateKey;
@@ -40,7 +40,7 @@ export interface IdentityProvider extends AsyncDisposable {
 
 export async function startIdentityProvider(address: string, redirectUri: string): Promise<IdentityProvider> {
   const folder = mkdtempSync(join(tmpdir(), 'shoal-provider-'));
-  const files = await selfSigned(join(folder, 'server'), `IP:${address}`);
+  const files = selfSignedFiles(join(folder, 'server'), `IP:${address}`);
   const ca = readFileSync(files.certificate, 'utf8');
   const server = createServer({ cert: ca, key: readFileSync(files.key) });
   await once(server.listen(0, address), 'listening');

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { httpSender } from '#proto/http/outgoing/send.ts';
-import { selfSigned } from '#test/support/e2e/https/self-signed.ts';
+import { selfSignedFiles } from '#test/support/self-signed.ts';
 import { ProxyServer } from '#test/support/servers/proxy-server.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 import { waitFor } from '#test/support/wait-for.ts';
@@ -16,7 +16,7 @@ async function serverBehindProxy() {
   await using stack = new AsyncDisposableStack();
   const folder = mkdtempSync(join(tmpdir(), 'shoal-send-'));
   stack.defer(() => rmSync(folder, { recursive: true }));
-  const files = await selfSigned(join(folder, 'server'), 'DNS:ca.test');
+  const files = selfSignedFiles(join(folder, 'server'), 'DNS:ca.test');
   const [roots, paths] = [readFileSync(files.certificate, 'utf8'), [] as unknown[]];
   const server = createServer({ cert: roots, key: readFileSync(files.key) }, ({ url }, reply) => {
     paths.push(url);
