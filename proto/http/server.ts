@@ -16,6 +16,7 @@ import type { Caller } from '../types/access/caller.ts';
 import { API_MINOR_MAX, ENGINE_VERSION } from '../types/version.ts';
 import { isAnonymous } from './access.ts';
 import { readAll } from './body.ts';
+import { type RequestLimits, refuseClientErrors } from './client-errors.ts';
 import { type Api, dispatch, failureReply } from './dispatch.ts';
 import { withoutSessionKey } from './session.ts';
 import { takeOver, Upgrade } from './takeover.ts';
@@ -44,11 +45,8 @@ export type Listen =
       readonly makeServer?: (opts: ServerOptions) => Server;
     };
 
-interface ServerLimits {
+interface ServerLimits extends RequestLimits {
   readonly headersMsMax: number;
-  readonly headerBytesMax: number;
-  /** Time to receive a whole request; 0 means no limit. */
-  readonly requestMsMax: number;
   /** Time for active requests to finish when the server stops. */
   readonly closeGraceMs: number;
 }
@@ -76,7 +74,6 @@ export interface ApiServer extends AsyncDisposable {
 
 /** How long an idle connection stays open between requests. Clients such as Traefik poll every 15 s. */
 const KEEP_ALIVE_MS = 65_000;
-const CLOSE_GRACE_MS = 5_000;
 /** Enough for a login with a provider's token that lists many groups. */
 const ANONYMOUS_BODY_BYTES_MAX = 64 * 1024;
 const ENGINE_LIMITS: ServerLimits = {
@@ -84,7 +81,7 @@ const ENGINE_LIMITS: ServerLimits = {
   headerBytesMax: LIMITS.httpHeaderBytesMax,
   // A build context or an image may take hours.
   requestMsMax: 0,
-  closeGraceMs: CLOSE_GRACE_MS,
+  closeGraceMs: 5_000,
 };
 export const ENGINE_HEADERS = {
   'Api-Version': `1.${API_MINOR_MAX}`,
@@ -131,7 +128,7 @@ function handleRequests(server: Server, handler: Handler, limits: ServerLimits):
     if (socket.writableEnded) socket.on('error', () => undefined).resume();
     else void handler.upgraded([request, socket, early]);
   });
-  server.on('clientError', (error, socket) => refuse(refusalOf(error, limits), socket));
+  refuseClientErrors(server, limits);
 }
 
 function serverOptions({ headersMsMax, headerBytesMax, requestMsMax }: ServerLimits): ServerOptions {
@@ -199,41 +196,6 @@ function letGroupUse(path: string, group = 'docker'): void {
   const groups = readFileSync('/etc/group', 'utf8').split('\n');
   const gid = groups.map((line) => line.split(':')).find(([name]) => name === group)?.[2];
   if (gid !== undefined && process.getuid?.() === 0) chownSync(path, 0, Number(gid));
-}
-
-/**
- * Replies to a request that Node's HTTP parser rejects. The connection stays open briefly, so that a client that is still
- * sending can read the reply. The parser reports each further chunk as another error, which is ignored.
- */
-function refuse([status, message]: Refusal, socket: Duplex): void {
-  if (socket.writableEnded) return;
-  if (!socket.writable) {
-    socket.destroy();
-    return;
-  }
-  const cut = setTimeout(() => socket.destroy(), CLOSE_GRACE_MS);
-  socket.once('close', () => clearTimeout(cut));
-  const body = `${JSON.stringify({ message })}\n`;
-  const head = `Connection: close\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
-  socket.end(`HTTP/1.1 ${status}\r\n${head}\r\n\r\n${body}`);
-}
-
-type Refusal = readonly [status: string, message: string];
-
-function refusalOf({ code, message }: NodeJS.ErrnoException, { headerBytesMax }: ServerLimits): Refusal {
-  if (code === 'HPE_HEADER_OVERFLOW')
-    return [
-      '431 Request Header Fields Too Large',
-      `request headers too large: at most ${headerBytesMax} bytes`,
-    ];
-  if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
-    return ['408 Request Timeout', 'the headers of the request did not end in time: an empty line ends them'];
-  if (code === 'ERR_TLS_HANDSHAKE_TIMEOUT')
-    return [
-      '408 Request Timeout',
-      'the TLS handshake did not end in time, so the request did not run: try again',
-    ];
-  return ['400 Bad Request', `invalid HTTP request: ${message}`];
 }
 
 /** Tracks all open connections. Node's server forgets those that were taken over. */

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type Server, type ServerOptions } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { connect, type Socket } from 'node:net';
@@ -5,6 +6,7 @@ import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import { nullLog } from '#proto/base/log.ts';
+import { readAll } from '#proto/http/body.ts';
 import { route } from '#proto/http/router.ts';
 import { serveApi } from '#proto/http/server.ts';
 import { json } from '#proto/http/types.ts';
@@ -56,3 +58,29 @@ for (const [what, request] of Object.entries(REQUESTS)) {
     t.regex(reply, /^HTTP\/1\.1 408 .*the TLS handshake/s);
   });
 }
+
+test('a request whose body comes too late gets status 408, and its route does not get the body', async (t) => {
+  const body = Promise.withResolvers<Buffer>();
+  const http = createServer({ connectionsCheckingInterval: LIMIT_MS });
+  const read = route('POST /job', 'administer', async (request) => {
+    // The time is up only now, so the headers cannot be late.
+    Object.assign(http, { headersTimeout: 1, requestTimeout: 1 });
+    body.resolve(readAll(request.body, 100));
+    return json((await body.promise).length);
+  });
+  await using server = await serveApi(
+    {
+      listen: [{ kind: 'tcp', host: '127.0.0.1', port: 0, makeServer: () => http }],
+      routes: [read],
+      ...ADMINISTERED,
+    },
+    { log: nullLog },
+  );
+  const port = Number(server.addresses[0]?.split(':')[1]);
+  await using client = connect({ port, host: '127.0.0.1', allowHalfOpen: true }).on('error', () => undefined);
+  client.write('POST /job HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n1');
+  const [reply] = await once(client, 'data');
+  client.end('2');
+  await t.throwsAsync(body.promise);
+  t.regex(String(reply), /^HTTP\/1\.1 408 .*the body of the request/s);
+});
