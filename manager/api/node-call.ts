@@ -1,6 +1,6 @@
 import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http';
 import { type Duplex, Readable } from 'node:stream';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { caller as callerConverter } from '#proto/convert/access/caller.ts';
 import type { RelayedTask } from '#proto/gen/shoal.ts';
@@ -129,7 +129,7 @@ function connect(addr: string, opening: Opening, modules: NodeCallModules, onAcc
     ...(task && { task }),
   };
   const client = modules.dialer.client('ApiRelay', addr, 'node', forBuilds ? TO_BUILDER : {});
-  const cancel = modules.clock.timer(ACCEPT_MS_MAX, () =>
+  const cancel = timerWithoutStalls(modules.clock, ACCEPT_MS_MAX, () =>
     connection.destroy(new Error(`no response within ${ACCEPT_MS_MAX / 1_000} seconds`)),
   );
   const connection = openRelay(client, start, () => {

@@ -1,4 +1,5 @@
 import type { SurveyReply, SurveyRequest } from '#proto/api/node.ts';
+import { timerWithoutStalls } from '#proto/base/clock.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { callNode, type NodeCallModules, wholeBody } from './node-call.ts';
@@ -15,7 +16,7 @@ export async function surveyNode<Result>(
   read: (node: Node, reply: SurveyReply) => Result,
 ): Promise<Result | undefined> {
   const late = new AbortController();
-  const cancel = modules.clock.timer(ANSWER_MS_MAX, () => late.abort());
+  const cancel = timerWithoutStalls(modules.clock, ANSWER_MS_MAX, () => late.abort());
   const call = {
     ...{ caller: ADMINISTRATOR, method: 'POST', target: '/shoal/survey' },
     headers: { 'content-type': 'application/json' },

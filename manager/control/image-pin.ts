@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
@@ -307,7 +307,9 @@ export async function inTime<T>(
   { clock, signal }: Pick<Context, 'clock' | 'signal'>,
 ): Promise<T> {
   const late = new AbortController();
-  const cancel = clock.timer(msMax, () => late.abort(new Error(`no response in ${msMax / 1000} s`)));
+  const cancel = timerWithoutStalls(clock, msMax, () =>
+    late.abort(new Error(`no response in ${msMax / 1000} s`)),
+  );
   const stop = signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]);
   const stopped = Promise.withResolvers<never>();
   const onAbort = (): void => stopped.reject(stop.reason);

@@ -1,3 +1,4 @@
+import { timerWithoutStalls } from '#proto/base/clock.ts';
 import { MINUTE_MS } from '#proto/base/duration.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -85,7 +86,7 @@ async function surveyOf(
 ): Promise<Facts['survey']> {
   const { store, clock, random } = modules;
   const late = new AbortController();
-  const cancel = clock.timer(Math.min(timeoutMs, READ_MS_MAX), () =>
+  const cancel = timerWithoutStalls(clock, Math.min(timeoutMs, READ_MS_MAX), () =>
     late.abort(new Error('the repository does not respond')),
   );
   try {

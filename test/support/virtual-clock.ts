@@ -43,12 +43,19 @@ export class VirtualClock implements Clock {
     await settlePromises();
     for (let next = this.#next(untilMs); next !== undefined; next = this.#next(untilMs)) {
       this.#timers.delete(next);
-      this.#nowMs = next.atMs;
+      this.#nowMs = Math.max(this.#nowMs, next.atMs);
       this.fired += 1;
       next.fire();
       await settlePromises();
     }
     this.#nowMs = untilMs;
+  }
+
+  /** Lets `ms` pass as for a stopped process: the timers that became due fire only at the end. */
+  async stall(ms: number): Promise<void> {
+    await settlePromises();
+    this.#nowMs += ms;
+    await this.advance(0);
   }
 
   #next(untilMs: number): Timer | undefined {

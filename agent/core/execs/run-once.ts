@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Container } from '../containers/container.ts';
 import type { CommandOutcome, SingleCommand } from '../engine.ts';
@@ -34,7 +34,7 @@ async function outcomeOf(
   { clock, execs }: Modules,
 ): Promise<CommandOutcome> {
   const late = new AbortController();
-  const cancel = clock.timer(limitMs, () => late.abort());
+  const cancel = timerWithoutStalls(clock, limitMs, () => late.abort());
   try {
     const ending = AbortSignal.any([signal, late.signal]);
     const opts = { name, settings, keepsChildren: true };

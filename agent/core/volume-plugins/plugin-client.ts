@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpRequest } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { request as httpsRequest } from 'node:https';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { PluginAddress, PluginTls } from './discovery.ts';
@@ -103,7 +103,7 @@ export class PluginClient {
     const { clock, stopping } = this.#modules;
     const leftMs = deadline.startMs + deadline.answerMs - clock.monotonicMs();
     const late = new AbortController();
-    const cancel = clock.timer(Math.max(leftMs, 0), () => late.abort());
+    const cancel = timerWithoutStalls(clock, Math.max(leftMs, 0), () => late.abort());
     try {
       const signal = AbortSignal.any([late.signal, stopping]);
       return await postToPlugin(addressOf(file), `/${method}`, body, signal);

@@ -59,10 +59,12 @@ export class ResticRun {
   readonly #abandoned = Promise.withResolvers<ConfinedEnd>();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
+  /** The time since the start, in which a stall of the daemon or the machine counts as one period. The times below use it. */
+  #watchedMs = 0;
   /** When each request that restic repeats has first failed. */
   readonly #failingSinceMs = new Map<string, number>();
   /** When restic last made progress, and its I/O and processor time until then. */
-  #active: { readonly atMs: number; readonly bytes: number; readonly cpuMs: number };
+  #active = { atMs: 0, bytes: 0, cpuMs: 0 };
   #stop: { readonly gaveUp?: 'silence' | 'errors'; readonly error?: unknown } | undefined;
   #cancelTimer: () => void = () => undefined;
 
@@ -75,7 +77,6 @@ export class ResticRun {
   private constructor(opts: RunOpts, clock: Clock) {
     this.#opts = opts;
     this.#clock = clock;
-    this.#active = { atMs: clock.monotonicMs(), bytes: 0, cpuMs: 0 };
   }
 
   async #run(spec: ConfinedSpec): Promise<RunResult> {
@@ -121,7 +122,7 @@ export class ResticRun {
     });
     if (onLine)
       eachLine(stdout, (line) => {
-        if (onLine(line)) this.#active = { ...this.#active, atMs: this.#clock.monotonicMs() };
+        if (onLine(line)) this.#active = { ...this.#active, atMs: this.#watchedMs };
       });
     eachLine(stderr, (line) => {
       onErrorLine?.(line);
@@ -132,7 +133,7 @@ export class ResticRun {
 
   #failsTooLong(request: string | undefined): boolean {
     if (request === undefined) return false;
-    const nowMs = this.#clock.monotonicMs();
+    const nowMs = this.#watchedMs;
     const sinceMs = this.#failingSinceMs.get(request) ?? nowMs;
     this.#failingSinceMs.set(request, sinceMs);
     return nowMs - sinceMs > this.#opts.patience.failingMsMax;
@@ -140,6 +141,7 @@ export class ResticRun {
 
   #watch(): void {
     this.#cancelTimer = this.#clock.timer(WATCH_PERIOD_MS, () => {
+      this.#watchedMs += WATCH_PERIOD_MS;
       this.#watch();
       if (this.#isSilent()) this.#interrupt({ gaveUp: 'silence' });
     });
@@ -152,7 +154,7 @@ export class ResticRun {
     this.#opts.onWritten?.(io.written);
     // restic writes status lines also while it waits.
     const bytes = io.read + io.written - this.#outputBytes;
-    const now = { atMs: this.#clock.monotonicMs(), bytes, cpuMs: cpuMsOf(pid) };
+    const now = { atMs: this.#watchedMs, bytes, cpuMs: cpuMsOf(pid) };
     const { silenceMsMax } = this.#opts.patience;
     const hasComputed = now.cpuMs - this.#active.cpuMs > silenceMsMax * IDLE_CPU_SHARE_MAX;
     if (hasComputed || bytes - this.#active.bytes > IDLE_BYTES_MAX) this.#active = now;

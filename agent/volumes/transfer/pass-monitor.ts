@@ -8,6 +8,7 @@ import { parseProgress } from './rsync.ts';
 
 /** Long enough for the source to sync a busy disk. */
 const STALL_MS = 120_000;
+const WATCH_PERIOD_MS = 1_000;
 const LINE_CHARS_MAX = 1_000;
 
 interface Modules extends Pick<StepJob, 'onProgress'> {
@@ -20,18 +21,17 @@ export class PassMonitor implements Disposable {
   readonly #names: { readonly volume: string; readonly hostname: string };
   readonly #modules: Modules;
   #plan: PassPlan | undefined;
-  #activeAtMs: number;
   /** When rsync began to write files. */
   #sendingSinceMs: number | undefined;
   #receivedBytes = 0;
   #lastLine = '';
-  #cancelTimer: () => void;
+  #idleMs = 0;
+  #cancelTimer: () => void = () => undefined;
 
   constructor(names: { readonly volume: string; readonly hostname: string }, modules: Modules) {
     this.#names = names;
     this.#modules = modules;
-    this.#activeAtMs = modules.clock.monotonicMs();
-    this.#cancelTimer = modules.clock.timer(STALL_MS, () => this.#checkStall());
+    this.#watch();
   }
 
   /** Takes the next part of the helper's standard output. */
@@ -77,7 +77,7 @@ export class PassMonitor implements Disposable {
   }
 
   #wrote(bytes: number): void {
-    this.#sendingSinceMs ??= this.#activeAtMs;
+    this.#sendingSinceMs ??= this.#modules.clock.monotonicMs();
     this.#report(bytes);
   }
 
@@ -91,16 +91,20 @@ export class PassMonitor implements Disposable {
   }
 
   #noteActivity(): void {
-    this.#activeAtMs = this.#modules.clock.monotonicMs();
+    this.#idleMs = 0;
   }
 
-  #checkStall(): void {
-    const { clock, onStall } = this.#modules;
-    const leftMs = this.#activeAtMs + STALL_MS - clock.monotonicMs();
-    if (leftMs > 0) {
-      this.#cancelTimer = clock.timer(leftMs, () => this.#checkStall());
-      return;
-    }
+  /** Counts periods instead of reading the clock: the data passes through this process, so its own stall stops the copy. */
+  #watch(): void {
+    this.#cancelTimer = this.#modules.clock.timer(WATCH_PERIOD_MS, () => {
+      this.#idleMs += WATCH_PERIOD_MS;
+      if (this.#idleMs < STALL_MS) this.#watch();
+      else this.#reportStall();
+    });
+  }
+
+  #reportStall(): void {
+    const { onStall } = this.#modules;
     const { volume, hostname } = this.#names;
     const stalled = `the copy of volume ${volume} to node ${hostname} has made no progress for ${STALL_MS / 1000} seconds`;
     onStall(new ShoalError('DEADLINE_EXCEEDED', `${stalled}: check the disks and the network of both sides`));

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { AgentOptions } from 'node:https';
-import { type Clock, systemClock } from '../../base/clock.ts';
+import { type Clock, systemClock, timerWithoutStalls } from '../../base/clock.ts';
 import { messageOf } from '../../base/errors.ts';
 import { SHOAL_VERSION } from '../../types/version.ts';
 import { type ProxyOpts, proxyFor } from './proxies.ts';
@@ -75,7 +75,7 @@ export function httpSender(proxies: ProxyOpts = {}, clock: Pick<Clock, 'timer'> 
   return async (request) => {
     const { signal, msMax } = request;
     const late = new AbortController();
-    const cancel = clock.timer(msMax, () => late.abort());
+    const cancel = timerWithoutStalls(clock, msMax, () => late.abort());
     try {
       return await exchange(
         request,

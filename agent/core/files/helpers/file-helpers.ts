@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { type FailureCode, ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { isLocalPath } from '../../linux/files/local-paths.ts';
@@ -123,7 +123,7 @@ export class FileHelpers implements Disposable {
   ): Promise<JobAnswer> {
     const { promise, resolve, reject } = Promise.withResolvers<JobAnswer>();
     const giveUpAfter = (ms: number): (() => void) =>
-      this.#clock.timer(ms, () => {
+      timerWithoutStalls(this.#clock, ms, () => {
         this.#abandon(helper, subject);
         reject(new Silence(subject, ms));
       });

@@ -1,7 +1,7 @@
 import { chownSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { shellQuoted } from '#proto/base/shell.ts';
 import { LATE, unlessLate } from '#proto/base/wake.ts';
@@ -113,7 +113,8 @@ async function inTime(
   spec: ExecSpec,
   { clock, group }: Modules,
 ): Promise<number | undefined> {
-  const pid = await unlessLate(started, spec.startMsMax, clock);
+  const timer: Clock['timer'] = (ms, fire) => timerWithoutStalls(clock, ms, fire);
+  const pid = await unlessLate(started, spec.startMsMax, { timer });
   if (pid !== LATE) return pid;
   killStarting(spec.folder, group);
   throw new ShoalError(

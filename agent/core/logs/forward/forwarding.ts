@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { backoffMs } from '#proto/base/backoff.ts';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { LogRecord } from '../../engine.ts';
@@ -31,7 +31,7 @@ export async function connectInTime(
   signal?: AbortSignal,
 ): Promise<LogConnection> {
   const late = new AbortController();
-  const cancel = clock.timer(CONNECT_MS_MAX, () => late.abort());
+  const cancel = timerWithoutStalls(clock, CONNECT_MS_MAX, () => late.abort());
   try {
     return await connectToLog(address, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
   } catch (error) {

@@ -1,4 +1,5 @@
 import { statSync } from 'node:fs';
+import { timerWithoutStalls } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { databaseFiles } from './block-store.ts';
@@ -59,7 +60,11 @@ export class KeptLogs implements AsyncDisposable {
     });
     let first: Pick<SearchStep, 'start'> = { start: { folder: this.#folder, query } };
     yield* this.#steps(query, STEP_MS, signal, (facts) => {
-      const cancel = this.#modules.clock.timer(STEP_MS_MAX, () => void thread.end(tooSlow(query)));
+      const cancel = timerWithoutStalls(
+        this.#modules.clock,
+        STEP_MS_MAX,
+        () => void thread.end(tooSlow(query)),
+      );
       const result = thread.call('search', { ...first, ...facts }).finally(cancel);
       first = {};
       return result;

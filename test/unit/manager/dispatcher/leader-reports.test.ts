@@ -140,25 +140,12 @@ test('nodes: after a goodbye, down at once with the given reason', async (t) => 
   t.is(at.at.store.view().nodes.get(id('n1'))?.status.message, 'the machine is going down');
 });
 
-/** A clock that simulates a blocked event loop: time advances, but no timer fires. */
-class StallingClock extends VirtualClock {
-  #stalledMs = 0;
-
-  override monotonicMs(): number {
-    return super.monotonicMs() + this.#stalledMs;
-  }
-
-  stall(ms: number): void {
-    this.#stalledMs += ms;
-  }
-}
-
 test('nodes: none is declared down because the leader itself was blocked', async (t) => {
-  const clock = new StallingClock();
+  const clock = new VirtualClock();
   await using at = await leaderOn(openTestStore({ clock }), joined('n1'), joined('n2'));
   await at.hear('m1', alive('n1'), alive('n2'));
   await at.hear('m1', gone('n1'));
-  clock.stall(60_000);
+  await clock.stall(60_000);
   await at.pass(3 * PERIOD_MS - 2_000, 'm1');
   t.deepEqual([at.state('n1'), at.state('n2')], ['ready', 'ready']);
   await at.pass(2_000, 'm1');

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import { type DnsFailureKind, DnsProviderError } from '../provider.ts';
 import type { TsigKey } from './key.ts';
@@ -109,7 +109,7 @@ async function send(
   const socket = connect({ host: login.host, port: login.port });
   const abort = (): void => void socket.destroy();
   signal.addEventListener('abort', abort);
-  const cancel = clock.timer(RESPONSE_MS_MAX, () =>
+  const cancel = timerWithoutStalls(clock, RESPONSE_MS_MAX, () =>
     socket.destroy(new Error(`no response within ${RESPONSE_MS_MAX / 1_000} s`)),
   );
   try {

@@ -1,5 +1,7 @@
 import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test from 'ava';
 import { unmountIfMounted } from '#agent/core/linux/files/mounts.ts';
@@ -7,6 +9,7 @@ import { getXattr, mount, setXattr } from '#agent/core/linux/sys.ts';
 import { runCommand, type TaskShell } from '#agent/volumes/backup/command.ts';
 import { systemClock } from '#proto/base/clock.ts';
 import { BackupLab, LIVE } from '#test/support/engine/backup-lab.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 /* Each run of restic costs half a second of processor time. More cases: test/release/backup-storage.test.ts. */
 
@@ -55,6 +58,24 @@ test.serial('a repository that is missing after earlier backups is not created a
   lab.access = { ...lab.access, hasBackups: true };
   await t.throwsAsync(lab.backUp(), { message: /w1 finds no repository .* Mount the same directory/ });
   t.false(fs.existsSync(lab.access.repository));
+});
+
+test.serial('a pause of the machine does not count as silence of the backup server', async (t) => {
+  const clock = new VirtualClock();
+  await using lab = new BackupLab({ clock });
+  await using server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  lab.access = {
+    ...lab.access,
+    repository: `rest:http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+  };
+  const refused = t.throwsAsync(lab.ids(), { message: /401/ });
+  const [, held] = await once(server, 'request');
+  // The first check still finds the progress of restic's start.
+  for (let pauses = 0; pauses < 3; pauses++) await clock.stall(600_000);
+  server.on('request', (_request, response) => response.writeHead(401).end());
+  held.writeHead(401).end();
+  await refused;
 });
 
 test.serial('without restic, the error says how to install it', async (t) => {

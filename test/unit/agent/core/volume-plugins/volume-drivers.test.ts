@@ -167,6 +167,16 @@ test('Mount without an answer: fails after 2 min, and is undone when the volume 
   t.is(lab.plugin.mounts.size, 0);
 });
 
+test('Mount: a stall of the daemon does not count as silence of the plugin', async (t) => {
+  const lab = await Lab.start(t);
+  lab.plugin.faults.set('Mount', async (response, perform) => {
+    await lab.clock.stall(600_000);
+    response.end(JSON.stringify(perform()));
+  });
+  await lab.drivers.use(DATA, 'first');
+  t.is(lab.plugin.mounts.size, 1);
+});
+
 test('engine that stops during a Mount: the next one undoes it', async (t) => {
   const lab = await Lab.start(t);
   const asked = lab.swallow('Mount');

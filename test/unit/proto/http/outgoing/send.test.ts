@@ -50,3 +50,10 @@ test('send: ends at its size limit and at its deadline', async (t) => {
   await lab.clock.advance(3_000);
   await late;
 });
+
+test('send: a stall of the daemon does not count against the deadline', async (t) => {
+  await using lab = await serverBehindProxy();
+  const response = lab.get('/');
+  await lab.clock.stall(60_000);
+  t.is(String((await response).body), 'twelve bytes');
+});
