@@ -58,19 +58,18 @@ function onManager({ view, client, address }: Builder): BuildSite {
     warnings: view?.Warnings ?? [],
     problemsOf: (order) => (view?.Problem && order.size > 0 ? [{ Key: 'build', Message: view.Problem }] : []),
     open: async () => {
-      let lost: string | undefined;
+      const losses: string[] = [];
       const opened = await address((cause) => {
-        lost = `A connection to ${view?.Hostname ?? 'the manager'} has failed: ${messageOf(cause)}`;
+        losses.push(`A connection to ${view?.Hostname ?? 'the manager'} has failed: ${messageOf(cause)}`);
       });
-      return onDaemon((call, opts) =>
-        runBuildx(call, { ...opts, address: opened }).catch((error: unknown) =>
-          blameLostManager(
-            lost === undefined ? error : withSentence(error, lost),
-            { view, client },
-            opts.signal,
-          ),
-        ),
-      );
+      return onDaemon((call, opts) => {
+        // A connection that failed before this build began is not its cause.
+        const earlier = losses.length;
+        return runBuildx(call, { ...opts, address: opened }).catch((error: unknown) => {
+          const lost = losses.slice(earlier).at(-1);
+          return blameLostManager(lost ? withSentence(error, lost) : error, { view, client }, opts.signal);
+        });
+      });
     },
   };
 }
