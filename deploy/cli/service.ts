@@ -218,9 +218,11 @@ async function rebalanced(client: EngineClient, before: ServiceExplanation): Pro
   return await waitUntil(wait, async ({ reader }) => {
     const now = await explanationOf(reader(client), before.ID);
     if (!now.Rebalancing) return { result: now };
-    return {
-      waiting: [`service ${now.Name}: rebalancing, ${moveLines(before, now).length} tasks have moved`],
-    };
+    const progress = `service ${now.Name}: rebalancing, ${moveLines(before, now).length} tasks have moved`;
+    const avoided = (now.AvoidedNodes ?? []).map(
+      (node) => `tasks have failed on node ${node}: none moves there until 5 minutes after the failure`,
+    );
+    return { waiting: [progress, ...avoided] };
   });
 }
 

@@ -60,10 +60,8 @@ async function update({ control, store }: ManagerApiModules, request: ApiRequest
   const id = request.ref;
   const version = versionQuery(request, 'service');
   const authFrom = authFromQuery(request.query.get('registryAuthFrom') ?? '');
-  if (isRollback(request.query.get('rollback') ?? '')) {
-    await control.rollouts.rollBack(id, version);
-    return json({ Warnings: null });
-  }
+  if (isRollback(request.query.get('rollback') ?? ''))
+    return json({ Warnings: shownWarnings(await control.rollouts.rollBack(id, version)) });
   const by = { ...askedBy(request), authFrom, isAlone: isServiceUpdate(request) };
   const given = await specOf(request);
   const stored = findService(store.view(), id).spec;

@@ -12,7 +12,7 @@ import { mayWriteTable } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
 import type { StoreView } from '../store/view.ts';
 import { findService } from './lookup.ts';
-import { refuseOverwrittenChange } from './pending-deployments.ts';
+import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
 import { type RestoredSpec, revisionsOf } from './revisions.ts';
 import { checkRoutes } from './routes/checks.ts';
 import { checkReplicas } from './service-checks.ts';
@@ -29,10 +29,10 @@ export class Rollouts {
   }
 
   /**
-   * Restores the previous spec. Throws FAILED_PRECONDITION if there is none or it was rolled back itself, OUT_OF_SEQUENCE as
-   * in Services.update.
+   * Restores the previous spec, and returns warnings. Throws FAILED_PRECONDITION if there is none or it was rolled back
+   * itself, OUT_OF_SEQUENCE as in Services.update.
    */
-  rollBack(ref: string, version: number): Promise<void> {
+  rollBack(ref: string, version: number): Promise<string[]> {
     const { store, mutex, numbering, clock } = this.#modules;
     return mutex.run(async () => {
       const view = store.view();
@@ -52,6 +52,7 @@ export class Rollouts {
           changes: [{ kind: 'rollBackService', serviceId: id, ...rollback }],
         },
       );
+      return overwriteWarnings(store.view(), service, previousSpec);
     });
   }
 
@@ -81,10 +82,10 @@ export class Rollouts {
 
   /**
    * Restores earlier specs of several services in one transaction; each then rolls out as a normal update, or as a
-   * rollback if an update would wait for dependencies. Throws the errors
+   * rollback if an update would wait for dependencies. Returns warnings. Throws the errors
    * of Services.update; on an error nothing is changed.
    */
-  async restore(targets: readonly RestoredSpec[]): Promise<void> {
+  async restore(targets: readonly RestoredSpec[]): Promise<string[]> {
     const { store, mutex, numbering, clock } = this.#modules;
     const changes = targets.flatMap(({ service, spec }) => [
       ...specUpdateChanges(store.view(), service, withAllowedScale(spec, service.spec).spec),
@@ -106,6 +107,9 @@ export class Rollouts {
       return numbering.write({ id: first.service.id, spec: first.spec, isAlone: true }, { expects, changes });
     };
     await mutex.run(() => retryOutOfSequence(attempt));
+    return targets.flatMap(({ service, spec }) =>
+      overwriteWarnings(store.view(), service, withAllowedScale(spec, service.spec).spec),
+    );
   }
 
   /** Returns the change that makes the update to a restored spec a rollback, which does not wait for dependencies. */

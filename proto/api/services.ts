@@ -73,6 +73,8 @@ export interface ServiceExplanation {
   readonly Memory?: MemoryExplanation;
   /** Whether running tasks are being moved because a user requested a rebalance. */
   readonly Rebalancing?: boolean;
+  /** Names of the fitting nodes to which that rebalance moves no task yet, because tasks have recently failed there. */
+  readonly AvoidedNodes?: readonly string[];
   /** The ids of the tasks with the new spec; present while an update waits for its canaries. */
   readonly Canaries?: readonly string[];
   /** Present if the service is autoscaled. */
@@ -162,6 +164,8 @@ export interface RevisionView extends Partial<VerdictView> {
 /** The reply to a rollback: the ids of the services that changed. */
 export interface RestoredView {
   readonly Services: readonly string[];
+  /** Present if an unfinished deployment will overwrite restored settings. */
+  readonly Warnings?: readonly string[];
 }
 
 export interface VerdictView {

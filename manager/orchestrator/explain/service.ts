@@ -2,6 +2,7 @@ import type { RefusalView, ServiceExplanation, TaskExplanation } from '#proto/ap
 import { messageOf } from '#proto/base/errors.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { taskStateName } from '#proto/types/states.ts';
+import { nodesTriedLast } from '#scheduler/failures.ts';
 import { filterNodes, type NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { Refusal } from '#scheduler/filters.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
@@ -44,10 +45,20 @@ export function explainService(
     Refusals: typeof found === 'string' ? [invalidSpec(found)] : found.refusals.map(refusalView),
     ...(volumes.length > 0 && { Volumes: volumes }),
     ...(typeof found !== 'string' && memoryView(found)),
-    ...(service.rebalancing && { Rebalancing: true }),
+    ...(service.rebalancing && rebalancingView(state, typeof found === 'string' ? [] : found.fitting, nowMs)),
     ...(openCanaryOf(service) && { Canaries: canariesOf(state) }),
     ...scalingView(service),
   };
+}
+
+function rebalancingView(
+  { view, service }: ServiceState,
+  fitting: readonly NodeLoad[],
+  nowMs: number,
+): Pick<ServiceExplanation, 'Rebalancing' | 'AvoidedNodes'> {
+  const triedLast = nodesTriedLast(view, { serviceId: service.id, specVersion: service.specVersion }, nowMs);
+  const avoided = fitting.filter(({ node }) => triedLast.includes(node.id));
+  return { Rebalancing: true, ...(avoided.length > 0 && { AvoidedNodes: namesOf(avoided) }) };
 }
 
 function memoryView({ demand, fitting }: NodeFilterResult): Pick<ServiceExplanation, 'Memory'> {

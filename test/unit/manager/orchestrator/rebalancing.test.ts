@@ -1,4 +1,6 @@
 import test from 'ava';
+import { countedUsage } from '#manager/leader/usage-counters.ts';
+import { explainService } from '#manager/orchestrator/explain/service.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { SimulatedCluster } from '../leader/simulated-cluster.ts';
 
@@ -76,7 +78,7 @@ const SETBACKS = [
   { what: 'it has rejected a task before a reboot', state: TaskState.Rejected, count: 1 },
 ];
 for (const { what, state, count } of SETBACKS)
-  test(`rebalancing: restarts no task while placement avoids a node because ${what}`, (t) => {
+  test(`rebalancing: restarts no task while placement avoids a node because ${what}`, async (t) => {
     const sim = new SimulatedCluster();
     sim.node('a');
     sim.node('b');
@@ -89,6 +91,10 @@ for (const { what, state, count } of SETBACKS)
     sim.nodeState('b', 'ready');
     const { tasksMade } = sim.get(web);
     sim.commit([{ kind: 'setRebalancing', serviceId: web, on: true }]);
+    t.deepEqual(
+      explainService(sim.view, await countedUsage(sim.view), sim.get(web), sim.nowMs).AvoidedNodes,
+      ['b'],
+    );
     sim.advance(10 * 60_000);
     t.is(shares(sim), `a${count} b${count}`);
     t.is(sim.get(web).tasksMade, tasksMade + count);

@@ -156,3 +156,18 @@ test('removed stack: a first deployment that went back is no removal', async (t)
   await lab.settle();
   t.is(await lab.deploy(next), 2);
 });
+
+const ROLLBACKS = {
+  'the previous spec': (lab: StackLab) => update(lab, {}, '&rollback=previous'),
+  'a revision': (lab: StackLab) => lab.api.call('POST', '/shoal/services/shop_web/rollback?revision=1'),
+};
+for (const [target, rollBack] of Object.entries(ROLLBACKS))
+  test(`unfinished deployment: a rollback to ${target} warns of the settings that it will lose`, async (t) => {
+    await using lab = await deployedLab();
+    await update(lab, SCALING);
+    await lab.settle();
+    await lab.submit({ Services: version(2).Services.map((each) => ({ ...each, ...SCALING })) });
+    t.regex(JSON.stringify((await rollBack(lab)).body), /deployment 3 is about to overwrite .* \(replicas\)/);
+    await lab.settle();
+    t.like(lab.view.services.byName('shop_web')?.spec.mode, { replicas: 2 });
+  });
