@@ -56,6 +56,29 @@ export function timerWithoutStalls(clock: Pick<Clock, 'timer'>, ms: number, fire
   return timerInSteps(clock, RUNNING_STEP_MS, ms, fire);
 }
 
+/** Measures time in steps of `stepMs`, and calls `onStep` after each. A stall of this process counts as one step. */
+export class StopwatchWithoutStalls implements Disposable {
+  #elapsedMs = 0;
+  #cancel: () => void;
+
+  constructor(clock: Pick<Clock, 'timer'>, stepMs = RUNNING_STEP_MS, onStep?: () => void) {
+    const step = (): void => {
+      this.#elapsedMs += stepMs;
+      this.#cancel = clock.timer(stepMs, step);
+      onStep?.();
+    };
+    this.#cancel = clock.timer(stepMs, step);
+  }
+
+  get elapsedMs(): number {
+    return this.#elapsedMs;
+  }
+
+  [Symbol.dispose](): void {
+    this.#cancel();
+  }
+}
+
 function timerInSteps(
   clock: Pick<Clock, 'timer'>,
   stepMsMax: number,

@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, StopwatchWithoutStalls } from '#proto/base/clock.ts';
 import { preStopMsMax } from '#proto/types/defaults.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { HOOKS, type Hook } from '#proto/types/settings/task-table.ts';
@@ -9,7 +9,7 @@ import { oneLine, shortened } from './exit-reason.ts';
 import { EXPLAIN_MS } from './port-waits.ts';
 
 export interface ContainerHooksModules {
-  readonly clock: Pick<Clock, 'monotonicMs' | 'timer'>;
+  readonly clock: Pick<Clock, 'timer'>;
   readonly containers: Pick<Containers, 'runOnce'>;
 }
 
@@ -73,10 +73,10 @@ export class ContainerHooks {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { clock, containers } = this.#modules;
-    const untilMs = clock.monotonicMs() + limitMs;
+    using stopwatch = new StopwatchWithoutStalls(clock);
     for (const [index, hook] of hooks.entries()) {
       const name = `${stage} hook ${index + 1}`;
-      const command = commandOf(hook, name, Math.max(0, untilMs - clock.monotonicMs()));
+      const command = commandOf(hook, name, Math.max(0, limitMs - stopwatch.elapsedMs));
       const outcome = await containers.runOnce(containerId, command, signal);
       // Arguments may be passwords, and all managers store the message.
       if (outcome.kind !== 'succeeded') return `${name} (${hook.command[0]}) ${failureOf(outcome, limitMs)}`;

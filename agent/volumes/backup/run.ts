@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, StopwatchWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import {
   type ConfinedEnd,
@@ -59,8 +59,8 @@ export class ResticRun {
   readonly #abandoned = Promise.withResolvers<ConfinedEnd>();
   readonly #output: Buffer[] = [];
   #outputBytes = 0;
-  /** The time since the start, in which a stall of the daemon or the machine counts as one period. The times below use it. */
-  #watchedMs = 0;
+  /** The times below are read from it, so that a stall of the daemon or the machine is not blamed on the server. */
+  readonly #stopwatch: StopwatchWithoutStalls;
   /** When each request that restic repeats has first failed. */
   readonly #failingSinceMs = new Map<string, number>();
   /** When restic last made progress, and its I/O and processor time until then. */
@@ -77,16 +77,19 @@ export class ResticRun {
   private constructor(opts: RunOpts, clock: Clock) {
     this.#opts = opts;
     this.#clock = clock;
+    this.#stopwatch = new StopwatchWithoutStalls(clock, WATCH_PERIOD_MS, () => {
+      if (this.#isSilent()) this.#interrupt({ gaveUp: 'silence' });
+    });
   }
 
   async #run(spec: ConfinedSpec): Promise<RunResult> {
     using restic = this.#process;
+    using _stopwatch = this.#stopwatch;
     const { signal } = this.#opts;
     const abort = (): void => this.#interrupt({ error: signal.reason });
     signal.addEventListener('abort', abort, { once: true });
     restic.run(spec);
     this.#readOutput();
-    this.#watch();
     void this.#writeInput();
     const end = await Promise.race([restic.ended, this.#abandoned.promise]);
     this.#cancelTimer();
@@ -122,7 +125,7 @@ export class ResticRun {
     });
     if (onLine)
       eachLine(stdout, (line) => {
-        if (onLine(line)) this.#active = { ...this.#active, atMs: this.#watchedMs };
+        if (onLine(line)) this.#active = { ...this.#active, atMs: this.#stopwatch.elapsedMs };
       });
     eachLine(stderr, (line) => {
       onErrorLine?.(line);
@@ -133,18 +136,10 @@ export class ResticRun {
 
   #failsTooLong(request: string | undefined): boolean {
     if (request === undefined) return false;
-    const nowMs = this.#watchedMs;
+    const nowMs = this.#stopwatch.elapsedMs;
     const sinceMs = this.#failingSinceMs.get(request) ?? nowMs;
     this.#failingSinceMs.set(request, sinceMs);
     return nowMs - sinceMs > this.#opts.patience.failingMsMax;
-  }
-
-  #watch(): void {
-    this.#cancelTimer = this.#clock.timer(WATCH_PERIOD_MS, () => {
-      this.#watchedMs += WATCH_PERIOD_MS;
-      this.#watch();
-      if (this.#isSilent()) this.#interrupt({ gaveUp: 'silence' });
-    });
   }
 
   #isSilent(): boolean {
@@ -154,7 +149,7 @@ export class ResticRun {
     this.#opts.onWritten?.(io.written);
     // restic writes status lines also while it waits.
     const bytes = io.read + io.written - this.#outputBytes;
-    const now = { atMs: this.#watchedMs, bytes, cpuMs: cpuMsOf(pid) };
+    const now = { atMs: this.#stopwatch.elapsedMs, bytes, cpuMs: cpuMsOf(pid) };
     const { silenceMsMax } = this.#opts.patience;
     const hasComputed = now.cpuMs - this.#active.cpuMs > silenceMsMax * IDLE_CPU_SHARE_MAX;
     if (hasComputed || bytes - this.#active.bytes > IDLE_BYTES_MAX) this.#active = now;
@@ -165,7 +160,7 @@ export class ResticRun {
     const { pid } = this.#process;
     if (this.#stop !== undefined) return;
     this.#stop = stop;
-    this.#cancelTimer();
+    this.#stopwatch[Symbol.dispose]();
     if (pid === undefined) return;
     signalPid(pid, 'SIGINT');
     this.#cancelTimer = this.#clock.timer(CLEANUP_MS, () => this.#kill());

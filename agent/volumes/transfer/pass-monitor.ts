@@ -1,4 +1,4 @@
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, StopwatchWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import { maybeParseJson } from '#proto/base/json.ts';
 import type { StepJob } from '../step-runner.ts';
@@ -25,13 +25,14 @@ export class PassMonitor implements Disposable {
   #sendingSinceMs: number | undefined;
   #receivedBytes = 0;
   #lastLine = '';
-  #idleMs = 0;
-  #cancelTimer: () => void = () => undefined;
+  /** The data passes through this process, so its own stall stops the copy. */
+  readonly #stopwatch: StopwatchWithoutStalls;
+  #activeAtMs = 0;
 
   constructor(names: { readonly volume: string; readonly hostname: string }, modules: Modules) {
     this.#names = names;
     this.#modules = modules;
-    this.#watch();
+    this.#stopwatch = new StopwatchWithoutStalls(modules.clock, WATCH_PERIOD_MS, () => this.#checkStall());
   }
 
   /** Takes the next part of the helper's standard output. */
@@ -68,7 +69,7 @@ export class PassMonitor implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#cancelTimer();
+    this.#stopwatch[Symbol.dispose]();
   }
 
   #begin(firstLine: string): void {
@@ -91,19 +92,12 @@ export class PassMonitor implements Disposable {
   }
 
   #noteActivity(): void {
-    this.#idleMs = 0;
+    this.#activeAtMs = this.#stopwatch.elapsedMs;
   }
 
-  /** Counts periods instead of reading the clock: the data passes through this process, so its own stall stops the copy. */
-  #watch(): void {
-    this.#cancelTimer = this.#modules.clock.timer(WATCH_PERIOD_MS, () => {
-      this.#idleMs += WATCH_PERIOD_MS;
-      if (this.#idleMs < STALL_MS) this.#watch();
-      else this.#reportStall();
-    });
-  }
-
-  #reportStall(): void {
+  #checkStall(): void {
+    if (this.#stopwatch.elapsedMs - this.#activeAtMs < STALL_MS) return;
+    this.#stopwatch[Symbol.dispose]();
     const { onStall } = this.#modules;
     const { volume, hostname } = this.#names;
     const stalled = `the copy of volume ${volume} to node ${hostname} has made no progress for ${STALL_MS / 1000} seconds`;

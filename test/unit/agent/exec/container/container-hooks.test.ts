@@ -4,14 +4,15 @@ import type { Execs } from '#agent/core/execs/execs.ts';
 import { runOnce } from '#agent/core/execs/run-once.ts';
 import { ContainerHooks } from '#agent/exec/container/container-hooks.ts';
 import type { TaskContext } from '#agent/exec/executor.ts';
+import { VirtualClock } from '#test/support/virtual-clock.ts';
 
 const NEVER = new AbortController().signal;
 
-/** A container whose commands are `ok`, `fails`, `missing` or `hangs`. Time passes only while one hangs. */
+/** A container whose commands are `ok`, `slow` (6 s), `fails`, `missing` or `hangs`, or `stalls`, which stalls the daemon. */
 class Lab {
   readonly ran: string[] = [];
-  onHang = (): void => this.#timers.at(-1)?.();
-  readonly #timers: (() => void)[] = [];
+  onHang = (): unknown => this.#clock.advance(10_000);
+  readonly #clock = new VirtualClock();
   readonly #run = {};
 
   /** Returns the hooks as a new daemon has them. */
@@ -21,11 +22,7 @@ class Lab {
     };
     const context = { revision: { serviceLabels, task: { container: {} } } } as unknown as TaskContext;
     const container = { run: this.#run, noteRun: (change: object) => Object.assign(this.#run, change) };
-    const timer = (_ms: number, fire: () => void) => {
-      this.#timers.push(fire);
-      return () => undefined;
-    };
-    const modules = { clock: { timer, monotonicMs: () => 0 }, execs: { runToEnd: this.#runToEnd } };
+    const modules = { clock: this.#clock, execs: { runToEnd: this.#runToEnd } };
     return new ContainerHooks(context, {
       clock: modules.clock,
       containers: {
@@ -35,11 +32,14 @@ class Lab {
     });
   }
 
-  readonly #runToEnd: Execs['runToEnd'] = async (_container, [program = '']) => {
+  readonly #runToEnd: Execs['runToEnd'] = async (_container, [program = ''], _bytesMax, signal) => {
     this.ran.push(program);
     if (program === 'missing') throw new Error('not found');
-    if (program === 'hangs') this.onHang();
-    return { exitCode: program === 'ok' ? 0 : 3, output: 'no\nluck\n' };
+    if (program === 'hangs') await this.onHang();
+    if (program === 'slow') await this.#clock.advance(6_000);
+    if (program === 'stalls') await this.#clock.stall(60_000);
+    const succeeds = ['ok', 'slow', 'stalls'].includes(program) && !signal.aborted;
+    return { exitCode: succeeds ? 0 : 3, output: 'no\nluck\n' };
   };
 }
 
@@ -78,4 +78,10 @@ test('pre_stop: a hook that hangs is killed, and runs once for two callers', asy
     'pre_stop hook 1 (hangs) was killed, because the hooks took more than 10s: no luck',
   );
   t.deepEqual(lab.ran, ['hangs']);
+});
+
+test('pre_stop: the hooks share their time, in which a stall of the daemon does not count', async (t) => {
+  const hooks = new Lab().hooks(PRE_STOP, 'stalls', 'slow', 'slow');
+  await hooks.preStop('c', NEVER);
+  t.regex(hooks.preStopFailure ?? '', /^pre_stop hook 3 \(slow\) was killed/);
 });
