@@ -184,7 +184,7 @@ export class PendingWork {
   }
 
   #recordService({ row, previous }: RowEvent<'service'>): void {
-    if (row === undefined) this.#isAllChanged = true;
+    if (row === undefined || freesPort(previous, row)) this.#isAllChanged = true;
     else this.#queue.add([row.id]);
     // The service may have been removed from its stack, or have been the stack's last one.
     const stack = previous && stackOf(previous);
@@ -260,6 +260,12 @@ function changesManagersReleases({ row, previous }: RowEvent<'node'>): boolean {
     node && isAnyManager(node) ? node.description?.engine.version : undefined;
   const before = releaseAsManager(previous);
   return before !== undefined && isOlderEngine(before, SHOAL_VERSION) && before !== releaseAsManager(row);
+}
+
+/** Whether a service has changed its published ports. Any other service may be waiting for one that it had. */
+function freesPort(previous: Service | undefined, { endpoint }: Service): boolean {
+  const [before, kept] = [previous?.endpoint?.ports ?? [], endpoint?.ports ?? []];
+  return before.length > 0 && !sameValue(before, kept);
 }
 
 function usesNewNodes(service: Service): boolean {

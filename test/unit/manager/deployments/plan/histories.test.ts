@@ -15,8 +15,11 @@ import { SimulatedStack } from './simulated-stack.ts';
 
 /* Histories without Raft and sessions, which are many times cheaper than those of test/sim.test.ts. */
 
-/** 10660: a rollback restores a job while its dependency is not healthy. */
-const FAILED_SEEDS = [10_660];
+/**
+ * 10660: a rollback restores a job while its dependency is not healthy. 7378928: a service waits for a port that another
+ * gives up.
+ */
+const FAILED_SEEDS = [10_660, 7_378_928];
 const HISTORIES = sized({ short: 2, full: 30 });
 const EVENTS = 40;
 
