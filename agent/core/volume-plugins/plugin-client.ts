@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { request as httpRequest } from 'node:http';
 import type { RequestOptions } from 'node:https';
 import { request as httpsRequest } from 'node:https';
-import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
+import { type Clock, StopwatchWithoutStalls, timerWithoutStalls } from '#proto/base/clock.ts';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { isJsonObject, maybeParseJson } from '#proto/base/json.ts';
 import type { PluginAddress, PluginTls } from './discovery.ts';
@@ -24,13 +24,14 @@ export const PATIENCE = {
   survey: { connectMs: 0, answerMs: 5_000 },
 } as const satisfies Record<string, Patience>;
 
-/** The time limits of one operation. All its calls, and its waits for other operations, count from `startMs`. */
-export interface Deadline extends Patience {
-  readonly startMs: number;
-}
+/** The time limits that the calls of one operation, and its waits for other operations, share. A stall of the daemon does not count. */
+export class Deadline extends StopwatchWithoutStalls {
+  readonly patience: Patience;
 
-export function deadlineOf(patience: Patience, clock: Clock): Deadline {
-  return { ...patience, startMs: clock.monotonicMs() };
+  constructor(patience: Patience, clock: Clock) {
+    super(clock);
+    this.patience = patience;
+  }
 }
 
 /** The plugin has answered with an error. After any other failure, it is unknown whether the call took effect. */
@@ -86,7 +87,7 @@ export class PluginClient {
     const { clock, findFile, stopping } = this.#modules;
     for (;;) {
       const file = findFile();
-      const isLast = stopping.aborted || clock.monotonicMs() >= deadline.startMs + deadline.connectMs;
+      const isLast = stopping.aborted || deadline.elapsedMs >= deadline.patience.connectMs;
       try {
         if (file) return await this.#postOnce(file, method, body, deadline);
       } catch (cause) {
@@ -101,7 +102,8 @@ export class PluginClient {
 
   async #postOnce(file: PluginFile, method: string, body: object, deadline: Deadline): Promise<PluginReply> {
     const { clock, stopping } = this.#modules;
-    const leftMs = deadline.startMs + deadline.answerMs - clock.monotonicMs();
+    const { answerMs } = deadline.patience;
+    const leftMs = answerMs - deadline.elapsedMs;
     const late = new AbortController();
     const cancel = timerWithoutStalls(clock, Math.max(leftMs, 0), () => late.abort());
     try {
@@ -110,7 +112,7 @@ export class PluginClient {
     } catch (error) {
       if (stopping.aborted) throw new ShoalError('UNAVAILABLE', 'the engine is stopping');
       if (!late.signal.aborted) throw error;
-      throw this.#unavailable(`did not respond to ${method} within ${deadline.answerMs / 1000} s`);
+      throw this.#unavailable(`did not respond to ${method} within ${answerMs / 1000} s`);
     } finally {
       cancel();
     }

@@ -4,7 +4,7 @@ import type { KeyedMutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
 import { unlessLate } from '#proto/base/wake.ts';
 import { randomId } from '../names.ts';
-import { type Deadline, deadlineOf, PATIENCE, PluginRefusal } from './plugin-client.ts';
+import { Deadline, PATIENCE, PluginRefusal } from './plugin-client.ts';
 import type { PluginMount, PluginRecords } from './plugin-records.ts';
 import type { PluginSet } from './plugin-set.ts';
 import { orRefusal } from './volume-plugin.ts';
@@ -49,7 +49,7 @@ export class PluginMounts {
   /** Mounts a volume and returns its folder. The caller must call `release` later, also after a failure. */
   async use(name: string, holder: string): Promise<string> {
     const { records, plugins, locks, clock, random } = this.#modules;
-    const deadline = deadlineOf(PATIENCE.change, clock);
+    using deadline = new Deadline(PATIENCE.change, clock);
     return await locks.run(name, async () => {
       const plugin = plugins.get(records.find(name).driver);
       await plugin.activate(deadline);
@@ -105,7 +105,7 @@ export class PluginMounts {
 
   async #unmountOrRetry(name: string): Promise<void> {
     const { locks, clock, log, stopping } = this.#modules;
-    const deadline = deadlineOf(PATIENCE.change, clock);
+    using deadline = new Deadline(PATIENCE.change, clock);
     try {
       if (!stopping.aborted) await locks.run(name, () => this.unmountUnused(name, deadline));
     } catch (err) {

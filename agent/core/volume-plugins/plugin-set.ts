@@ -2,7 +2,7 @@ import type { Clock } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import { findPluginFile, pluginNames } from './discovery.ts';
-import { deadlineOf, PATIENCE } from './plugin-client.ts';
+import { Deadline, PATIENCE } from './plugin-client.ts';
 import { VolumePlugin } from './volume-plugin.ts';
 
 interface Modules {
@@ -78,11 +78,13 @@ export class PluginSet {
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancel = clock.timer(HANDSHAKE_WAIT_MS, resolve);
     this.#handshakes.set(plugin.name, promise);
+    const deadline = new Deadline(PATIENCE.query, clock);
     void plugin
-      .activate(deadlineOf(PATIENCE.query, clock))
+      .activate(deadline)
       .catch((err: unknown) => log.debug('cannot activate a plugin', { plugin: plugin.name, err }))
       .finally(() => {
         this.#handshakes.delete(plugin.name);
+        deadline[Symbol.dispose]();
         cancel();
         resolve();
       });

@@ -4,7 +4,7 @@ import type { Log } from '#proto/base/log.ts';
 import { ZERO_TIME } from '../containers/record.ts';
 import type { EventBus } from '../events.ts';
 import type { VolumeRecord } from '../files/volumes.ts';
-import { type Deadline, deadlineOf, PATIENCE, PluginRefusal } from './plugin-client.ts';
+import { Deadline, PATIENCE, PluginRefusal } from './plugin-client.ts';
 import type { PluginMounts } from './plugin-mounts.ts';
 import type { PluginRecords, PluginVolumeRecord } from './plugin-records.ts';
 import type { PluginSet } from './plugin-set.ts';
@@ -61,7 +61,7 @@ export class PluginVolumes {
   /** Asks all plugins for a volume that is not stored, and returns the first that has it. Skips plugins that fail. */
   async findDriver(name: string): Promise<string | undefined> {
     const { plugins, clock, log } = this.#modules;
-    const deadline = deadlineOf(PATIENCE.survey, clock);
+    using deadline = new Deadline(PATIENCE.survey, clock);
     const answers = plugins.present().map(async (plugin) => {
       try {
         return (await plugin.get(name, deadline)) instanceof PluginRefusal ? undefined : plugin.name;
@@ -78,7 +78,8 @@ export class PluginVolumes {
   /** Throws NOT_FOUND if the plugin does not have the volume any more. */
   async inspect(driver: string, name: string): Promise<VolumeInfo> {
     const { plugins, clock } = this.#modules;
-    const [plugin, deadline] = [plugins.get(driver), deadlineOf(PATIENCE.query, clock)];
+    const plugin = plugins.get(driver);
+    using deadline = new Deadline(PATIENCE.query, clock);
     const found = await plugin.get(name, deadline);
     if (found instanceof PluginRefusal) throw lostVolume(name, found);
     const mountpoint = found.mountpoint ?? (await plugin.path(name, deadline));
@@ -99,7 +100,8 @@ export class PluginVolumes {
   async #listOf(plugin: VolumePlugin): Promise<VolumeList> {
     const { records, clock } = this.#modules;
     try {
-      const listed = await plugin.list(deadlineOf(PATIENCE.survey, clock));
+      using deadline = new Deadline(PATIENCE.survey, clock);
+      const listed = await plugin.list(deadline);
       const own = listed.filter(({ name }) => (records.get(name)?.driver ?? plugin.name) === plugin.name);
       return { volumes: own.map((details) => this.#infoOf(plugin, details)), warnings: [] };
     } catch (error) {

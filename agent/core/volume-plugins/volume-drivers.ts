@@ -15,7 +15,7 @@ import {
   type VolumeRequest,
 } from '../files/volumes.ts';
 import type { JsonTable } from '../state.ts';
-import { type Deadline, deadlineOf, PATIENCE } from './plugin-client.ts';
+import { Deadline, PATIENCE } from './plugin-client.ts';
 import { PluginMounts } from './plugin-mounts.ts';
 import { PluginRecords } from './plugin-records.ts';
 import { PluginSet } from './plugin-set.ts';
@@ -63,7 +63,7 @@ export class VolumeDrivers implements AsyncDisposable {
   /** Returns the volume of that name and creates it if it does not exist. Throws CONFLICT if another driver has it. */
   async create(request: VolumeRequest): Promise<VolumeInfo> {
     const { name = '' } = request;
-    const deadline = deadlineOf(PATIENCE.change, this.#modules.clock);
+    using deadline = new Deadline(PATIENCE.change, this.#modules.clock);
     const create = (): Promise<VolumeInfo> => this.#create(request, deadline);
     return await (name === '' ? create() : this.#locks.run(name, create));
   }
@@ -107,7 +107,7 @@ export class VolumeDrivers implements AsyncDisposable {
 
   /** Throws CONFLICT if a container uses the volume. `force`: see `PluginVolumes.remove`; a missing volume is no error. */
   async remove(name: string, force = false): Promise<void> {
-    const deadline = deadlineOf(PATIENCE.change, this.#modules.clock);
+    using deadline = new Deadline(PATIENCE.change, this.#modules.clock);
     const driver = (await this.driverOf(name)) ?? 'local';
     if (driver === 'local') return await this.#modules.local.remove(name, force);
     const remove = (): Promise<void> => this.#ofPlugins.remove(driver, name, force, deadline);

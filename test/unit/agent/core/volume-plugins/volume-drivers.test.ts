@@ -177,6 +177,18 @@ test('Mount: a stall of the daemon does not count as silence of the plugin', asy
   t.is(lab.plugin.mounts.size, 1);
 });
 
+test('Create: a stall of the daemon during the call before it leaves the plugin its time', async (t) => {
+  const lab = await Lab.start(t);
+  const delays = { Get: () => lab.clock.stall(600_000), Create: () => lab.clock.advance(5_000) };
+  for (const [method, delay] of Object.entries(delays))
+    lab.plugin.faults.set(method, async (response, perform) => {
+      await delay();
+      response.end(JSON.stringify(perform()));
+    });
+  await lab.drivers.use(DATA, 'first');
+  t.is(lab.plugin.mounts.size, 1);
+});
+
 test('engine that stops during a Mount: the next one undoes it', async (t) => {
   const lab = await Lab.start(t);
   const asked = lab.swallow('Mount');
