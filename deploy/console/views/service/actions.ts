@@ -171,8 +171,9 @@ export function restore(service: ServiceJson, { Revision, Spec }: RevisionView):
     command: () => ['shoal', 'service', 'rollback', Name, `${Revision}`],
     plan: (_, signal) => planUpdate(service, { apply: () => Spec as ServiceSpecJson }, signal),
     run: async () => {
-      await request('POST /shoal/services/{id}/rollback', { id: service.ID, query: { revision: Revision } });
-      return h(Progress, { id: service.ID });
+      const args = { id: service.ID, query: { revision: Revision } };
+      const { Warnings = [] } = await request('POST /shoal/services/{id}/rollback', args);
+      return h(Progress, { id: service.ID, warnings: Warnings });
     },
   };
 }
