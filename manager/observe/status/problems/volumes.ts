@@ -181,7 +181,8 @@ function backupFaultOf({ view, nowMs }: ProblemContext, volume: Volume): Fault |
     (lastBackup.isMissing
       ? 'missing'
       : `of ${timeText(lastBackup.atMs)} (${humanAge(lastBackup.atMs, nowMs).toLowerCase()} old)`);
-  const good = fate ? `the last good one is ${fate}` : 'it has none';
+  // A node that was lost during a backup may have finished it.
+  const good = fate ? `the last good one is ${fate}` : 'no good one is known';
   const fault = { key: `backup/${id}`, level: 'warning', next: `shoal volume backup ${id}` } as const;
   const last = outcomeOf(volume, 'backup');
   if (last?.failures) {

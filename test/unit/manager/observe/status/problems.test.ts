@@ -339,10 +339,12 @@ test('status: lost data, a failed move, and a failed or overdue backup are probl
     [of(failed('move')), of(failed('move'), 25)],
     [['warning: volume data: its move to a has failed'], []],
   );
-  t.deepEqual(of(failed('backup'), 25), ['warning: volume data: its backup has failed, and it has none']);
+  t.deepEqual(of(failed('backup'), 25), [
+    'warning: volume data: its backup has failed, and no good one is known',
+  ]);
   t.deepEqual(
     [of(scheduled), of(scheduled, 0.5)],
-    [['warning: volume data: its backup is overdue, and it has none'], []],
+    [['warning: volume data: its backup is overdue, and no good one is known'], []],
   );
 });
 
