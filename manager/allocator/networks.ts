@@ -13,6 +13,7 @@ import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
 import type { Controller } from '../orchestrator/controller.ts';
+import { isOverlay } from '../orchestrator/endpoints.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocateIpv6, checkIpv6 } from './dual-stack.ts';
@@ -61,11 +62,6 @@ function waiting(view: StoreView): Network[] {
   return [...view.networks.all()]
     .filter((network) => isOverlay(network) && !network.pendingDelete && network.ipam === undefined)
     .sort((a, b) => askedFor(a) - askedFor(b) || a.createdAtMs - b.createdAtMs);
-}
-
-/** Whether a network is an overlay network. With any other driver, each node uses its local network of the same name. */
-export function isOverlay({ spec }: Pick<Network, 'spec'>): boolean {
-  return (spec.driver ?? 'overlay') === 'overlay';
 }
 
 /** The allocated IPv4 subnet of a network; undefined before allocation. */

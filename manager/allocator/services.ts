@@ -1,12 +1,13 @@
 import type { NetworkId } from '#proto/types/ids.ts';
 import type { Endpoint, Service, VirtualIp } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
-import { networkIdsOf, type PortConfig } from '#proto/types/specs.ts';
+import type { PortConfig } from '#proto/types/specs.ts';
 import type { Controller, Scope, Usage } from '../orchestrator/controller.ts';
+import { balancedNetworksOf } from '../orchestrator/endpoints.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
-import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';
+import { noFreeAddress, whyUnallocated } from './networks.ts';
 import { choosePorts, readPorts } from './ports.ts';
 
 /**
@@ -62,7 +63,7 @@ class Endpoints {
     const ports = this.#choosePorts(service);
     if (typeof ports === 'string') return ports;
     const mode = service.spec.endpoint?.mode ?? 'vip';
-    const vips = mode === 'dnsrr' ? [] : this.#chooseVips(service, ports);
+    const vips = this.#chooseVips(service);
     if (typeof vips === 'string') return vips;
     this.#ports?.record(service, ports);
     return { mode, ports, vips };
@@ -75,10 +76,10 @@ class Endpoints {
     return choosePorts(this.#ports, service);
   }
 
-  #chooseVips(service: Service, ports: readonly PortConfig[]): VirtualIp[] | string {
+  #chooseVips(service: Service): VirtualIp[] | string {
     const vips: VirtualIp[] = [];
     const given: VirtualIp[] = [];
-    for (const networkId of this.#balancedNetworks(service, ports)) {
+    for (const { id: networkId } of balancedNetworksOf(this.#view, service.spec)) {
       const kept = this.#keptVip(service, networkId);
       const vip = kept ?? this.#takeVip(networkId);
       if (typeof vip === 'string') {
@@ -89,17 +90,6 @@ class Endpoints {
       if (vip !== kept) given.push(vip);
     }
     return vips;
-  }
-
-  /**
-   * The overlay networks on which the service needs a virtual IP: the ingress network, then its own in the order of the
-   * spec.
-   */
-  #balancedNetworks({ spec }: Service, ports: readonly PortConfig[]): Set<NetworkId> {
-    const published = ports.some((port) => port.publishMode === 'ingress');
-    const ingress = published ? [...this.#view.networks.all()].filter((network) => network.spec.ingress) : [];
-    const own = networkIdsOf(spec.task).flatMap((id) => this.#view.networks.get(id) ?? []);
-    return new Set([...ingress.slice(0, 1), ...own].filter(isOverlay).map(({ id }) => id));
   }
 
   #keptVip({ endpoint }: Service, networkId: NetworkId): VirtualIp | undefined {

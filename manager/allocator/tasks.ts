@@ -5,10 +5,11 @@ import type { NetworkAttachmentConfig } from '#proto/types/specs.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
 import type { Controller, ReconcileContext } from '../orchestrator/controller.ts';
 import { waitOfFirstTasks } from '../orchestrator/dependencies/waiting.ts';
+import { isOverlay } from '../orchestrator/endpoints.ts';
 import { blockedTaskChange, type Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { AddressBook } from './address-book.ts';
-import { isOverlay, noFreeAddress, whyUnallocated } from './networks.ts';
+import { noFreeAddress, whyUnallocated } from './networks.ts';
 import { whyNoEndpoint } from './services.ts';
 
 /**

@@ -6,7 +6,8 @@ import { ENCRYPTION_NEEDS } from '#proto/types/encryption.ts';
 import { type AttachmentId, attachmentId, type NodeId } from '#proto/types/ids.ts';
 import type { ContainerAttachment, Network } from '#proto/types/objects.ts';
 import { ipv4AddressFor } from '../allocator/dual-stack.ts';
-import { allocatedSubnet, isOverlay, noFreeAddress } from '../allocator/networks.ts';
+import { allocatedSubnet, noFreeAddress } from '../allocator/networks.ts';
+import { isOverlay } from '../orchestrator/endpoints.ts';
 import type { Store, StoreView } from '../store/view.ts';
 import { findNetwork } from './lookup.ts';
 

@@ -9,6 +9,7 @@ import { isKeptApart, isRebalanced } from '#scheduler/rebalance.ts';
 import type { Scope } from '../orchestrator/controller.ts';
 import { neighboursOf } from '../orchestrator/dependencies/partners.ts';
 import { isUpdateHeld } from '../orchestrator/dependencies/waiting.ts';
+import { endpointWaitOf } from '../orchestrator/endpoints.ts';
 import { volumesInScope } from '../orchestrator/in-scope.ts';
 import { tasksAwaitingRelease } from '../orchestrator/release.ts';
 import { awaitsRoutes } from '../orchestrator/rollout/routes.ts';
@@ -54,7 +55,7 @@ export class PendingWork {
   readonly #volumeTimers = new RequeueTimers<string>();
   readonly #stackTimers = new RequeueTimers<string>();
   /**
-   * Services with tasks that have no address or node, whose update waits for a dependency, or that share namespaces. Any change
+   * Services that wait for a port, an address, a node or a dependency, or that share namespaces. Any change
    * may concern them, so each change requeues them.
    */
   readonly #unplaced = new Set<ServiceId>();
@@ -164,6 +165,7 @@ export class PendingWork {
       this.#unplaced[isUnplaced || neighbours.length > 0 || isUpdateHeld(view, id) ? 'add' : 'delete'](id);
       for (const neighbour of neighbours) this.#unplaced.add(neighbour.id);
       const service = view.services.get(id);
+      if (service && endpointWaitOf(view, service)) this.#unplaced.add(id);
       const awaitsNodes =
         tasksAwaitingRelease(view, id).length > 0 || (service && awaitsRoutes(view, service));
       this.#stopping[awaitsNodes ? 'add' : 'delete'](id);
@@ -184,7 +186,7 @@ export class PendingWork {
   }
 
   #recordService({ row, previous }: RowEvent<'service'>): void {
-    if (row === undefined || freesPort(previous, row)) this.#isAllChanged = true;
+    if (row === undefined) this.#isAllChanged = true;
     else this.#queue.add([row.id]);
     // The service may have been removed from its stack, or have been the stack's last one.
     const stack = previous && stackOf(previous);
@@ -260,12 +262,6 @@ function changesManagersReleases({ row, previous }: RowEvent<'node'>): boolean {
     node && isAnyManager(node) ? node.description?.engine.version : undefined;
   const before = releaseAsManager(previous);
   return before !== undefined && isOlderEngine(before, SHOAL_VERSION) && before !== releaseAsManager(row);
-}
-
-/** Whether a service has changed its published ports. Any other service may be waiting for one that it had. */
-function freesPort(previous: Service | undefined, { endpoint }: Service): boolean {
-  const [before, kept] = [previous?.endpoint?.ports ?? [], endpoint?.ports ?? []];
-  return before.length > 0 && !sameValue(before, kept);
 }
 
 function usesNewNodes(service: Service): boolean {

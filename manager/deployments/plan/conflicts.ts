@@ -3,7 +3,7 @@ import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
-import { isSamePort } from '../../orchestrator/rollout/readiness.ts';
+import { isSamePort, portsConflict } from '../../orchestrator/endpoints.ts';
 import { type RouteBook, routesOfOthers } from '../../orchestrator/routes/book.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
@@ -67,11 +67,9 @@ export function missingObjectOf(view: StoreView, { task }: ServiceSpec): string 
   return undefined;
 }
 
-/** Services may share a host port, because their tasks get different nodes. */
 function takenPortOf(view: StoreView, spec: ServiceSpec, own: ReadonlySet<string>): string | undefined {
   for (const port of portsOf(spec)) {
-    const excludes = (other: PortConfig): boolean =>
-      isSamePort(port, other) && (port.publishMode === 'ingress' || other.publishMode === 'ingress');
+    const excludes = (other: PortConfig): boolean => portsConflict(port, other);
     const holder = [...view.services.all()]
       .filter((service) => !service.pendingDelete && !own.has(service.spec.name))
       .find((service) => portsOf(service.spec).some(excludes) || service.endpoint?.ports.some(excludes));

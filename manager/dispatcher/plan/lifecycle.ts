@@ -6,6 +6,7 @@ import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
 import { isJoinedWhenHealthy } from '../../orchestrator/dependencies/joins.ts';
+import { isSamePort } from '../../orchestrator/endpoints.ts';
 import {
   hasComposeLifecycle,
   isFirstWithData,
@@ -13,7 +14,6 @@ import {
   replacesHealthy,
   unhealthyMsMaxOf,
 } from '../../orchestrator/lifecycle.ts';
-import { isSamePort } from '../../orchestrator/rollout/readiness.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 

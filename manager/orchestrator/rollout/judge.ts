@@ -10,6 +10,7 @@ import type { RolloutCause, Verdict } from '#proto/types/verdict.ts';
 import { majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { compareAge, endedAtMs, isActive, watchedSinceMs } from '#scheduler/slots.ts';
 import type { ReconcileContext } from '../controller.ts';
+import { endpointWaitOf } from '../endpoints.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import {
@@ -29,7 +30,7 @@ import { causeOfDelay, causeOfFailure } from './causes.ts';
 import { isMeantToEnd } from './done.ts';
 import { faultOf } from './old-state.ts';
 import { type Limit, limitOf, type RolloutPolicy } from './policies.ts';
-import { desiredOf, missingPortOf, readinessOf, refusingTasksOf } from './readiness.ts';
+import { desiredOf, readinessOf, refusingTasksOf } from './readiness.ts';
 
 /* The one answer to "does this version run?". All times are the leader's; of a node's clock, only durations are used. */
 
@@ -70,7 +71,7 @@ export function judgeRollout(state: ServiceState, policy: RolloutPolicy, time: J
   const obstacle = policy.obstacles?.find(({ atMs }) => atMs <= nowMs);
   if (obstacle !== undefined) return ended('failed', obstacle.cause());
   if (settledMs <= nowMs) {
-    const closed = trafficLimitOf(state);
+    const closed = endpointLimitOf(state, policy) ?? trafficLimitOf(state);
     const dueAtMs = Math.max(closed?.atMs ?? 0, settledMs > 0 ? ownWatchEndMs(policy, time) : 0);
     if (dueAtMs > nowMs) return { ...counts, dueAtMs };
     const failure = policy.unproven ?? closed?.cause();
@@ -231,14 +232,25 @@ function heldMsMax({ spec, previousSpec = spec }: Service): number {
   return stopMs + UNPLACED_MS_MAX + settingsOf(spec).updateDeadlineMs;
 }
 
-function serviceLimits(state: ServiceState, { sinceMs }: RolloutPolicy): Limit[] {
+function serviceLimits(state: ServiceState, policy: RolloutPolicy): Limit[] {
   const { spec, withoutRun, schedule } = state.service;
-  const limit = (reason: string): Limit[] => [
-    limitOf(sinceMs + UNPLACED_MS_MAX, { kind: 'not-placed', message: `service ${spec.name} ${reason}` }),
-  ];
-  const port = missingPortOf(state.service);
-  if (port !== undefined && !isJob(spec.mode))
-    return limit(`did not get port ${port.publishedPort}, or no address`);
+  const ofEndpoint = endpointLimitOf(state, policy);
+  if (ofEndpoint !== undefined) return [ofEndpoint];
   const needsNode = spec.mode.kind === 'global-job' && !withoutRun && schedule === undefined;
-  return needsNode && desiredOf(spec, state) === 0 ? limit('finds no node that can run it') : [];
+  return needsNode && desiredOf(spec, state) === 0
+    ? [unplacedLimitOf(state.service, policy, 'finds no node that can run it')]
+    : [];
+}
+
+/** Returns when a rollout fails whose service lacks a published port or a virtual IP. */
+function endpointLimitOf({ view, service }: ServiceState, policy: RolloutPolicy): Limit | undefined {
+  const wait = isJob(service.spec.mode) ? undefined : endpointWaitOf(view, service);
+  return wait && unplacedLimitOf(service, policy, `did not get ${wait.what}: ${wait.why}`);
+}
+
+function unplacedLimitOf({ spec }: Service, { sinceMs }: RolloutPolicy, reason: string): Limit {
+  return limitOf(sinceMs + UNPLACED_MS_MAX, {
+    kind: 'not-placed',
+    message: `service ${spec.name} ${reason}`,
+  });
 }

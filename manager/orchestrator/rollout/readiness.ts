@@ -2,10 +2,11 @@ import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Node, Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { isJob, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { slotKeyOf } from '#scheduler/slots.ts';
 import { keepsHost } from '../dependencies/joins.ts';
+import { endpointWaitOf } from '../endpoints.ts';
 import { resultOfRun } from '../jobs.ts';
 import { isUnhealthy, keepsData, unhealthyMsMaxOf } from '../lifecycle.ts';
 import { tasksAwaitingRelease } from '../release.ts';
@@ -49,7 +50,7 @@ export function readinessOf(state: ServiceState): Readiness {
   if (isJob(service.spec.mode))
     return { desired, ready, started, isUp: resultOfRun(state, 0) === 'completed' };
   const isLeaving = tasksAwaitingRelease(view, service.id).some((task) => !isLost(task, view.nodes));
-  const isUp = ready === desired && slots.length === desired && !isLeaving && !missingPortOf(service);
+  const isUp = ready === desired && slots.length === desired && !isLeaving && !endpointWaitOf(view, service);
   return { desired, ready, started, isUp };
 }
 
@@ -108,18 +109,6 @@ export function isCurrent(state: ServiceState, task: Task | LazyTask): boolean {
 /** Whether an update or rollback of a service is in progress, also if it only monitors its last tasks. */
 export function isUpdating({ update }: Service): boolean {
   return update?.state === 'updating' || update?.state === 'rollback_started';
-}
-
-/** Returns a port of the spec that the allocator has not given to the service yet. */
-export function missingPortOf({ spec, endpoint }: Service): PortConfig | undefined {
-  return spec.endpoint?.ports?.find(
-    (port) => port.publishedPort && !endpoint?.ports.some((given) => isSamePort(port, given)),
-  );
-}
-
-/** Whether two ports are published under the same number. */
-export function isSamePort(a: PortConfig, b: PortConfig): boolean {
-  return Boolean(a.publishedPort) && a.publishedPort === b.publishedPort && a.protocol === b.protocol;
 }
 
 /** Returns the running tasks of a service if all fail their traffic check; otherwise none. */

@@ -1,13 +1,14 @@
 import { isJob } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
+import { endpointWaitOf } from '../endpoints.ts';
 import { unconfirmedStateMessage } from '../explain/task-reason.ts';
 import { isUnhealthy } from '../lifecycle.ts';
 import { currentUpdateOf, openCanaryOf, type ServiceState } from '../service-state.ts';
 import { endedByItself, hasSucceeded, type Slot, taskNameOf } from '../slots.ts';
 import { isReplaceable } from '../update-progress.ts';
 import { activityOf, endOf } from './causes.ts';
-import { isCurrent, missingPortOf, type Readiness } from './readiness.ts';
+import { isCurrent, type Readiness } from './readiness.ts';
 
 /** Returns what a service waits for until it runs its current spec; undefined if it waits for nothing. */
 export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Readiness): string | undefined {
@@ -17,8 +18,8 @@ export function whatIsAwaited(state: ServiceState, { isUp, ready, desired }: Rea
   if (openCanaryOf(service))
     return `its canaries are observed; "shoal service promote ${service.spec.name}" ends that`;
   if (isUp) return undefined;
-  const port = missingPortOf(service);
-  if (port !== undefined) return `waits for port ${port.publishedPort}`;
+  const wait = endpointWaitOf(state.view, service);
+  if (wait !== undefined) return `waits for ${wait.what}`;
   if (isJob(service.spec.mode) && desired === 0) return 'waits for a node that can run it';
   if (ready >= desired) return 'waits until its old tasks get no more requests';
   return currentUpdateOf(service)?.message ?? 'waits for its next task';

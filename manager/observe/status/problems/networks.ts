@@ -4,8 +4,9 @@ import type { Network } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
 import { networkIdsOf } from '#proto/types/specs.ts';
-import { allocatedSubnet, isOverlay, requestedSubnet, routesOfNodes } from '../../../allocator/networks.ts';
+import { allocatedSubnet, requestedSubnet, routesOfNodes } from '../../../allocator/networks.ts';
 import { routesAgainst } from '../../../allocator/pools.ts';
+import { isOverlay } from '../../../orchestrator/endpoints.ts';
 import { stackOf } from '../../../orchestrator/stacks.ts';
 import type { StoreView } from '../../../store/view.ts';
 

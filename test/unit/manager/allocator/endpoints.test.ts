@@ -1,5 +1,6 @@
 import test from 'ava';
 import { checkPublishedPorts } from '#manager/allocator/ports.ts';
+import { currentVerdictOf } from '#manager/orchestrator/rollout/verdicts.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { networkRow } from '../leader/rows.ts';
@@ -172,3 +173,56 @@ test('ports: the port was chosen automatically for another service, is refused',
   made.settle();
   t.throws(() => checkPublishedPorts(made.view, [port(30_000)]), { message: /'30000' is already in use/ });
 });
+
+/** Returns a cluster whose network has no address left, and a service without tasks that has one of them. */
+function withFullNetwork(name: string, web: Partial<ServiceSpec>, holding: Partial<ServiceSpec>) {
+  const made = sim();
+  const spec = { ingress: name === 'ingress', ipam: { configs: [{ subnet: '10.9.0.0/29' }] } };
+  made.commit([{ kind: 'putNetwork', network: networkRow(name, spec) }]);
+  const id = made.service('web', web);
+  made.advance(10_000);
+  const free = name === 'ingress' ? 5 : 4;
+  const holders = Array.from({ length: free }, (_, at) =>
+    made.service(`holder${at}`, { ...holding, mode: { kind: 'replicated', replicas: 0 } }),
+  );
+  made.advance(10_000);
+  return { made, id, holder: made.get(holders[0] as ServiceId) };
+}
+
+const FULL_INGRESS = () => withFullNetwork('ingress', {}, publishing(port()));
+const NEEDS_OF_A_VIP = [
+  { what: 'a published port', start: FULL_INGRESS, change: publishing(port(8080)) },
+  { what: 'an automatic port', start: FULL_INGRESS, change: publishing(port()) },
+  {
+    what: 'a published port and a new image',
+    start: FULL_INGRESS,
+    change: { ...publishing(port(8080)), task: { container: { image: 'web:2' } } },
+  },
+  {
+    what: 'the mode vip',
+    start: () =>
+      withFullNetwork('back', { ...attached('back'), endpoint: { mode: 'dnsrr' } }, attached('back')),
+    change: { endpoint: { mode: 'vip' } } as const,
+  },
+];
+for (const { what, start, change } of NEEDS_OF_A_VIP) {
+  test(`full network: an update to ${what} fails with the cause, and the task runs on`, (t) => {
+    const { made, id } = start();
+    made.service('web', change);
+    made.advance(120_000);
+    const verdict = currentVerdictOf(made.view, made.get(id));
+    t.is(verdict?.result, 'failed');
+    t.regex(verdict?.cause?.message ?? '', /virtual IP: network (ingress|back) has no free address/);
+    t.is(made.running(id).length, 1);
+  });
+
+  test(`full network: an update to ${what} succeeds when an address becomes free`, (t) => {
+    const { made, id, holder } = start();
+    made.service('web', change);
+    made.advance(20_000);
+    made.service(holder.spec.name, { endpoint: { mode: 'dnsrr' } });
+    made.advance(10_000);
+    t.deepEqual(made.get(id).endpoint?.vips, holder.endpoint?.vips);
+    t.is(currentVerdictOf(made.view, made.get(id))?.result, 'succeeded');
+  });
+}
