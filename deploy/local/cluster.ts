@@ -5,6 +5,7 @@ import { callApi } from '#proto/api/client.ts';
 import { EngineClient } from '../cli/engine-client.ts';
 import { counted } from '../cli/terminal.ts';
 import { removeIfEmpty } from '../node/config/own-files.ts';
+import { instanceOf, takeDataRoot } from '../node/data-root/instance.ts';
 import { type ExitListener, type LocalNode, startDaemon, stopDaemon } from './daemon.ts';
 import { addNode, closeLan, type Lan, nodeAddress, openLan, removeNode } from './lan.ts';
 import { whyNoContainers } from './requirements.ts';
@@ -85,7 +86,11 @@ function checkOpts({ name, managers, workers }: UpOpts): void {
 
 async function build(opts: UpOpts): Promise<LocalCluster> {
   const lan = await openLan(opts.name);
-  const cluster: LocalCluster = { name: opts.name, lan, nodes: plannedNodes(opts, lan) };
+  const cluster: LocalCluster = {
+    name: opts.name,
+    lan,
+    nodes: plannedNodes(opts, lan, await takenInstances()),
+  };
   await save(cluster);
   for (const [index, node] of cluster.nodes.entries()) await addNode(lan, opts.name, node.name, index + 1);
   await Promise.all(cluster.nodes.map((node) => startDaemon(node, opts.program, opts.onExit)));
@@ -94,7 +99,19 @@ async function build(opts: UpOpts): Promise<LocalCluster> {
   return cluster;
 }
 
-function plannedNodes(opts: UpOpts, lan: Lan): LocalNode[] {
+/** Returns the instances of the other local clusters, running or not, and of all daemons that have containers. */
+async function takenInstances(): Promise<Set<string>> {
+  const { groupsUnder } = await import('#agent/core/linux/cgroups/cgroup.ts');
+  const { readCgroupLayout } = await import('#agent/core/linux/cgroups/cgroup-layout.ts');
+  const clusters = await Promise.all((await localClusters()).map(findLocalCluster));
+  const nodes = clusters.flatMap((cluster) => cluster?.nodes ?? []);
+  return new Set([
+    ...nodes.map(({ dataRoot }) => instanceOf(dataRoot)),
+    ...groupsUnder(readCgroupLayout(), '/shoal'),
+  ]);
+}
+
+function plannedNodes(opts: UpOpts, lan: Lan, instances: Set<string>): LocalNode[] {
   const names = [
     ...Array.from({ length: opts.managers }, (_, index) => `m${index + 1}`),
     ...Array.from({ length: opts.workers }, (_, index) => `w${index + 1}`),
@@ -104,7 +121,7 @@ function plannedNodes(opts: UpOpts, lan: Lan): LocalNode[] {
     cluster: opts.name,
     manager: name.startsWith('m'),
     address: nodeAddress(lan, index + 1),
-    dataRoot: dataRootOf(opts.name, name),
+    dataRoot: takeDataRoot(dataRootOf(opts.name, name), instances),
     execRoot: join(RUN_ROOT, opts.name, name),
     socket: join(RUN_ROOT, opts.name, `${name}.sock`),
     pidFile: join(RUN_ROOT, opts.name, `${name}.pid`),

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { InfoOpts } from '#agent/api/info.ts';
 import type { EngineOpts } from '#agent/core/defaults.ts';
@@ -20,6 +19,7 @@ import type { Random } from '#proto/base/random.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { hostWarnings } from './config/hosts.ts';
 import type { RemappedOpts } from './config/userns-remap.ts';
+import { instanceOf } from './data-root/instance.ts';
 import { checkLayout } from './data-root/layout.ts';
 import { missingFolders, missingImages } from './data-root/missing-folders.ts';
 import { Reserve } from './data-root/reserve.ts';
@@ -53,11 +53,6 @@ export interface MachineModules {
   readonly attachable: AttachableNetworks;
   /** Source address of VXLAN packets; undefined while this node is in no swarm. */
   readonly dataPathAddr: () => string | undefined;
-}
-
-/** Returns a name that distinguishes daemons on one machine by their data root; empty for the default one. */
-export function instanceOf(dataRoot: string): string {
-  return dataRoot === '/var/lib/shoal' ? '' : createHash('sha256').update(dataRoot).digest('hex').slice(0, 4);
 }
 
 /** Folders with `HOST[:PORT]/*.crt`, and `*.cert` and `*.key` for client certificates. */

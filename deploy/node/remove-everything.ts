@@ -13,10 +13,11 @@ import { confirm } from '../cli/confirm.ts';
 import type { DaemonOpts } from './config/flags.ts';
 import { ownFiles, removeIfEmpty, removeTree } from './config/own-files.ts';
 import { optsOfEveryRemap } from './config/userns-remap.ts';
+import { instanceOf } from './data-root/instance.ts';
 import { Reserve } from './data-root/reserve.ts';
 import { lockDataRoot, lockExecRoot } from './data-root-lock.ts';
 import { openLog } from './log.ts';
-import { instanceOf, openStoppedMachine } from './machine.ts';
+import { openStoppedMachine } from './machine.ts';
 
 const REMOVED_AT_ONCE = 16;
 

@@ -5,7 +5,7 @@ import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
 import { isAlive, type ProcessRef } from '#agent/core/linux/processes/process.ts';
 import { type IngressPlace, ingressPlace } from '#agent/ingress/remove.ts';
-import { instanceOf } from '#deploy/node/machine.ts';
+import { instanceOf } from '#deploy/node/data-root/instance.ts';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
 import { ServiceGroup } from '#test/support/e2e/service-group.ts';

@@ -4,7 +4,7 @@ import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import type { LocalCluster } from '#deploy/local/cluster.ts';
 import { namespaceOf } from '#deploy/local/lan.ts';
-import { instanceOf } from '#deploy/node/machine.ts';
+import { instanceOf } from '#deploy/node/data-root/instance.ts';
 import { namesIn, runningProcesses } from '../processes.ts';
 
 const NAMESPACES = '/run/netns';

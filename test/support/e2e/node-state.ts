@@ -4,7 +4,7 @@ import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { readMounts } from '#agent/core/linux/files/mounts.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
 import { namespaceOf, runCommand } from '#deploy/local/lan.ts';
-import { instanceOf } from '#deploy/node/machine.ts';
+import { instanceOf } from '#deploy/node/data-root/instance.ts';
 import { namesIn } from '../processes.ts';
 
 /** An absolute path, because an npm package has a program of the same name. */

@@ -2,7 +2,7 @@ import { haproxyProcesses } from '#agent/core/linux/processes/haproxy.ts';
 import { ingressPlace } from '#agent/ingress/remove.ts';
 import type { Site } from '#deploy/demo/site.ts';
 import type { LocalNode } from '#deploy/local/daemon.ts';
-import { instanceOf } from '#deploy/node/machine.ts';
+import { instanceOf } from '#deploy/node/data-root/instance.ts';
 import { waitFor } from '../../wait-for.ts';
 import type { E2eCluster } from '../e2e-cluster.ts';
 import { type Answer, visit } from './site.ts';
