@@ -1,5 +1,5 @@
 /* Runs jobs with ava, each in namespaces and folders of its own. */
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 import { chmodSync, existsSync, mkdtempDisposableSync, readFileSync, realpathSync } from 'node:fs';
 import { availableParallelism, tmpdir, totalmem } from 'node:os';
@@ -125,11 +125,13 @@ export async function runJob(
     TMPDIR: temporary.path,
     ...job.env,
   };
+  const kill = isolates ? (await import('./kill-job.ts')).killJob : killProcess;
   const startedMs = performance.now();
   const { succeeded, output } = await run(
     [...isolate, process.execPath, ...AVA, ...matches, '--', ...paths],
     env,
     signal,
+    kill,
   );
   const figures: AvaFigures = existsSync(figuresFile) ? JSON.parse(readFileSync(figuresFile, 'utf8')) : {};
   const wallMs = performance.now() - startedMs;
@@ -141,10 +143,15 @@ export async function runJob(
   return refusesSkips ? withRefusedSkips(result, unlistedSkips(skippedTitles)) : result;
 }
 
+async function killProcess(child: ChildProcess): Promise<void> {
+  child.kill('SIGKILL');
+}
+
 async function run(
   [program = '', ...args]: readonly string[],
   env: NodeJS.ProcessEnv,
   signal: AbortSignal,
+  kill: typeof killProcess,
 ): Promise<{ succeeded: boolean; output: string }> {
   const child = spawn(program, args, {
     cwd: REPO,
@@ -158,7 +165,11 @@ async function run(
       // A job may go on for minutes after a failure.
       if (isFailureLine(line)) console.log(line);
     });
-  using _ending = addAbortListener(signal, () => child.kill('SIGKILL'));
+  let killing = Promise.resolve();
+  using _ending = addAbortListener(signal, () => {
+    killing = kill(child);
+  });
   const [code, killedBy] = await once(child, 'close');
+  await killing;
   return { succeeded: code === 0, output: killedBy ? `${output}ended by ${killedBy}` : output };
 }

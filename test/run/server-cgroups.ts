@@ -47,7 +47,7 @@ export async function removeJobCgroups(prefix: string, temporary: string): Promi
 }
 
 /** Returns its CPU milliseconds. The kernel needs a moment to end the processes of a PID namespace. */
-async function removeWhenEmpty(name: string): Promise<number> {
+export async function removeWhenEmpty(name: string): Promise<number> {
   const cpuMs = cpuMsOf(name);
   const untilMs = performance.now() + ENDING_MS_MAX;
   for (;;)

@@ -50,7 +50,7 @@ function processesIn(group: string): number[] {
     .map(Number);
 }
 
-function readIfThere(path: string): string {
+export function readIfThere(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {
