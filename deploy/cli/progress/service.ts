@@ -40,18 +40,23 @@ export async function followProgress(client: Client, id: string, opts: ProgressO
   );
   const { Service, Result, Cause, RolledBack, UpdateStatus } = last;
   if (Result !== 'succeeded' && UpdateStatus?.State.endsWith('paused'))
-    throw failure(
-      `update ${UpdateStatus.State}: ${UpdateStatus.Message}${Cause ? `. The cause: ${Cause.Message}` : ''}`,
-    );
+    throw failure(`update ${UpdateStatus.State}: ${withCause(UpdateStatus.Message, Cause)}`);
   if (RolledBack && !isOld(last) && (earlierVersion !== undefined || first.Result === undefined))
     throw failure(
-      `the update failed, and service ${Service} was rolled back to ${before}: ${UpdateStatus?.Message}. The cause: ${RolledBack.Message}`,
+      `the update failed, and service ${Service} was rolled back to ${before}: ${withCause(UpdateStatus?.Message ?? '', RolledBack)}`,
     );
   if (Result !== 'succeeded')
     throw failure(
       (await finalEndOf(client, id, last)) ?? `service ${Service} does not run: ${Cause?.Message}`,
     );
   if (!isQuiet) console.log(opts.isNamed ? `Service converged: ${Service}` : 'Service converged');
+}
+
+/** Appends the cause to an update's message, unless it would stand there twice. */
+function withCause(message: string, cause: RolloutView['Cause']): string {
+  return cause === undefined || message.includes(cause.Message)
+    ? message
+    : `${message}. The cause: ${cause.Message}`;
 }
 
 /** Returns the words of `service explain` if the failed task gets no successor. */
