@@ -99,9 +99,7 @@ export class AddressPool {
     this.#subnet = subnet;
     this.#usable = usableRange(config, subnet);
     this.#next = counted?.newest === undefined ? this.#usable.first : counted.newest + 1;
-    // The network address and the broadcast address.
-    for (const address of [subnet.first, subnet.last]) this.#held.add(address);
-    for (const address of reserved(config)) this.hold(address);
+    for (const address of reserved(config, subnet)) this.#held.add(address);
   }
 
   /** Marks an address as used. A prefix length after it is ignored. */
@@ -175,13 +173,25 @@ export class AddressPool {
   }
 }
 
+/** Returns how many addresses a network can give out; undefined if it has no subnet. */
+export function capacityOf(network: Network): number | undefined {
+  const subnet = allocatedSubnet(network);
+  if (subnet === undefined) return undefined;
+  const config = network.ipam?.find(isIpv4);
+  const { first, last } = usableRange(config, subnet);
+  const lost = new Set(reserved(config, subnet).filter((address) => address >= first && address <= last));
+  return last - first + 1 - lost.size;
+}
+
 function usableRange(config: IpamConfig | undefined, subnet: Subnet): Subnet {
   return (config?.range === undefined ? undefined : parseSubnet(config.range)) ?? subnet;
 }
 
-function reserved(config: IpamConfig | undefined): string[] {
+/** Returns the network address, the broadcast address, the gateway and the auxiliary addresses. */
+function reserved(config: IpamConfig | undefined, { first, last }: Subnet): number[] {
   const auxiliary: LabelMap = config?.auxiliary ?? {};
-  return [...(config?.gateway === undefined ? [] : [config.gateway]), ...Object.values(auxiliary)];
+  const named = [config?.gateway ?? '', ...Object.values(auxiliary)];
+  return [first, last, ...named.flatMap((address) => parseCidrAddress(address) ?? [])];
 }
 
 function compareCreation(a: Task, b: Task): number {

@@ -13,7 +13,7 @@ import type { NetworkId } from '#proto/types/ids.ts';
 import type { Network } from '#proto/types/objects.ts';
 import type { IpamConfig, NetworkSpec } from '#proto/types/specs.ts';
 import type { Controller } from '../orchestrator/controller.ts';
-import { isOverlay } from '../orchestrator/endpoints.ts';
+import { adviceForFull, isOverlay } from '../orchestrator/endpoints.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocateIpv6, checkIpv6 } from './dual-stack.ts';
@@ -155,7 +155,7 @@ function gatewayNumber(spec: NetworkSpec): number {
 export function noFreeAddress(network: Network): string {
   const subnet = allocatedSubnet(network);
   const where = subnet === undefined ? 'its subnet' : formatSubnet(subnet);
-  return `${describe(network)} has no free address in ${where}: scale its services down, or use a network with a larger --subnet`;
+  return `${describe(network)} has no free address in ${where}: ${adviceForFull(network)}`;
 }
 
 /** Why a network has no subnet yet; undefined if it has one or needs none. */

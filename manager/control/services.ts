@@ -18,6 +18,7 @@ import {
   secretsAndConfigsOf,
 } from '#proto/types/specs.ts';
 import { checkPublishedPorts } from '../allocator/ports.ts';
+import { addressShortages } from '../allocator/shortages.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
@@ -279,15 +280,16 @@ function resourcesOf(spec: ServiceSpec): unknown[] {
     task.networks,
     secretsAndConfigsOf(task.container),
     endpoint?.ports,
+    endpoint?.mode === 'dnsrr' ? [endpoint.mode] : [],
     settingsOf(spec).dependsOn,
     routesOf(spec),
   ].map((list) => list ?? []);
 }
 
-const NO_RESOURCES = [[], [], [], [], []];
+const NO_RESOURCES = [[], [], [], [], [], []];
 
 /**
- * Checks the spec against other objects: networks, secrets, configs, dependencies, ports and the total number of
+ * Checks the spec against other objects: networks, secrets, configs, dependencies, ports, addresses and the total number of
  * replicas. Returns the versions of the objects that it uses, which a write of the spec must expect.
  */
 export function checkClusterState(view: StoreView, spec: ServiceSpec, id?: ServiceId): Expectation[] {
@@ -298,6 +300,8 @@ export function checkClusterState(view: StoreView, spec: ServiceSpec, id?: Servi
   const ports = spec.endpoint?.ports ?? [];
   checkPublishedPorts(view, ports, id);
   checkIngress(view, ports);
+  const [shortage] = addressShortages(view, [spec]);
+  if (shortage !== undefined) throw invalid(shortage.message);
   const networks = networkIdsOf(spec.task).flatMap((each) => view.networks.get(each) ?? []);
   return [...networks.map(({ id, version }): Expectation => ({ table: 'network', id, version })), ...expects];
 }

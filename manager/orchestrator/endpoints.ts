@@ -1,3 +1,4 @@
+import { areOfOneProject } from '#proto/types/access/owners.ts';
 import type { Network, Service } from '#proto/types/objects.ts';
 import { networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
 import type { StoreView } from '../store/view.ts';
@@ -32,17 +33,15 @@ function fulfils(given: PortConfig, wanted: PortConfig): boolean {
 
 function takenPortOf(
   view: StoreView,
-  { id }: Service,
+  { id, spec }: Service,
   ports: readonly PortConfig[],
 ): EndpointWait | undefined {
   if (ports.length === 0) return undefined;
   for (const other of view.services.all()) {
     const taken = other.endpoint?.ports.find((held) => ports.some((port) => portsConflict(port, held)));
-    if (taken !== undefined && other.id !== id)
-      return {
-        what: `port ${taken.publishedPort}`,
-        why: `service ${other.spec.name} publishes it: choose another port`,
-      };
+    if (taken === undefined || other.id === id) continue;
+    const holder = areOfOneProject(view, spec, other.spec) ? `service ${other.spec.name}` : 'another project';
+    return { what: `port ${taken.publishedPort}`, why: `${holder} publishes it; choose another port` };
   }
   return undefined;
 }
@@ -52,30 +51,46 @@ function missingVipOf(view: StoreView, { spec, endpoint }: Service): EndpointWai
     ({ id }) => !endpoint?.vips.some(({ networkId }) => networkId === id),
   );
   if (network === undefined) return undefined;
-  const advice = network.spec.ingress
+  return {
+    what: `a virtual IP in network ${network.spec.name}`,
+    why: `it has no free address; ${adviceForFull(network)}`,
+  };
+}
+
+/** Returns what frees an address. On the ingress network, only virtual IPs have one. */
+export function adviceForFull({ spec }: Network): string {
+  return spec.ingress
     ? 'stop publishing the ports of another service, or publish in host mode'
     : 'scale its services down, or use a network with a larger --subnet';
-  return { what: 'a virtual IP', why: `network ${network.spec.name} has no free address: ${advice}` };
 }
 
 function missingPortOf(ports: readonly PortConfig[]): EndpointWait | undefined {
   const port = ports.find(({ publishedPort }) => !publishedPort) ?? ports[0];
   if (port === undefined) return undefined;
   return port.publishedPort
-    ? { what: `port ${port.publishedPort}`, why: 'it is not free: choose another port' }
+    ? { what: `port ${port.publishedPort}`, why: 'it is not free; choose another port' }
     : {
         what: `a published port for port ${port.targetPort}`,
-        why: 'all automatic ports are in use: name one',
+        why: 'all automatic ports are in use; name one',
       };
 }
 
 /** Returns the overlay networks on which a service needs a virtual IP: the ingress network, then its own in the order of the spec. */
-export function balancedNetworksOf({ networks }: StoreView, { endpoint, task }: ServiceSpec): Network[] {
-  if (endpoint?.mode === 'dnsrr') return [];
-  const isPublished = endpoint?.ports?.some(({ publishMode }) => publishMode === 'ingress');
-  const ingress = isPublished ? [...networks.all()].find(({ spec }) => spec.ingress) : undefined;
-  const ids = new Set([...(ingress ? [ingress.id] : []), ...networkIdsOf(task)]);
-  return [...ids].flatMap((id) => networks.get(id) ?? []).filter(isOverlay);
+export function balancedNetworksOf({ networks }: StoreView, spec: ServiceSpec): Network[] {
+  const ingress = hasIngressPort(spec)
+    ? [...networks.all()].find((network) => network.spec.ingress)
+    : undefined;
+  const ids = new Set([...(ingress ? [ingress.id] : []), ...networkIdsOf(spec.task)]);
+  return [...ids].flatMap((id) => networks.get(id) ?? []).filter((network) => needsVipOn(spec, network));
+}
+
+export function needsVipOn(spec: ServiceSpec, network: Network): boolean {
+  if (spec.endpoint?.mode === 'dnsrr' || !isOverlay(network)) return false;
+  return network.spec.ingress ? hasIngressPort(spec) : networkIdsOf(spec.task).includes(network.id);
+}
+
+function hasIngressPort({ endpoint }: ServiceSpec): boolean {
+  return endpoint?.ports?.some(({ publishMode }) => publishMode === 'ingress') ?? false;
 }
 
 /** Whether a network is an overlay network. With any other driver, each node uses its local network of the same name. */

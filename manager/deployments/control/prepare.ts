@@ -8,12 +8,14 @@ import { bindingOf } from '#proto/types/settings/loopback-ports.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { PortBook } from '../../allocator/ports.ts';
+import { addressShortages } from '../../allocator/shortages.ts';
 import type { CreationContext } from '../../control/networks.ts';
 import { stackRouteProblems } from '../../control/routes/checks.ts';
 import { checkReplicas } from '../../control/service-checks.ts';
 import { checkIngress } from '../../control/service-networks.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Draft } from '../../store/view.ts';
+import { mustMakeWay } from '../plan/conflicts.ts';
 import { withBackgroundOrder } from './background.ts';
 import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
@@ -69,6 +71,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   warnOfJoiners(draft, services);
   checkPorts(draft, request.services, staying);
   checkNodePorts(draft, request);
+  checkAddresses(draft, services, staying);
   checkVolumes(draft, request, staying);
   checkSizes(draft, services, staying);
   // A service that was left out for a problem must not look as if it had left the file.
@@ -132,6 +135,20 @@ function checkSizes(
       { key: 'services' },
       `the services have ${kib} KiB of settings, and a stack can have ${SPECS_KIB_MAX} KiB: move large values to configs, or split the stack`,
     );
+}
+
+/** A service that has left the stack keeps its addresses until the end of the deployment, unless it is in the way. */
+function checkAddresses(
+  { view, findings }: StackDraft,
+  specs: readonly ServiceSpec[],
+  staying: readonly Service[],
+): void {
+  const kept = new Set([...specs, ...staying.map(({ spec }) => spec)].map(({ name }) => name));
+  const removed = [...view.services.all()].filter(
+    (service) => !kept.has(service.spec.name) && specs.some((spec) => mustMakeWay(view, service, spec)),
+  );
+  for (const { service, message } of addressShortages(view, specs, removed))
+    findings.add({ service }, message);
 }
 
 /** A range of ports can conflict thousands of times. */

@@ -5,6 +5,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { RegistryAuth, ServiceSpec } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { addressShortages } from '../../allocator/shortages.ts';
 import type { Rollouts } from '../../control/rollouts.ts';
 import { versionsOfDeployment } from '../../control/routes/change.ts';
 import { stackRouteProblems } from '../../control/routes/checks.ts';
@@ -195,7 +196,11 @@ function checkRestorable(draft: Draft, prepared: Restoring, nowMs: number): Expe
   const leaving = leavingServices(draft, prepared);
   const restored = spec.services.flatMap(({ name }) => draft.services.byName(name) ?? []);
   draft.apply(...changes);
-  for (const { service, message } of stackRouteProblems(draft, prepared, nowMs))
+  const problems = [
+    ...stackRouteProblems(draft, prepared, nowMs),
+    ...addressShortages(draft, spec.services, leaving),
+  ];
+  for (const { service, message } of problems)
     refusing({ name: service }, () => {
       throw invalid(message);
     });

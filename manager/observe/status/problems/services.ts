@@ -1,8 +1,10 @@
 import type { Task } from '#proto/types/objects.ts';
 import type { Problem } from '#proto/types/problem.ts';
 import { endedAtMs } from '#scheduler/slots.ts';
+import { endpointWaitOf } from '../../../orchestrator/endpoints.ts';
 import { taskCounts } from '../../../orchestrator/explain/task-counts.ts';
 import { isInFirstStart, unhealthyMsMaxOf } from '../../../orchestrator/lifecycle.ts';
+import { UNPLACED_MS_MAX } from '../../../orchestrator/rollout/judge.ts';
 import { refusingTasksOf, unhealthyTasksOf } from '../../../orchestrator/rollout/readiness.ts';
 import type { ServiceState } from '../../../orchestrator/service-state.ts';
 import { endedByItself, isLost, taskNameOf } from '../../../orchestrator/slots.ts';
@@ -39,7 +41,7 @@ export function serviceProblems(state: ServiceState, context: ProblemContext): P
   const causedBy = errors && (ofTasks?.causedBy ?? ofTasks?.key ?? recentLossOf(state, context.nowMs));
   return [
     ofTasks ?? [],
-    trafficProblemOf(state, context.nowMs) ?? [],
+    trafficProblemOf(state, context.nowMs) ?? endpointProblemOf(state, context.nowMs) ?? [],
     errors ? { ...errors, ...(causedBy && { causedBy }) } : [],
   ].flat();
 }
@@ -66,6 +68,20 @@ function trafficProblemOf(state: ServiceState, nowMs: number): Problem | undefin
     summary: `service ${service.spec.name} refuses connections: no task passes its traffic check`,
     cause: `task ${taskNameOf(service, refusing[0])}: ${refusing[0].status.message}`,
     next: `shoal logs --since 5m ${service.spec.name}`,
+  };
+}
+
+/** A service without any endpoint starts no task, which is a problem of its own. */
+function endpointProblemOf({ view, service }: ServiceState, nowMs: number): Problem | undefined {
+  const wait = service.endpoint && endpointWaitOf(view, service);
+  const sinceMs = view.revision(service.id, service.specVersion)?.createdAtMs ?? service.updatedAtMs;
+  if (wait === undefined || nowMs - sinceMs < UNPLACED_MS_MAX) return undefined;
+  return {
+    ...{ key: `traffic/${service.id}`, kind: 'no-traffic', level: 'error', sinceMs },
+    subject: serviceSubject(view, service),
+    summary: `service ${service.spec.name} waits for ${wait.what}`,
+    cause: wait.why,
+    next: `docker service inspect ${service.spec.name}`,
   };
 }
 

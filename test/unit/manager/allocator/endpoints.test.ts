@@ -1,6 +1,8 @@
 import test from 'ava';
 import { checkPublishedPorts } from '#manager/allocator/ports.ts';
+import { serviceProblems } from '#manager/observe/status/problems/services.ts';
 import { currentVerdictOf } from '#manager/orchestrator/rollout/verdicts.ts';
+import { ServiceState } from '#manager/orchestrator/service-state.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { networkRow } from '../leader/rows.ts';
@@ -212,8 +214,11 @@ for (const { what, start, change } of NEEDS_OF_A_VIP) {
     made.advance(120_000);
     const verdict = currentVerdictOf(made.view, made.get(id));
     t.is(verdict?.result, 'failed');
-    t.regex(verdict?.cause?.message ?? '', /virtual IP: network (ingress|back) has no free address/);
+    t.regex(verdict?.cause?.message ?? '', /virtual IP in network (ingress|back): it has no free address/);
     t.is(made.running(id).length, 1);
+    const { view, nowMs } = made;
+    const [problem] = serviceProblems(new ServiceState(view, made.get(id)), { view, nowMs });
+    t.regex(problem?.summary ?? '', /^service web waits for a virtual IP/);
   });
 
   test(`full network: an update to ${what} succeeds when an address becomes free`, (t) => {

@@ -1,0 +1,87 @@
+import test from 'ava';
+import type { Answer } from '../../api/lab.ts';
+import { publishing, StackLab, service } from './stack-lab.ts';
+
+/** Five addresses, apart from the gateway. */
+const IPAM = { Config: [{ Subnet: '10.77.0.0/29' }] };
+const ON_SMALL = { task: { Networks: [{ Target: 'small' }] } };
+const DNSRR = { EndpointSpec: { Mode: 'dnsrr' } };
+const PUBLISHERS = [1, 2, 3, 4, 5].map((number) => service(`p${number}`, publishing(8000 + number)));
+
+const replicas = (Replicas: number) => ({ Mode: { Replicated: { Replicas } } });
+
+async function labWith(Name: string, Services: ReturnType<typeof service>[]): Promise<StackLab> {
+  const lab = await StackLab.open();
+  await lab.api.call('DELETE', '/networks/ingress');
+  await lab.settle();
+  await lab.api.call('POST', '/networks/create', {
+    Name,
+    Driver: 'overlay',
+    Ingress: Name === 'ingress',
+    IPAM,
+  });
+  await lab.deploy({ Services });
+  return lab;
+}
+
+function update(lab: StackLab, spec: ReturnType<typeof service>): Promise<Answer> {
+  const version = lab.view.services.byName(spec.Name)?.version;
+  return lab.api.call('POST', `/services/${spec.Name}/update?version=${version}`, spec);
+}
+
+test('full ingress network: a first port is refused until another service gives up its own', async (t) => {
+  await using lab = await labWith('ingress', [...PUBLISHERS, service('web')]);
+  const before = lab.view.services.byName('shop_web')?.spec;
+  t.deepEqual((await update(lab, service('web', publishing(80)))).body, {
+    message:
+      'network ingress has no free address for service shop_web: it has 5, and would need 6; stop publishing the ports of another service, or publish in host mode',
+  });
+  t.deepEqual(lab.view.services.byName('shop_web')?.spec, before);
+  const created = await lab.api.call('POST', '/services/create', service('new', publishing(81)));
+  t.regex(JSON.stringify(created.body), /no free address for service shop_new/);
+
+  t.is((await update(lab, service('p1', publishing(9001)))).status, 200);
+  await update(lab, service('p2'));
+  await update(lab, service('web', publishing(80)));
+  await lab.settle();
+  t.like(lab.view.services.byName('shop_web')?.endpoint?.ports, [{ publishedPort: 80 }]);
+});
+
+test('full ingress network: a deployment may rename a service, but not move a port to an additional one', async (t) => {
+  await using lab = await labWith('ingress', PUBLISHERS);
+  const renamed = [service('new', publishing(8001)), ...PUBLISHERS.slice(1)];
+  const problems = await lab.problems({ Services: [...renamed, service('p1', publishing(9001))] });
+  t.regex(problems.join(), /no free address for service shop_new/);
+
+  await lab.submit({ Services: renamed });
+  const other = await lab.submit({ Services: [service('blog_web', publishing(80))] }, 'blog');
+  t.regex(JSON.stringify(other.body), /no free address for service blog_web/);
+  await lab.settle();
+  t.like(lab.view.services.byName('shop_new')?.endpoint?.ports, [{ publishedPort: 8001 }]);
+});
+
+test('full ingress network: the rollback of a stack is refused if another has taken its address', async (t) => {
+  await using lab = await labWith('ingress', PUBLISHERS);
+  await lab.deploy({ Services: PUBLISHERS.slice(1) });
+  await lab.deploy({ Services: [service('blog_web', publishing(80))] }, 'blog');
+  const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback');
+  t.regex(JSON.stringify(body), /no free address for service shop_p1.* Nothing was changed/);
+});
+
+test('full network: a service joins only if its virtual IP and all its tasks fit', async (t) => {
+  await using lab = await labWith('small', [service('db', ON_SMALL), service('web', replicas(3))]);
+  const refusal = await update(lab, service('web', { ...ON_SMALL, ...replicas(3) }));
+  t.regex(JSON.stringify(refusal.body), /it has 5, and would need 6; scale its services down/);
+  t.is((await update(lab, service('web', { ...ON_SMALL, ...replicas(3), ...DNSRR }))).status, 200);
+  await lab.settle();
+  t.deepEqual((await update(lab, service('web', { ...ON_SMALL, ...replicas(3) }))).body, refusal.body);
+  t.is((await update(lab, service('web', { ...ON_SMALL, ...replicas(2) }))).status, 200);
+  await lab.settle();
+  t.is(lab.view.services.byName('shop_web')?.endpoint?.vips.length, 1);
+});
+
+test('full network: its services can still be updated and scaled', async (t) => {
+  await using lab = await labWith('small', [service('web', { ...ON_SMALL, ...replicas(4) })]);
+  const changed = service('web', { ...ON_SMALL, ...replicas(9), container: { Env: ['VERSION=2'] } });
+  t.is((await update(lab, changed)).status, 200);
+});
