@@ -77,7 +77,7 @@ export function checkIpv6(view: StoreView, spec: NetworkSpec, gatewayNumber: num
   if (subnet === undefined) throw invalid(`ipam configuration: invalid subnet ${config.subnet}`);
   if (subnet.bits > PREFIX_BITS_MAX_IPV6)
     throw invalid(
-      `ipam configuration: subnet ${config.subnet} is too small, at most /${PREFIX_BITS_MAX_IPV6} is expected`,
+      `ipam configuration: subnet ${config.subnet} is too small, the smallest is /${PREFIX_BITS_MAX_IPV6}`,
     );
   if (config.range !== undefined) throw notYet(spec, 'an IPv6 address range');
   if (Object.keys(config.auxiliary ?? {}).length > 0) throw notYet(spec, 'reserved IPv6 addresses');

@@ -198,7 +198,7 @@ function checkConfig({ subnet: text, range, gateway }: IpamConfig): void {
   const subnet = text === undefined ? undefined : parseSubnet(text);
   if (text !== undefined && subnet === undefined) throw invalid(`ipam configuration: invalid subnet ${text}`);
   if (subnet !== undefined && subnet.bits > PREFIX_BITS_MAX)
-    throw invalid(`ipam configuration: subnet ${text} is too small, at most /${PREFIX_BITS_MAX} is expected`);
+    throw invalid(`ipam configuration: subnet ${text} is too small, the smallest is /${PREFIX_BITS_MAX}`);
   const inner = range === undefined ? undefined : parseSubnet(range);
   if (range !== undefined && (inner === undefined || subnet === undefined || !containsSubnet(subnet, inner)))
     throw invalid(`ipam configuration: invalid range ${range}`);

@@ -45,7 +45,7 @@ function deploymentProblem({ view }: ProblemContext, { id, stack, number, status
     ...{ key: `deployment/${id}`, kind: 'rolled-back', level: result === 'failed' ? 'error' : 'warning' },
     subject: { type: 'stack', name: stack, stack, project: projectOfName(view, 'stack', stack) },
     summary: `stack ${stack}: deployment ${number} ${end}`,
-    cause: [failure?.message ?? [], goingBackError ?? []].flat().join(' '),
+    cause: [failure?.message ?? [], goingBackError ?? []].flat().join('; '),
     next: `shoal stack status ${stack}`,
     ...(endedAtMs !== undefined && { sinceMs: endedAtMs }),
   };

@@ -53,7 +53,7 @@ test('IPv6 settings: small, overlapping and invalid subnets are refused', (t) =>
       checkAddressing(sim.view, { name: 'new', ipv6: true, ipam: { configs: [{ subnet, ...more }] } });
   t.notThrows(check('fd00:2::/64'));
   t.throws(check('fd00:1::/56'), { message: /Pool overlaps .* of network 'six'/ });
-  t.throws(check('fd00:2::/112'), { message: /is too small, at most \/96/ });
+  t.throws(check('fd00:2::/112'), { message: /is too small, the smallest is \/96/ });
   t.throws(check('fd00:x::/64'), { message: /invalid subnet fd00:x::\/64$/ });
   t.throws(check('fd00:2::/64', { gateway: 'fd00:x::1' }), { message: /invalid gateway fd00:x::1$/ });
 });

@@ -142,7 +142,7 @@ test('networks: the requested subnet overlaps another, is refused with the reaso
 for (const [config, message] of [
   [{ subnet: '10.1.0.0/33' }, 'ipam configuration: invalid subnet 10.1.0.0/33'],
   [{ subnet: 'nonsense' }, 'ipam configuration: invalid subnet nonsense'],
-  [{ subnet: '10.1.0.0/30' }, 'ipam configuration: subnet 10.1.0.0/30 is too small, at most /29 is expected'],
+  [{ subnet: '10.1.0.0/30' }, 'ipam configuration: subnet 10.1.0.0/30 is too small, the smallest is /29'],
   [{ subnet: '10.1.0.0/24', range: '10.2.0.0/25' }, 'ipam configuration: invalid range 10.2.0.0/25'],
   [{ subnet: '10.1.0.0/24', gateway: '10.2.0.1' }, 'no matching subnet for gateway 10.2.0.1'],
   [{ subnet: '10.1.0.0/24', gateway: 'here' }, 'ipam configuration: invalid gateway here'],
