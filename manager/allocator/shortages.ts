@@ -2,6 +2,7 @@ import type { Network, Service } from '#proto/types/objects.ts';
 import { networkIdsOf, type ServiceSpec } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal } from '#proto/types/states.ts';
 import { adviceForFull, balancedNetworksOf, needsVipOn } from '../orchestrator/endpoints.ts';
+import { stackOf } from '../orchestrator/stacks.ts';
 import { type StoreView, wholeOf } from '../store/view.ts';
 import { capacityOf } from './address-book.ts';
 
@@ -28,7 +29,10 @@ export function addressShortages(
   );
   return [...arrivals.values()].flatMap(({ network, spec }) => {
     const capacity = capacityOf(network);
-    const demand = demandOn(view, network, specsAfter(view, specs, removed));
+    const demand = demandOn(view, network, [
+      ...specsAfter(view, specs, removed),
+      ...reservedSpecs(view, stackOf({ spec })),
+    ]);
     if (capacity === undefined || demand <= capacity) return [];
     const message = `network ${network.spec.name} has no free address for service ${spec.name}: it has ${capacity}, and would need ${demand}; ${adviceForFull(network)}`;
     return { service: spec.name, message };
@@ -59,13 +63,27 @@ function specsAfter(
   return [...kept.map(({ spec }) => spec), ...specs];
 }
 
+/** Returns the specs that the unfinished deployments of other stacks are going to write, or would roll back to. */
+function reservedSpecs({ deployments }: StoreView, ownStack: string | undefined): ServiceSpec[] {
+  return [...deployments.unfinished.all()]
+    .filter(({ stack }) => stack !== ownStack)
+    .flatMap(({ spec, status }) => [
+      ...spec.services,
+      ...status.changed.flatMap(({ before }) => before ?? []),
+    ]);
+}
+
+/** Returns the addresses that a network must have. A service with several specs counts with the largest. */
 function demandOn(view: StoreView, network: Network, specs: readonly ServiceSpec[]): number {
   const containers = [...view.attachments.all()].filter(
     ({ networkId, address }) => networkId === network.id && address,
   );
-  const vips = specs.filter((spec) => needsVipOn(spec, network));
-  const attached = specs.filter(({ task }) => networkIdsOf(task).includes(network.id));
-  return attached.reduce((sum, spec) => sum + lastingTaskCount(view, spec), containers.length + vips.length);
+  const demandOf = (spec: ServiceSpec): number =>
+    (needsVipOn(spec, network) ? 1 : 0) +
+    (networkIdsOf(spec.task).includes(network.id) ? lastingTaskCount(view, spec) : 0);
+  return Map.groupBy(specs, ({ name }) => name)
+    .values()
+    .reduce((sum, versions) => sum + Math.max(...versions.map(demandOf)), containers.length);
 }
 
 /** Returns how many of a service's present tasks go on running with a spec, or are replaced. */

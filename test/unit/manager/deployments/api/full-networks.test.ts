@@ -1,4 +1,6 @@
 import test from 'ava';
+import { addressShortages } from '#manager/allocator/shortages.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Answer } from '../../api/lab.ts';
 import { publishing, StackLab, service } from './stack-lab.ts';
 
@@ -66,6 +68,27 @@ test('full ingress network: the rollback of a stack is refused if another has ta
   await lab.deploy({ Services: [service('blog_web', publishing(80))] }, 'blog');
   const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback');
   t.regex(JSON.stringify(body), /no free address for service shop_p1.* Nothing was changed/);
+});
+
+test('full ingress network: a deployment keeps the address that it is about to take', async (t) => {
+  await using lab = await labWith('ingress', PUBLISHERS.slice(1));
+  await lab.submit({ Services: PUBLISHERS });
+  const other = await lab.api.call('POST', '/services/create', service('blog_web', publishing(80)));
+  t.regex(JSON.stringify(other.body), /no free address for service blog_web/);
+});
+
+test('full ingress network: a deployment keeps the address that its rollback would need, until it ends', async (t) => {
+  await using lab = await labWith('ingress', PUBLISHERS);
+  const spec = { ...lab.view.services.byName('shop_p1')?.spec, name: 'other', labels: {} } as ServiceSpec;
+  const whileFreed = new Set<number>();
+  lab.store.subscribe(() => {
+    const isFreed = lab.view.services.byName('shop_p1')?.endpoint?.vips.length === 0;
+    if (isFreed && lab.view.deployments.unfinished.size > 0)
+      whileFreed.add(addressShortages(lab.view, [spec]).length);
+  });
+  await lab.deploy({ Services: [service('p1'), ...PUBLISHERS.slice(1)] });
+  t.deepEqual([...whileFreed], [1]);
+  t.deepEqual(addressShortages(lab.view, [spec]), []);
 });
 
 test('full network: a service joins only if its virtual IP and all its tasks fit', async (t) => {
