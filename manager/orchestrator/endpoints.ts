@@ -14,21 +14,17 @@ export interface EndpointWait {
 
 /** Returns the published port or virtual IP that a service waits for. */
 export function endpointWaitOf(view: StoreView, service: Service): EndpointWait | undefined {
-  const { spec, endpoint, pendingDelete } = service;
-  if (pendingDelete) return undefined;
-  const ports = (spec.endpoint?.ports ?? []).filter(
-    (port) => !endpoint?.ports.some((given) => fulfils(given, port)),
-  );
+  if (service.pendingDelete) return undefined;
+  const ports = unallocatedPortsOf(service);
   return takenPortOf(view, service, ports) ?? missingVipOf(view, service) ?? missingPortOf(ports);
 }
 
-function fulfils(given: PortConfig, wanted: PortConfig): boolean {
-  return (
-    given.protocol === wanted.protocol &&
-    given.targetPort === wanted.targetPort &&
-    given.publishMode === wanted.publishMode &&
-    (!wanted.publishedPort || given.publishedPort === wanted.publishedPort)
-  );
+/** Compares keys, because a range can have thousands of ports. Any number suits a port for which the spec names none. */
+function unallocatedPortsOf({ spec, endpoint }: Service): PortConfig[] {
+  const keyOf = ({ protocol, targetPort, publishMode }: PortConfig, number = 0): string =>
+    `${publishMode} ${number}:${targetPort}/${protocol}`;
+  const given = new Set(endpoint?.ports.flatMap((port) => [keyOf(port), keyOf(port, port.publishedPort)]));
+  return spec.endpoint?.ports?.filter((port) => !given.has(keyOf(port, port.publishedPort))) ?? [];
 }
 
 function takenPortOf(
@@ -37,8 +33,11 @@ function takenPortOf(
   ports: readonly PortConfig[],
 ): EndpointWait | undefined {
   if (ports.length === 0) return undefined;
+  const byNumber = Map.groupBy(ports, ({ publishedPort }) => publishedPort);
   for (const other of view.services.all()) {
-    const taken = other.endpoint?.ports.find((held) => ports.some((port) => portsConflict(port, held)));
+    const taken = other.endpoint?.ports.find((held) =>
+      byNumber.get(held.publishedPort)?.some((port) => portsConflict(port, held)),
+    );
     if (taken === undefined || other.id === id) continue;
     const holder = areOfOneProject(view, spec, other.spec) ? `service ${other.spec.name}` : 'another project';
     return { what: `port ${taken.publishedPort}`, why: `${holder} publishes it; choose another port` };
