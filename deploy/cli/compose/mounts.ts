@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { mountsNothing } from '#proto/types/volumes/driver-options.ts';
 import { checkExtensions, insideProject, pathKindOf, projectPathOf } from './folders/binds.ts';
-import { folderMountsOf } from './folders/folder-mounts.ts';
+import { emptyFolderOf, folderMountsOf } from './folders/folder-mounts.ts';
 import { given, type Compose as Json } from './json.ts';
 import { type ComposeMount, entryOf } from './model.ts';
 import {
@@ -55,7 +55,7 @@ function translatedMount(context: ServiceContext, { owner, mount }: OwnedMount):
   const { project } = context;
   const path = projectPathOf(project, owner, mount);
   const place = path === undefined ? undefined : project.places.get(path);
-  checkExtensions(context, mount, place !== undefined && place.kind !== 'image');
+  checkExtensions(context, mount, place?.kind === 'volume' || place?.kind === 'unusable');
   if (path === undefined) return { mounts: [mountOf(context, { owner, mount })], files: [] };
   const { kind } = project.paths.get(path) ?? {};
   if (kind === 'missing' && mount.bind?.create_host_path === false)
@@ -64,14 +64,7 @@ function translatedMount(context: ServiceContext, { owner, mount }: OwnedMount):
       `${shownPath(project, path)} does not exist, and create_host_path is false: create it`,
     );
   if (place !== undefined) return { mounts: folderMountsOf(context, mount, path, place), files: [] };
-  // As a bind would, an empty folder hides the image's files at the target.
-  const folder = {
-    Type: 'tmpfs',
-    Target: mount.target,
-    ReadOnly: mount.read_only,
-    TmpfsOptions: { Mode: 0o755 },
-  };
-  return { mounts: kind === 'file' ? [] : [folder], files: boundFilesOf(context, mount, path) };
+  return { mounts: kind === 'file' ? [] : [emptyFolderOf(mount)], files: boundFilesOf(context, mount, path) };
 }
 
 /** Managers accept any target, as in Swarm, and each task would then fail. A template may yield an absolute path. */

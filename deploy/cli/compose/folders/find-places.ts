@@ -62,14 +62,19 @@ function reasonOf(error: unknown): string {
   return error instanceof ShoalError ? error.message : `cannot be read (${messageOf(error)})`;
 }
 
+function isEmpty({ paths }: Facts, path: string): boolean {
+  const local = paths.get(path);
+  return (
+    local?.kind === 'missing' || (local?.kind === 'folder' && [...local.files.keys()].every(isDesktopFile))
+  );
+}
+
 /** Whether tasks may keep data at the path of a bind. */
 function needsVolume(project: Facts, { service, mount, path }: Bind, existing: readonly string[]): boolean {
   const local = project.paths.get(path);
-  const isEmpty =
-    local?.kind === 'missing' || (local?.kind === 'folder' && [...local.files.keys()].every(isDesktopFile));
   const kind = pathKindOf(mount);
   if (kind === 'data' || kind === 'empty') return true;
-  if (mount.read_only) return isEmpty && rootOf(path, existing) !== undefined;
+  if (mount.read_only) return isEmpty(project, path) && rootOf(path, existing) !== undefined;
   if (kind === 'files' || rootOf(path, existing) !== undefined) return true;
   if (isWithin(mount.target ?? '', INIT_SCRIPTS)) return false;
   if (local?.kind !== 'file') return true;
@@ -99,7 +104,8 @@ class PlaceFinder {
     for (const path of stored) this.#spellings.set(spellingIn(binds, path, stored), path);
     const existing = [...this.#spellings.keys()];
     const kept = binds.filter((bind) => needsVolume(project, bind, existing)).map(({ path }) => path);
-    this.#roots = volumeRootsOf(kept, existing);
+    const read = binds.flatMap(({ path }) => (isEmpty(project, path) ? rootsBelow(path, existing) : []));
+    this.#roots = volumeRootsOf([...kept, ...read], existing);
   }
 
   /** Returns undefined for what travels as configs. */
@@ -110,7 +116,7 @@ class PlaceFinder {
     const isSmall = inner.size === 0 && this.#project.paths.get(path)?.kind !== 'unusable';
     const last = this.#runningImageOf(path);
     const top = isSmall && last === undefined ? undefined : topOf(path);
-    if (top === undefined) return undefined;
+    if (top === undefined) return inner.size === 0 ? undefined : { kind: 'missing', inner };
     const hollow = this.#hollowOf(path);
     const listed = (checkout?: Checkout): Entry[] => {
       const { entries } = list([checkedKind(top)], { hollow, checkout, hasDesktopFiles: !checkout });

@@ -26,10 +26,16 @@ export function folderMountsOf(
     volumeMountOf(context, { ...mount, target: posix.join(target, below) }, each),
   );
   if (place.kind === 'volume') return [volumeMountOf(context, mount, place), ...inner];
+  if (place.kind === 'missing') return [emptyFolderOf(mount), ...inner];
   return [
     { Type: 'image', Source: place.image, Target: target, ReadOnly: true, ImageOptions: { Subpath: FILES } },
     ...inner,
   ];
+}
+
+/** As a bind would, an empty folder hides the image's files at the target. */
+export function emptyFolderOf({ target, read_only }: ComposeMount): MountJson {
+  return { Type: 'tmpfs', Target: target, ReadOnly: read_only, TmpfsOptions: { Mode: 0o755 } };
 }
 
 function volumeMountOf(

@@ -31,11 +31,20 @@ export interface FolderVolume {
 }
 
 /** Absent from `Project.places`: small files, which travel as configs. */
-export type Place = InImage | InVolume | { readonly kind: 'unusable'; readonly reason: string };
+export type Place =
+  | InImage
+  | InVolume
+  | AroundVolumes
+  | { readonly kind: 'unusable'; readonly reason: string };
 
 interface Mounted {
   /** The other volumes that lie in the path, by their paths relative to it. */
   readonly inner: ReadonlyMap<string, InVolume>;
+}
+
+/** A read-only folder that this machine lacks. It has only the volumes in it. */
+interface AroundVolumes extends Mounted {
+  readonly kind: 'missing';
 }
 
 interface InImage extends Mounted {

@@ -26,6 +26,16 @@ test('folders: a missing folder becomes a volume, and a path in it a subpath', a
   t.regex((await deployed(checkout(t), { 'ngnix.conf': {} })).said, /does not exist.*If you meant a file/);
 });
 
+test('folders: a missing read-only folder shows the volumes in it, also after their last writer has left', async (t) => {
+  const directory = checkout(t);
+  const first = await deployed(directory, { data: { read_only: true }, 'data/sub/db': { target: '/db' } });
+  const [outer, inner, written] = first.mounts;
+  t.like(outer, { type: 'tmpfs', readOnly: true });
+  t.like(inner, { source: written?.source, target: `${outer?.target}/sub/db`, readOnly: true });
+  const second = await deployed(directory, { data: { read_only: true } }, stateOf(first.stack));
+  t.deepEqual(second.mounts, [outer, inner]);
+});
+
 test('folders: a volume keeps its path when the file mounts a path around or in it', (t) => {
   t.deepEqual(volumeRootsOf(['/p/a', '/p/a/b', '/p/ab'], []), ['/p/a', '/p/ab']);
   t.deepEqual(volumeRootsOf(['/p'], ['/p/a/b', '/q']), ['/p', '/p/a/b']);
