@@ -7,6 +7,7 @@ import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import {
+  hasCrashedFirstStart,
   isFirstWithData,
   keepsData,
   namedDirectoriesOf,
@@ -54,8 +55,11 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
     entry.before !== undefined ||
     (routesOf(service.spec).length > 0 && oldSpecs.some((spec) => routesOf(spec).length > 0)) ||
     deployment.status.changed.some(({ before }) => before && mustMakeWay(view, service, before));
+  // Without a health check, a task that crashed at once has counted as healthy. Its successor may do the whole import.
+  const isFirst = (task: Task): boolean =>
+    isFirstWithData(view, task) || hasCrashedFirstStart(view, service, 0);
   return workingTasksOf(input, service).some(
-    (task) => hasNewData(task) && isFirstWithData(view, task) && !(yields && listens(task)),
+    (task) => hasNewData(task) && isFirst(task) && !(yields && listens(task)),
   );
 }
 

@@ -19,9 +19,9 @@ const COLLECTED = join(REPO, 'node_modules/.peers/compose-answers.jsonl');
 export const RECORDED_COUNT = 100;
 /**
  * These have recorded answers, too. 3715114: the last writer of a shared folder is removed. 4555831: a service reads a missing
- * folder, below which another writes.
+ * folder, below which another writes. 3262210: a new database restarts once before its deployment fails.
  */
-export const FAILED_SEEDS = [3_715_114, 4_555_831];
+export const FAILED_SEEDS = [3_715_114, 4_555_831, 3_262_210];
 
 /** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */
 export class ComposeAnswers implements AsyncDisposable {

@@ -39,6 +39,19 @@ test("first start: a neighbour's failure leaves it, its dependencies and the ste
   t.deepEqual(sim.progress().removedAgain, ['shop_mail', 'shop_web']);
 });
 
+for (const old of [[], [app('db:0')]])
+  test(`first start: a neighbour's failure leaves the second try of a ${old[0] ? 'changed' : 'new'} database without a health check`, (t) => {
+    const sim = running(app('cache:1'), ...old);
+    sim.submit([app('cache:1'), db(1, { update: { maxFailureRatio: 1 } }), app('web:stuck')]);
+    sim.settle();
+    sim.crash('db');
+    sim.advance(10_000);
+    const { id } = sim.task('db');
+    sim.finish();
+    t.is(sim.status().failure?.service, 'shop_web');
+    t.is(sim.task('db')?.id, id);
+  });
+
 test("first start: a database that crashes itself is removed, and so is one with Swarm's lifecycle", (t) => {
   const sim = new Stack();
   t.is(sim.deploy([db('crash'), spec('old:1', { volume: 'other' })]), 'rolled-back');
