@@ -5,10 +5,12 @@ import { replayCommand } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 
 const HISTORIES = sized({ short: 3, full: 12 });
+/** 1187295: one of two managers is demoted while the other leaves. */
+const FAILED_SEEDS = [1_187_295];
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {
   const sums = { commands: 0, kills: 0, leaves: 0 };
-  for (let seed = 1; seed <= HISTORIES; seed += 1) {
+  for (const seed of [...Array.from({ length: HISTORIES }, (_, at) => at + 1), ...FAILED_SEEDS]) {
     const { violation, figures } = await simulateRoles({ seed });
     if (violation !== undefined) t.fail(`${violation}\nagain: ${replayCommand({ seed, kind: 'roles' })}`);
     for (const name of ['commands', 'kills', 'leaves'] as const) sums[name] += figures[name];

@@ -71,8 +71,10 @@ export class RoleNode {
     if (daemon === undefined) return;
     const late = new AbortController();
     this.#modules.time.after(patienceMs, () => late.abort(new Error('no manager answers')));
-    await Promise.race([daemon.killed, daemon.leave(late.signal)]);
+    const end = await Promise.race([daemon.killed, daemon.leave(late.signal)]);
     if (this.daemon === daemon) this.kill(false);
+    // Another operator has demoted the others meanwhile. `leave --force` then erases the swarm, as in Docker, and would end the history.
+    if (end === 'last-manager') return;
     this.raft.forget();
     this.role = undefined;
   }
@@ -132,10 +134,13 @@ export class RoleDaemon implements Owner {
     if (!this.gone) this.manager.followRole();
   }
 
-  async leave(patience: AbortSignal): Promise<void> {
+  async leave(patience: AbortSignal): Promise<'left' | 'last-manager'> {
     await this.manager.leaveGroup(patience).catch(() => undefined);
+    const voters = this.manager.current?.consensus.members().filter(({ learner }) => !learner);
+    if (voters?.length === 1 && voters[0]?.nodeId === this.#node.id) return 'last-manager';
     await this.#renewal[Symbol.asyncDispose]();
     await this.manager[Symbol.asyncDispose]();
+    return 'left';
   }
 
   #identity() {

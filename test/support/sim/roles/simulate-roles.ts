@@ -121,7 +121,8 @@ class RoleHistory {
     this.#figures.leaves += 1;
     this.#tell(`${node.raft.name} leaves`);
     await node.leave(LEAVE_MS_MAX);
-    await this.#rejoin(node);
+    if (node.role === undefined) await this.#rejoin(node);
+    else this.#restart();
     this.#isLeaving = false;
   }
 
