@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { clientOf } from '#deploy/local/cluster.ts';
@@ -71,11 +71,13 @@ async function outlivesContainer(t: ExecutionContext, cluster: E2eCluster): Prom
 }
 
 async function outlivesService(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  // If a slow restart made the node count as down, a second task would write the lines again.
+  await cluster.docker('m1', 'swarm', 'update', '--dispatcher-heartbeat', '30s');
   await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
   const limits = ['--log-driver', 'json-file', '--log-opt', 'max-size=100k', '--log-opt', 'max-file=1'];
   await create(cluster, 'shop_count', 'w1', COUNT, '--label', 'com.docker.stack.namespace=shop', ...limits);
-  const exists = (name: string): boolean => existsSync(join(cluster.node('w1').dataRoot, 'logs', name));
-  await waitFor('the log is rotated', () => exists('queue'));
+  const { dataRoot } = cluster.node('w1');
+  await waitFor('the log is rotated', () => globSync('containers/*/*.1', { cwd: dataRoot }).length > 0);
   await cluster.kill('w1');
   await cluster.start('w1');
   const errors = (): Promise<string> => cluster.shoal('m1', ['logs', 'shop', '--field', 'level=error']);
@@ -85,7 +87,7 @@ async function outlivesService(t: ExecutionContext, cluster: E2eCluster): Promis
   );
   await cluster.docker('m1', 'service', 'rm', 'shop_count');
   await waitFor('the task is removed', async () => (await cluster.lines('w1', 'ps', '-aq')).length === 0);
-  await waitFor('logs are compressed', () => exists('blocks.db'));
+  await waitFor('logs are compressed', () => existsSync(join(dataRoot, 'logs/blocks.db')));
   const numbers = await cluster.shoal('m1', [
     'logs',
     'shop_count',

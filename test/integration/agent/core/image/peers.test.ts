@@ -73,7 +73,8 @@ test('content peers: the least busy node sends the blob; a busy node refuses fur
     message: /already sends 1 blobs/,
   });
   busy.given.length = 0;
-  const wanting = await cluster.add(t, 'wanting:1');
+  // With a stopped clock, all nodes have the same response time.
+  const wanting = await cluster.add(t, 'wanting:1', { clock: { ...systemClock, monotonicMs: () => 0 } });
   await wanting.images.ensure('app:1');
   t.deepEqual(busy.given, [], 'the busy node was not asked');
   await reading.return?.();
