@@ -67,6 +67,11 @@ export class TaskManager implements AsyncDisposable {
     return this.#status;
   }
 
+  /** Whether the task is past the point at which its process starts. */
+  get hasBegun(): boolean {
+    return this.#status.state >= TaskState.Running || this.#modules.controller.phase() !== 'unstarted';
+  }
+
   /** Applies a changed assignment of this task. */
   update(task: AssignedTask): void {
     this.#task = task;

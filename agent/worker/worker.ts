@@ -18,8 +18,6 @@ export interface TaskRecord {
   readonly status: TaskStatus;
   /** The version of the assignments that brought the task. */
   readonly version?: number;
-  /** The task has registry credentials. Like secrets, they are never stored on the node. */
-  readonly lacksAuth?: true;
 }
 
 /** Persistent storage of task records. Each call has written to disk when it returns. */
@@ -59,8 +57,8 @@ export class Worker implements AsyncDisposable {
   readonly #stopping = new AbortController();
   /** Tasks whose stored record is outdated, because the disk refused a write. */
   readonly #unsaved = new Set<Entry>();
-  /** Resumed tasks that may have to pull their image, and so wait for their registry credentials. */
-  readonly #awaitingAuth: TaskRecord[] = [];
+  /** Resumed tasks that wait for the first assignments. */
+  readonly #unconfirmed: TaskRecord[] = [];
   #cancelSave: (() => void) | undefined;
   #swept = false;
 
@@ -68,24 +66,38 @@ export class Worker implements AsyncDisposable {
     this.#modules = modules;
   }
 
-  /** Continues all tasks that the previous daemon process had. */
+  /**
+   * Continues the tasks of the previous daemon process. One whose process has not begun waits for the managers, because they
+   * may have replaced it: a migration would run a second time, and be stopped halfway.
+   */
   resume(): void {
     for (const record of this.#modules.records.all()) {
-      if (record.lacksAuth && record.status.state < TaskState.Ready) this.#awaitingAuth.push(record);
-      else this.#start(record);
+      const { manager } = this.#add(record);
+      if (manager.hasBegun) manager.start();
+      else this.#unconfirmed.push(record);
     }
   }
 
   /** Applies new assignments: starts new tasks, updates changed ones and removes the others. */
   assign(assigned: NodeAssignments): void {
     this.#modules.executor.provideSecretsAndConfigs(assigned.secretsAndConfigs);
-    for (const record of this.#awaitingAuth.splice(0)) this.#start(withAssignedRevision(record, assigned));
+    for (const record of this.#unconfirmed.splice(0)) this.#confirm(record, assigned);
     for (const task of assigned.tasks.values()) this.#put(task, assigned);
     for (const taskId of this.#entries.keys()) {
       if (!assigned.tasks.has(taskId)) this.#remove(taskId);
     }
     this.#repeatTrafficResults(assigned);
     if (!this.#swept) this.#sweep();
+  }
+
+  /** Continues a resumed task if it is still assigned. The assigned revision has the registry credentials. */
+  #confirm(record: TaskRecord, { tasks, revisions }: NodeAssignments): void {
+    const task = tasks.get(record.task.id);
+    if (task === undefined) return;
+    const revision = revisions.get(revisionKey(task.serviceId, task.specVersion)) ?? record.context.revision;
+    const entry = this.#add({ ...record, context: { ...record.context, revision } });
+    this.#update(entry, task);
+    entry.manager.start();
   }
 
   /** The managers discard the passed traffic checks of a node that goes down, and tasks report only changes. */
@@ -135,7 +147,7 @@ export class Worker implements AsyncDisposable {
     if (revision === undefined || isTerminal(task.state) || this.#removing.has(task.id)) return;
     const context = this.#contextOf(task, revision, assigned);
     const status = { state: task.state, atMs: this.#modules.clock.wallMs(), message: 'assigned' };
-    this.#start(this.#accept({ task, context, status, version: assigned.version }));
+    this.#add(this.#accept({ task, context, status, version: assigned.version })).manager.start();
   }
 
   /** Stores the record of a new task. If the node can't take it, returns it as rejected, so that it goes to another node. */
@@ -163,7 +175,7 @@ export class Worker implements AsyncDisposable {
     return { task, revision, networks, node: { ...assigned.self, hostname: this.#modules.hostname } };
   }
 
-  #start(record: TaskRecord): void {
+  #add(record: TaskRecord): Entry {
     const { executor, gate, clock, log } = this.#modules;
     const unguarded = executor.controller(record.context);
     const controller: TaskController = gate?.guard(record.context, unguarded) ?? unguarded;
@@ -175,7 +187,7 @@ export class Worker implements AsyncDisposable {
     const entry: Entry = { record, manager };
     this.#entries.set(record.task.id, entry);
     this.#modules.report(record.task.id, record.status);
-    manager.start();
+    return entry;
   }
 
   /** Stores a task's record. If the write fails, the task continues from memory: it must still stop and report states. */
@@ -223,18 +235,10 @@ export class Worker implements AsyncDisposable {
   }
 }
 
+/** Like secrets, registry credentials are never stored on the node. */
 function storable(record: TaskRecord): TaskRecord {
   const { context } = record;
-  const revision = withoutRegistryAuth(context.revision);
-  return revision === context.revision
-    ? record
-    : { ...record, context: { ...context, revision }, lacksAuth: true };
-}
-
-function withAssignedRevision(record: TaskRecord, { revisions }: NodeAssignments): TaskRecord {
-  const { task, context } = record;
-  const revision = revisions.get(revisionKey(task.serviceId, task.specVersion)) ?? context.revision;
-  return { ...record, context: { ...context, revision } };
+  return { ...record, context: { ...context, revision: withoutRegistryAuth(context.revision) } };
 }
 
 const REMOVE_RETRY_MS = 1_000;

@@ -75,7 +75,7 @@ test('gate: after a restart without managers, a running task stays and another w
   await lab.restart();
   await lab.clock.advance(3_600_000);
   t.deepEqual([lab.executor.running(), lab.statusOf('a')?.state], [['a'], Running]);
-  t.like(lab.statusOf('b'), { state: Starting, error: 'waiting for a manager to confirm volume db' });
+  t.is(lab.statusOf('b')?.state, Starting);
 });
 
 test('gate: a starting task whose process runs already needs no manager after a restart', async (t) => {

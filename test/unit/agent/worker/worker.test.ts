@@ -1,3 +1,4 @@
+import { mock } from 'node:test';
 import test from 'ava';
 import { MockExecutor } from '#agent/exec/mock/mock-executor.ts';
 import { type TaskRecord, Worker } from '#agent/worker/worker.ts';
@@ -152,7 +153,46 @@ test('worker: after a restart, continues the stored tasks without a manager', as
   await second.worker[Symbol.asyncDispose]();
 });
 
-test('worker: stores no registry credentials; after a restart, only a task that may still pull waits for them', async (t) => {
+/** Returns a worker whose predecessor was killed while task `a` had this state and no process. */
+async function killedWhile(state: TaskState) {
+  const { worker, clock, records } = open();
+  worker.assign(nodeAssignments([assignedTask('a')]));
+  await worker[Symbol.asyncDispose]();
+  for (const [id, record] of records) records.set(id, { ...record, status: { ...record.status, state } });
+  const next = open(records, clock);
+  const controller = next.executor.controller(contextOf(records, 'a'));
+  return { ...next, controller, start: mock.method(controller, 'start').mock };
+}
+
+const answers = [
+  ['still wanted', [assignedTask('a')], 1, Running],
+  ['replaced', [assignedTask('a', { desired: Shutdown })], 0, Shutdown],
+  ['removed', [], 0, undefined],
+] as const;
+
+for (const state of ['Assigned', 'Preparing', 'Ready', 'Starting'] as const)
+  for (const [what, tasks, starts, end] of answers)
+    test(`worker: after a restart, a task that was ${state} waits to learn that it is ${what}`, async (t) => {
+      const { worker, clock, start, last } = await killedWhile(TaskState[state]);
+      worker.resume();
+      await clock.advance(60_000);
+      t.is(start.callCount(), 0);
+      worker.assign(nodeAssignments([...tasks]));
+      await clock.advance(1);
+      t.deepEqual([start.callCount(), last('a')?.state], [starts, end]);
+      await worker[Symbol.asyncDispose]();
+    });
+
+test('worker: after a restart, a starting task whose process runs needs no manager', async (t) => {
+  const { worker, clock, controller, last } = await killedWhile(TaskState.Starting);
+  await Promise.all([controller.start(new AbortController().signal), clock.advance(1)]);
+  worker.resume();
+  await clock.advance(1);
+  t.is(last('a')?.state, Running);
+  await worker[Symbol.asyncDispose]();
+});
+
+test('worker: stores no registry credentials; after a restart, a task that may still pull gets them again', async (t) => {
   const plain = nodeAssignments([assignedTask('a'), assignedTask('b')]);
   const registryAuth = { username: 'ann', password: 'planted-password' };
   const revisions = [...plain.revisions].map(
@@ -175,10 +215,9 @@ test('worker: stores no registry credentials; after a restart, only a task that 
     return controller(context);
   };
   second.worker.resume();
-  t.deepEqual(given, [['a', undefined]]);
   second.worker.assign(assigned);
   await second.clock.advance(1);
-  t.deepEqual(given.slice(1), [['b', registryAuth]]);
+  t.deepEqual(given.at(-1), ['b', registryAuth]);
   t.is(second.last('b')?.state, Running);
   t.false(JSON.stringify([...second.records]).includes('planted'));
   await second.worker[Symbol.asyncDispose]();
