@@ -10,7 +10,7 @@ import { isHostName } from '#manager/access/login/port-settings.ts';
 import { publicHostsOf } from '#manager/access/login/port-status.ts';
 import type { IssuerModules } from '#manager/ca/root.ts';
 import type { Store } from '#manager/store/view.ts';
-import type { Clock } from '#proto/base/clock.ts';
+import { type Clock, timerWithoutStalls } from '#proto/base/clock.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
@@ -41,7 +41,6 @@ export interface OpenPort extends AsyncDisposable {
 }
 
 const CONNECTIONS_MAX = 10_000;
-const HANDSHAKE_MS_MAX = 10_000;
 
 /** Serves the API to users, on all addresses of this machine. */
 export async function openPort(row: AccessPort, modules: PortModules): Promise<OpenPort> {
@@ -58,7 +57,6 @@ export async function openPort(row: AccessPort, modules: PortModules): Promise<O
       // Clients with a token, or about to log in, have no certificate. The gate checks those that are shown.
       requestCert: true,
       rejectUnauthorized: false,
-      handshakeTimeout: HANDSHAKE_MS_MAX,
       SNICallback: (name, answer) => answer(null, certificates.publicFor(name)),
     });
     server.maxConnections = CONNECTIONS_MAX;
@@ -82,7 +80,10 @@ export async function openPort(row: AccessPort, modules: PortModules): Promise<O
   };
 }
 
-/** Long enough for a login that waits for a new leader, or for a provider. */
+/**
+ * Long enough for a login that waits for a new leader, or for a provider. It also limits the TLS handshake, because a short
+ * `handshakeTimeout` would count a stall of the daemon against the client.
+ */
 const LIFETIME_MS = 30_000;
 /** Compose opens a connection for each service at once, and an office shares one address. */
 const PER_NETWORK_MAX = 128;
@@ -112,7 +113,7 @@ export class AnonymousConnections {
     const [oldest] = neighbours.length >= PER_NETWORK_MAX ? neighbours : all.length >= TOTAL_MAX ? all : [];
     if (oldest !== undefined) this.#forget(oldest[0])?.destroy();
     this.#forget(key)?.destroy();
-    const cancel = this.#clock.timer(LIFETIME_MS, () => socket.destroy());
+    const cancel = timerWithoutStalls(this.#clock, LIFETIME_MS, () => socket.destroy());
     this.#waiting.set(key, { socket, network, cancel });
     socket.once('close', () => {
       if (this.#waiting.get(key)?.socket === socket) this.#forget(key);

@@ -118,3 +118,13 @@ test('connections without a credential: the oldest gives way, and all end after 
   t.true(sockets.every(({ destroyed }) => destroyed));
   t.false(known.destroyed);
 });
+
+test('connections without a credential: a stall of the daemon does not count against them', async (t) => {
+  const clock = new VirtualClock();
+  const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '192.0.2.1' });
+  new AnonymousConnections(clock).add(socket);
+  await clock.stall(60_000);
+  t.false(socket.destroyed);
+  await clock.advance(30_000);
+  t.true(socket.destroyed);
+});
