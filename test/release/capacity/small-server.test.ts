@@ -10,7 +10,6 @@ import { leanArchive } from '#test/support/debian/root-folder.ts';
 import { RECIPES } from '#test/support/gallery/recipes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-const BOOT_MS_MAX = 10 * 60_000;
 const HOST = 'shop.test';
 /** The table fills the shared buffers, so that PostgreSQL has the largest processes of the server. */
 const POSTGRES = `export PATH=/usr/lib/postgresql/15/bin:$$PATH PGDATA=/tmp/data/db
@@ -41,9 +40,9 @@ test.serial(
     const fleet = await openFleet(t, 0);
     const { lan, laptop } = fleet;
     const [address, deb] = [lan.addressOf(9), releaseFile('deb', lan.folder)];
-    await using _guest = await startGuest(fleet, address, deb, { memory: '1G' });
+    await using guest = await startGuest(fleet, address, deb, { memory: '1G' });
     const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
-    await waitFor('the guest has booted', () => inGuest('true').then(() => true), BOOT_MS_MAX);
+    await guest.booted();
     t.is(await inGuest('stat -fc %T /sys/fs/cgroup'), 'cgroup2fs');
     await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, `root@${address}`);
     await laptop.output('docker', 'swarm', 'update', '--dispatcher-heartbeat', '90s');
@@ -73,16 +72,17 @@ test.serial(
     ]);
     const { code, out, err } = await building;
     t.log(
-      `${inserts} inserts and ${pages} pages during the build`,
+      `${inserts.count} inserts and ${pages.count} pages during the build`,
       err.split('\n').at(-2),
       await inGuest('free -m; journalctl -u shoal -n 30 -o cat'),
     );
+    t.is(inserts.failure ?? pages.failure, undefined);
     t.not(code, 0);
     t.regex(
       out + err,
       /out of memory: the step could use at most [\d.]+MB, which is what this node can spare/,
     );
-    t.is(await sql('select count(*) from ticks'), String(inserts));
+    t.is(await sql('select count(*) from ticks'), String(inserts.count));
     t.is(await laptop.output('docker', 'ps', '-q'), tasks);
     const victims = await inGuest(
       "dmesg | sed -n 's/.*Killed process [0-9]* (\\(.*\\)) total.*/\\1/p' | sort -u",
@@ -100,10 +100,14 @@ async function installImages(laptop: Laptop): Promise<void> {
   await laptop.output('docker', 'build', '-t', 'app:1', context);
 }
 
-/** Returns how often `ask` has succeeded until `end` has settled. Rejects at its first failure. */
-async function repeatUntil(end: Promise<unknown>, ask: () => Promise<unknown>): Promise<number> {
+/** Repeats `ask` until `end` has settled. Returns a failure instead of throwing it, so that the test can log the journal. */
+async function repeatUntil(end: Promise<unknown>, ask: () => Promise<unknown>) {
   let [count, hasEnded] = [0, false];
   void end.finally(() => (hasEnded = true));
-  for (; !hasEnded; count++) await ask();
-  return count;
+  try {
+    for (; !hasEnded; count++) await ask();
+    return { count };
+  } catch (failure) {
+    return { count, failure };
+  }
 }

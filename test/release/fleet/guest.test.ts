@@ -58,11 +58,11 @@ function loadCommand(profile: string): string {
 test.serial(
   "Debian's kernel: its WireGuard meets that of another node, AppArmor confines containers, and limits hold",
   async (t) => {
-    t.timeout(25 * 60_000);
+    t.timeout(40 * 60_000);
     const fleet = await openFleet(t, 1);
     const { lan, laptop, hosts } = fleet;
     const [address, deb] = [lan.addressOf(9), releaseFile('deb', lan.folder)];
-    await using _guest = await startGuest(fleet, address, deb);
+    await using guest = await startGuest(fleet, address, deb);
     await laptop.output('shoal', 'cluster', 'create', '--yes', '--package', deb, ...hosts);
     await laptop.output('docker', 'swarm', 'update', '--dispatcher-heartbeat', HEARTBEAT);
     await laptop.output(
@@ -76,7 +76,7 @@ test.serial(
       ),
     );
     const inGuest = (script: string): Promise<string> => laptop.output('ssh', `root@${address}`, script);
-    await waitFor('the guest has booted', () => inGuest('true').then(() => true));
+    await guest.booted();
     await inGuest(loadCommand(WG_PROFILE));
     t.regex(await inGuest('wg set none private-key /etc/hostname 2>&1 | cat'), /Permission denied/);
     t.regex(

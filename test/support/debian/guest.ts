@@ -3,8 +3,16 @@ import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
+import { waitFor } from '../wait-for.ts';
 import type { Fleet } from './fleet.ts';
 import { guestRoot } from './root-folder.ts';
+
+const BOOT_MS_MAX = 10 * 60_000;
+
+interface Guest extends AsyncDisposable {
+  /** Resolves when root can log in. */
+  booted(): Promise<void>;
+}
 
 /** Runs in a copy of the root folder: ADDRESS, then the package and the public key as files in it. */
 const PREPARE = `
@@ -27,7 +35,7 @@ export async function startGuest(
   address: string,
   deb: string,
   { memory = '2G' } = {},
-): Promise<AsyncDisposable> {
+): Promise<Guest> {
   const [root, disk] = [join(lan.folder, 'guest'), join(lan.folder, 'guest.disk')];
   await lan.mountMemory(root);
   await runCommand(['cp', '-aT', await guestRoot(), root]);
@@ -61,6 +69,13 @@ export async function startGuest(
   const qemu = spawn(program as string, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   const ended = once(qemu, 'exit');
   return {
+    async booted() {
+      await waitFor(
+        'the guest has booted',
+        () => laptop.output('ssh', `root@${address}`, 'true'),
+        BOOT_MS_MAX,
+      );
+    },
     async [Symbol.asyncDispose]() {
       qemu.kill('SIGKILL');
       await ended;
