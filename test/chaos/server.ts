@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { unmountUnder } from '#agent/core/linux/files/mounts.ts';
 import { daemonPid, type LocalNode, SHOALD, signalDaemon, startDaemon } from '#deploy/local/daemon.ts';
 import { addNode, type Lan, namespaceOf, removeNode, runCommand } from '#deploy/local/lan.ts';
-import { namesIn } from '#test/support/processes.ts';
+import { namesIn, processesInNetwork } from '#test/support/processes.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 import type { Disk } from './disks.ts';
 import { fence, inNode, numberOf } from './links.ts';
@@ -87,10 +87,10 @@ export class Server<D extends Disk | undefined = Disk> {
     const { cluster, name, dataRoot, execRoot, socket, pidFile } = this.node;
     this.#mac = (await inNode(this.node, ['ip', '-brief', 'link', 'show', 'eth0'])).split(/\s+/)[2] ?? '';
     await inNode(this.node, ['ip', 'link', 'set', 'eth0', 'down']);
-    signalAll(await this.#processes(), 'SIGSTOP');
+    signalAll(this.#processes(), 'SIGSTOP');
     this.disk?.cutPower();
-    await waitFor(`the processes of ${name} have ended`, async () => {
-      const pids = await this.#processes();
+    await waitFor(`the processes of ${name} have ended`, () => {
+      const pids = this.#processes();
       signalAll(pids, 'SIGKILL');
       for (const pid of pids) thaw(pid);
       return pids.length === 0;
@@ -116,9 +116,9 @@ export class Server<D extends Disk | undefined = Disk> {
   }
 
   /** Returns the processes in the node's network namespace, and their descendants in containers. */
-  async #processes(): Promise<number[]> {
-    const listed = await runCommand(['ip', 'netns', 'pids', namespaceOf(this.node.cluster, this.node.name)]);
-    return [...new Set(numbersIn(listed).flatMap(withDescendants))];
+  #processes(): number[] {
+    const pids = processesInNetwork(`/run/netns/${namespaceOf(this.node.cluster, this.node.name)}`);
+    return [...new Set(pids.flatMap(withDescendants))];
   }
 
   #file(name: string): string {
