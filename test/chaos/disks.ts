@@ -1,4 +1,5 @@
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand, runIgnoringErrors } from '#deploy/local/lan.ts';
 import { cutPowerOf } from '#test/support/power-loss.ts';
@@ -28,6 +29,7 @@ export class Disk implements AsyncDisposable {
     rmSync(this.#file, { force: true });
     await runCommand(['mkfs.ext4', '-q', '-m0', this.#file, DISK_SIZE]);
     await this.#mount();
+    assert.deepEqual(readdirSync(this.#target), [], `the new disk at ${this.#target} is not empty`);
   }
 
   /** Large blocks fill the disk quickly, small ones take the rest. */

@@ -18,6 +18,9 @@ import { fence } from './links.ts';
 import { MANAGERS, WORKERS } from './plan.ts';
 import { Server } from './server.ts';
 
+/** Not below the temporary directory, which the test runner removes when a job ends. */
+const SAVED_LOGS = join(import.meta.dirname, '../../.cache/chaos');
+
 /** A local cluster in which each node has a disk of its own. */
 export interface Lab extends AsyncDisposable {
   readonly cluster: E2eCluster;
@@ -80,7 +83,8 @@ async function createDisks(
 }
 
 function saveLogs({ nodes }: LocalCluster): string {
-  const folder = mkdtempSync(join(tmpdir(), 'shoal-chaos-logs-'));
+  mkdirSync(SAVED_LOGS, { recursive: true });
+  const folder = mkdtempSync(join(SAVED_LOGS, 'logs-'));
   for (const { logFile } of nodes) cpSync(logFile, join(folder, basename(logFile)));
   return folder;
 }
