@@ -24,6 +24,8 @@ export interface UpOpts {
   readonly workers: number;
   /** Path of the `shoald` that the nodes run, if not this checkout's. */
   readonly program?: string;
+  /** Called before the daemons start, for example to mount a disk at each data root. */
+  readonly prepare?: (nodes: readonly LocalNode[]) => Promise<void>;
   /** Called after each step. */
   readonly progress?: (step: string) => void;
   readonly onExit?: ExitListener;
@@ -43,7 +45,8 @@ function stateFile(name: string): string {
   return join(STATE_ROOT, name, 'cluster.json');
 }
 
-export function dataRootOf(cluster: string, node: string): string {
+/** A node gets another data root if the cgroup of this one is taken. */
+export function preferredDataRoot(cluster: string, node: string): string {
   return join(STATE_ROOT, cluster, node);
 }
 
@@ -92,6 +95,7 @@ async function build(opts: UpOpts): Promise<LocalCluster> {
     nodes: plannedNodes(opts, lan, await takenInstances()),
   };
   await save(cluster);
+  await opts.prepare?.(cluster.nodes);
   for (const [index, node] of cluster.nodes.entries()) await addNode(lan, opts.name, node.name, index + 1);
   await Promise.all(cluster.nodes.map((node) => startDaemon(node, opts.program, opts.onExit)));
   opts.progress?.(`${cluster.nodes.length} daemons are running`);
@@ -99,7 +103,7 @@ async function build(opts: UpOpts): Promise<LocalCluster> {
   return cluster;
 }
 
-/** Returns the instances of the other local clusters, running or not, and of all daemons that have containers. */
+/** Returns the instances of the other local clusters, running or not, and of all daemons that have a cgroup. */
 async function takenInstances(): Promise<Set<string>> {
   const { groupsUnder } = await import('#agent/core/linux/cgroups/cgroup.ts');
   const { readCgroupLayout } = await import('#agent/core/linux/cgroups/cgroup-layout.ts');
@@ -107,7 +111,8 @@ async function takenInstances(): Promise<Set<string>> {
   const nodes = clusters.flatMap((cluster) => cluster?.nodes ?? []);
   return new Set([
     ...nodes.map(({ dataRoot }) => instanceOf(dataRoot)),
-    ...groupsUnder(readCgroupLayout(), '/shoal'),
+    // A daemon's other groups have a suffix, such as `.supervisors`.
+    ...groupsUnder(readCgroupLayout(), '/shoal').map((name) => name.replace(/\..*/, '')),
   ]);
 }
 
@@ -121,7 +126,7 @@ function plannedNodes(opts: UpOpts, lan: Lan, instances: Set<string>): LocalNode
     cluster: opts.name,
     manager: name.startsWith('m'),
     address: nodeAddress(lan, index + 1),
-    dataRoot: takeDataRoot(dataRootOf(opts.name, name), instances),
+    dataRoot: takeDataRoot(preferredDataRoot(opts.name, name), instances),
     execRoot: join(RUN_ROOT, opts.name, name),
     socket: join(RUN_ROOT, opts.name, `${name}.sock`),
     pidFile: join(RUN_ROOT, opts.name, `${name}.pid`),

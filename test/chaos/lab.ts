@@ -1,13 +1,8 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import {
-  dataRootOf,
-  type LocalCluster,
-  removeLocalCluster,
-  startLocalCluster,
-} from '#deploy/local/cluster.ts';
-import { stopDaemon } from '#deploy/local/daemon.ts';
+import { type LocalCluster, removeLocalCluster, startLocalCluster } from '#deploy/local/cluster.ts';
+import { type LocalNode, stopDaemon } from '#deploy/local/daemon.ts';
 import type { Lan } from '#deploy/local/lan.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import { DockerCli } from '#test/support/docker-cli.ts';
@@ -33,16 +28,18 @@ export interface Lab extends AsyncDisposable {
 
 export async function openLab(
   opts: E2eOpts = { managers: MANAGERS.length, workers: WORKERS.length },
+  // Unique among the processes of this machine, and short enough for names of devices.
+  name = uniqueName('x'),
 ): Promise<Lab> {
   await using stack = new AsyncDisposableStack();
-  // Unique among the processes of this machine, and short enough for names of devices.
-  const name = uniqueName('x');
   const folder = mkdtempSync(join(tmpdir(), `shoal-${name}-`));
   stack.defer(() => rmSync(folder, { recursive: true, force: true }));
   stack.defer(() => removeLocalCluster(name));
-  const names = [...namesOf('m', opts.managers), ...namesOf('w', opts.workers)];
-  const disks = await createDisks(name, names, join(folder, 'disks'), stack);
-  const local = await startLocalCluster({ name, ...opts });
+  let disks = new Map<string, Disk>();
+  const prepare = async (planned: readonly LocalNode[]): Promise<void> => {
+    disks = await createDisks(planned, join(folder, 'disks'), stack);
+  };
+  const local = await startLocalCluster({ name, ...opts, prepare });
   const { lan, nodes } = local;
   const servers = nodes.map(
     (node) => new Server(node, { disk: disks.get(node.name) as Disk, lan, folder, program: opts.program }),
@@ -56,20 +53,15 @@ export async function openLab(
   const opened = stack.move();
   return {
     ...{ cluster, lan, local },
-    server: (node) => servers[names.indexOf(node)] as Server,
+    server: (wanted) => servers.find(({ node }) => node.name === wanted) as Server,
     saveLogs: () => saveLogs(local),
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
 
-function namesOf(prefix: string, count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
-}
-
 /** The disks are in memory, so that clusters of several runs do not wait for one real disk. */
 async function createDisks(
-  cluster: string,
-  nodes: readonly string[],
+  nodes: readonly LocalNode[],
   folder: string,
   stack: AsyncDisposableStack,
 ): Promise<Map<string, Disk>> {
@@ -77,8 +69,8 @@ async function createDisks(
   await runCommand(['mount', '-t', 'tmpfs', 'tmpfs', folder]);
   stack.defer(async () => void (await runCommand(['umount', '--lazy', folder])));
   const disks = new Map<string, Disk>();
-  for (const node of nodes)
-    disks.set(node, stack.use(await Disk.create(join(folder, node), dataRootOf(cluster, node))));
+  for (const { name, dataRoot } of nodes)
+    disks.set(name, stack.use(await Disk.create(join(folder, name), dataRoot)));
   return disks;
 }
 
