@@ -69,9 +69,9 @@ async function idle(docker: Programs, proxies: Programs, signal: AbortSignal): P
     await startPeer(docker, proxies, stack, signal),
   ];
   await sleep(REST_MS, undefined, { signal });
-  const before = await Promise.all(namespaces.map(usageIn));
+  const before = namespaces.map(usageIn);
   await sleep(IDLE_MS, undefined, { signal });
-  const after = await Promise.all(namespaces.map(usageIn));
+  const after = namespaces.map(usageIn);
   const [ours = [], theirs = []] = after.map((usage, at) => idleSamples(before[at] as Usage, usage));
   return { ours, theirs };
 }
@@ -149,7 +149,7 @@ async function afterDeployments(signal: AbortSignal): Promise<Sides> {
     await sleep(REST_MS, undefined, { signal });
     samples.push({
       figure: 'pss-500-vs-50',
-      value: (await usageIn(namespaceOf('benchh', node.name))).pssMib,
+      value: usageIn(namespaceOf('benchh', node.name)).pssMib,
     });
   }
   return { ours: samples.slice(1), theirs: samples.slice(0, 1) };

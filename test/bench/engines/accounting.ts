@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { maybeReadText } from '#agent/core/linux/files/maybe-read.ts';
-import { runCommand } from '#deploy/local/lan.ts';
+import { processesInNetwork } from '#test/support/processes.ts';
 import { processesNaming } from './leftovers.ts';
 
 const CONTROL_GROUPS = '/sys/fs/cgroup';
@@ -75,8 +75,8 @@ export interface Usage {
 const MS_PER_TICK = 10;
 
 /** Returns what all processes in a named network namespace use. Containers have other namespaces. */
-export async function usageIn(namespace: string): Promise<Usage> {
-  const pids = (await runCommand(['ip', 'netns', 'pids', namespace])).split('\n').filter(Boolean).map(Number);
+export function usageIn(namespace: string): Usage {
+  const pids = processesInNetwork(`/run/netns/${namespace}`);
   const sum = (of: (pid: number) => number): number => pids.reduce((total, pid) => total + of(pid), 0);
   const read = (pid: number, file: string): string => maybeReadText(`/proc/${pid}/${file}`) ?? '';
   // utime, stime, cutime and cstime; see proc_pid_stat(5).
