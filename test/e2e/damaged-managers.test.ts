@@ -48,6 +48,7 @@ test.serial(
       await rm(join(swarmFolder(cluster, 'm3'), 'raft'), { recursive: true });
       await cluster.start('m3');
       await untilSays(cluster, 'm3', /its state is lost: "docker node demote/);
+      t.regex((await cluster.try('m3', 'swarm', 'init')).err, /already part of a swarm.*its state is lost/);
       await eventually(
         t,
         () => cluster.docker('m1', 'node', 'inspect', '-f', '{{.Status.State}}', 'm3'),

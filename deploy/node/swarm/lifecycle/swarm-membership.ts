@@ -22,9 +22,17 @@ const ALREADY_MANAGER =
 
 /** Docker also advises a manager to leave, which may cost the swarm its quorum or its state. */
 function membershipText(state: SwarmState): string {
+  const failure = failureOf(state);
+  if (failure !== undefined) return `This node is already part of a swarm, but has an error: ${failure}`;
   const isManager =
     state.kind === 'locked' || (state.kind === 'active' && state.services.manager.current !== undefined);
   return isManager ? ALREADY_MANAGER : ALREADY_MEMBER;
+}
+
+/** Returns why the node's services or its manager do not run. */
+function failureOf(state: SwarmState): string | undefined {
+  if (state.kind === 'error') return state.error;
+  return state.kind === 'active' ? state.services.manager.failure : undefined;
 }
 
 /** Options for starting the swarm services at init, join, restore or recovery. A plain restart needs none. */

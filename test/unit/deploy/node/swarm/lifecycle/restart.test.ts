@@ -85,6 +85,9 @@ test('restart: a missing or damaged file is an error that names it, and the othe
     await resumeSwarm(lab.membership);
     const { state } = lab.membership;
     t.regex(state.kind === 'error' ? state.error : state.kind, message);
+    const addresses = { listenAddr: '', advertiseAddr: '', dataPathAddr: '' };
+    const entered = lab.membership.enter(addresses, {}, async () => undefined);
+    await t.throwsAsync(entered, { message }, 'init and join name the file, too');
     t.true(lab.folder.holdsRaft());
     await t.throwsAsync(leaveSwarm(lab.membership, false), { message: /holds the state of a manager/ });
     await t.throwsAsync(unlockSwarm(lab.membership, 'SWMKEY-1-'), { message: 'swarm is not locked' });
