@@ -2,6 +2,7 @@ import { applyChange, isLasting, type NamespaceFailure, netnsPath } from './appl
 import { DamageFinder } from './damage.ts';
 import type { NetMachine, NetnsPath } from './net-machine.ts';
 import { type Change, type KernelItems, planDifference } from './plan/change.ts';
+import type { PlanContext } from './plan/context.ts';
 import { type NamespaceId, NODE_NAMESPACE } from './plan/fragment.ts';
 import type { Item } from './plan/items.ts';
 import { type KernelText, readNode, readRouter } from './plan/kernel.ts';
@@ -21,6 +22,8 @@ export class DataPlane implements Disposable {
   readonly #opts: DataPlaneOpts;
   readonly #machine: NetMachine;
   #plan: Plan | undefined;
+  /** The context of the last plan whose table of the node was loaded. */
+  #loaded: PlanContext | undefined;
   /** Namespaces whose state must be read from the kernel before the next change. */
   #unknown = new Set<NamespaceId>();
   #failedCauses: ReadonlySet<string> = new Set();
@@ -77,7 +80,13 @@ export class DataPlane implements Disposable {
       Object.assign(settings, part?.settings);
       for (const { setting } of part?.items ?? []) if (setting) settings[setting.path] = setting.value;
     }
-    return this.#machine.restoreSettings(settings, this.#plan.context.apart.ipv4);
+    return this.#machine.restoreSettings(settings, this.#loaded?.apart.ipv4 === true);
+  }
+
+  /** Enables forwarding only where the loaded table isolates non-Shoal devices: the machine would be a router otherwise. */
+  maybeOpenForwarding(): void {
+    if (this.#loaded?.apart.ipv4) this.#machine.openForwarding('ipv4');
+    if (this.#loaded?.apart.ipv6 && this.#loaded.ipv6) this.#machine.openForwarding('ipv6');
   }
 
   #findDamage(plan: Plan, change?: Change): void {
@@ -114,6 +123,9 @@ export class DataPlane implements Disposable {
     this.#isDamaged = false;
     this.#findDamage(plan, change);
     this.#damage.follow(plan.fragments, fixed);
+    if (!failures.some(({ namespace, keepsOldRules }) => namespace === NODE_NAMESPACE && keepsOldRules))
+      this.#loaded = plan.context;
+    this.maybeOpenForwarding();
     return failures;
   }
 

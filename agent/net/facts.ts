@@ -67,7 +67,7 @@ export class NodeFactsReader {
       translates,
       lacks,
       busyLoopbackPorts: this.#busy,
-      apart: machine.openForwarding(ipv6 || translates),
+      apart: machine.neededIsolation(ipv6 || translates),
       addresses: addresses.sort(),
       lanMtu: dataPathAddr === undefined ? LAN_MTU_DEFAULT : await this.#mtuOf(dataPathAddr, isBehindNat),
     };

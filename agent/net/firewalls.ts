@@ -7,7 +7,6 @@ import {
   iptablesScript,
   type NftChain,
   nftChainScript,
-  type RulesetSummary,
   readChains,
 } from './plan/firewalls.ts';
 import type { InstanceNames } from './plan/names.ts';
@@ -18,7 +17,7 @@ import {
   tailscaleChains,
 } from './plan/state/tailscale.ts';
 
-export interface FirewallState extends Pick<RulesetSummary, 'shared'> {
+export interface FirewallState {
   /** Descriptions of firewalls that block containers and could not be changed. */
   readonly problems: readonly string[];
 }
@@ -38,8 +37,8 @@ export interface AdaptOpts {
  */
 export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms): Promise<FirewallState> {
   const { names, presence } = opts;
-  const allChains = await outputOf(programs, ['nft', '-j', 'list', 'chains']);
-  const { foreign, shared } = readChains(allChains, names);
+  const allChains = await listChains(programs);
+  const { foreign } = readChains(allChains, names);
   const problems: string[] = [];
   const attempt = async (where: string, work: () => Promise<void>): Promise<void> => {
     await work().catch((error: unknown) => problems.push(problemOf(where, messageOf(error))));
@@ -67,7 +66,16 @@ export async function adaptFirewalls(opts: AdaptOpts, programs: FirewallPrograms
   }
   for (const chain of tailscaleChains(allChains))
     await attempt(`chain ${chain.name} of Tailscale`, () => exemptFromChain(opts, programs, chain));
-  return { shared, problems };
+  return { problems };
+}
+
+/** Whether a daemon with another data root has a table on this machine. */
+export async function hasOtherInstances(names: InstanceNames, programs: FirewallPrograms): Promise<boolean> {
+  return readChains(await listChains(programs), names).shared;
+}
+
+function listChains(programs: FirewallPrograms): Promise<string> {
+  return outputOf(programs, ['nft', '-j', 'list', 'chains']);
 }
 
 function problemOf(where: string, reason: string): string {

@@ -4,7 +4,12 @@ import type { Clock } from '#proto/base/clock.ts';
 import { machineAnswers } from '#proto/rpc/machine-answers.ts';
 import type { FlowKind } from '#proto/types/flows.ts';
 import { countConnections, forgetFlows } from '../core/linux/net/conntrack.ts';
-import { forwardingSettings, openForwarding } from '../core/linux/net/forwarding.ts';
+import {
+  type ForwardingFamily,
+  forwardingOwner,
+  forwardingSettings,
+  openForwarding,
+} from '../core/linux/net/forwarding.ts';
 import { queryProgram, runNftScript } from '../core/linux/net/net-program.ts';
 import {
   createNamespace,
@@ -73,9 +78,12 @@ export interface NetMachine extends AsyncDisposable {
    */
   restoreSettings(settings: KernelSettings, forwarding: boolean): string[];
   /**
-   * Enables packet forwarding. Returns the address families in which Shoal must block forwarding between non-Shoal devices.
+   * Returns the address families in which Shoal must block forwarding between non-Shoal devices. IPv6 forwarding stays
+   * enabled when the node no longer needs it, so the block stays too.
    */
-  openForwarding(ipv6: boolean): IsolatedDevices;
+  neededIsolation(needsIpv6: boolean): IsolatedDevices;
+  /** Enables packet forwarding, unless it is enabled already. */
+  openForwarding(family: ForwardingFamily): void;
   /**
    * Whether IPv6 clients can reach containers that only have IPv4: this machine has an IPv6 address that others can
    * reach, and its kernel translates packets. For `localClients`, the address ::1 is enough.
@@ -131,10 +139,11 @@ export function linuxNetMachine(modules: {
     setSettings,
     restoreSettings: (settings, forwarding) =>
       restoreSettings({ ...settings, ...(forwarding && forwardingSettings()) }),
-    openForwarding: (ipv6) => ({
-      ipv4: openForwarding('ipv4'),
-      ipv6: ipv6 && openForwarding('ipv6'),
+    neededIsolation: (needsIpv6) => ({
+      ipv4: forwardingOwner('ipv4') !== 'other',
+      ipv6: needsIpv6 ? forwardingOwner('ipv6') !== 'other' : forwardingOwner('ipv6') === 'shoal',
     }),
+    openForwarding,
     translatesIpv6: (localClients = false) =>
       (hasGlobalIpv6() || (localClients && hasLoopback6())) && canTranslate(),
     tableSupport: () => {

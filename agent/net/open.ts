@@ -14,6 +14,7 @@ import { OverlayEncryption } from './encryption/overlay-encryption.ts';
 import { type TunnelProcess, tunnelProcess } from './encryption/tunnel-process.ts';
 import { FirewallWatch } from './firewall-watch.ts';
 import { devicesToTrust } from './firewalld.ts';
+import { hasOtherInstances } from './firewalls.ts';
 import { type InstanceModules, Obstacles, removeInstance, removeLeftovers } from './kernel/instances.ts';
 import type { TableSupport } from './kernel/probe.ts';
 import { LinuxNodeNetwork } from './linux-node-network.ts';
@@ -127,17 +128,23 @@ export async function teardownNodeNetwork(
   await using machine = linuxNetMachine(modules);
   await tunnelOf(opts, modules).apply({ local: '', port: 0, peers: [], networks: [] });
   await proxyOf(opts, modules).end();
-  const { problem, shared } = await removeInstance(
-    names,
-    { netnsDir: netnsDir(opts), bridges },
-    { ...modules, machine },
-  );
+  await maybeCloseForwarding(names, modules);
+  const problem = await removeInstance(names, { netnsDir: netnsDir(opts), bridges }, { ...modules, machine });
   await new WireguardDevice(wireguardOf(opts), modules).removeGroup();
   await new ParentDevices({ mark: names.table }, machine).releaseAll();
   rmSync(recordsDir(opts), { recursive: true, force: true });
   rmSync(netnsDir(opts), { recursive: true, force: true });
-  if (!shared) closeForwarding();
+  // Another instance may have been removed at the same time.
+  await maybeCloseForwarding(names, modules);
   if (problem !== undefined) throw new ShoalError('UNAVAILABLE', `cannot remove the network: ${problem}`);
+}
+
+/** Call this before an instance's table is removed: without any table, the machine would route between its other networks. */
+async function maybeCloseForwarding(
+  names: InstanceNames,
+  modules: Pick<NodeNetworkModules, 'clock' | 'log'>,
+): Promise<void> {
+  if (!(await hasOtherInstances(names, linuxFirewallPrograms(modules)))) closeForwarding();
 }
 
 /**
@@ -149,6 +156,7 @@ async function takeOver(instance: string, records: NetworkRecords, modules: Inst
   const owner = records.owner();
   if (owner === instance) return;
   if (owner !== undefined) {
+    await maybeCloseForwarding(instanceNames(owner), modules);
     await removeLeftovers(owner, bridgesOf(instanceNames(owner), records.read().locals), modules);
     await records.saveCluster(undefined, undefined);
     records.saveLocals([]);

@@ -146,6 +146,7 @@ export class NetworkReconciler implements AsyncDisposable {
     try {
       const isDamaged = this.#plane.isDamaged();
       this.#maybeRestoreSettings();
+      this.#plane.maybeOpenForwarding();
       if ((await this.#hasMachineChanged()) || this.#isRepairDue(isDamaged)) await this.#runs.run();
       await this.#modules.wireguard?.repair();
     } finally {
@@ -168,7 +169,7 @@ export class NetworkReconciler implements AsyncDisposable {
     if (context === undefined) return false;
     const { apart, ipv6, translates, lacks } = context;
     const { machine, encryption, proxy } = this.#modules;
-    const now = machine.openForwarding(ipv6);
+    const now = machine.neededIsolation(ipv6);
     if (now.ipv4 !== apart.ipv4 || now.ipv6 !== apart.ipv6) return true;
     const ports = this.#portNeeds();
     if (translates !== this.#facts.translates(ports, lacks)) return true;

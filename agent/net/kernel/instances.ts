@@ -27,10 +27,7 @@ export interface InstanceModules {
 /** A path that cannot exist, used as a namespace directory without namespaces. */
 const NO_NAMESPACES = '/proc/self/no-namespaces';
 
-/**
- * Removes an instance's devices, rules, tables and keys, and the namespaces in `netnsDir`. Returns the first problem, and
- * whether other instances remain.
- */
+/** Removes an instance's devices, rules, tables and keys, and the namespaces in `netnsDir`. Returns the first problem. */
 export async function removeInstance(
   names: InstanceNames,
   {
@@ -38,7 +35,7 @@ export async function removeInstance(
     bridges = [],
   }: { readonly netnsDir?: string; readonly bridges?: readonly string[] },
   modules: InstanceModules,
-): Promise<{ readonly problem: string | undefined; readonly shared: boolean }> {
+): Promise<string | undefined> {
   const { machine } = modules;
   using plane = new DataPlane({ names, netnsDir }, machine);
   plane.adopt();
@@ -48,13 +45,13 @@ export async function removeInstance(
   // A kernel without IPv6 has no such table: ignore the error.
   await machine.commands.loadNft(undefined, deleteTable(names.table, 'ip6'));
   await removeEsp(names.insideGroup, modules);
-  const { problems, shared } = await adaptFirewalls(
+  const { problems } = await adaptFirewalls(
     { names, presence: 'leave', devices: devicesToTrust(names, bridges) },
     linuxFirewallPrograms(modules),
   );
   // Ignore a failure to load the empty plan's table: the table was deleted above anyway.
   const failure = failures.find(({ keepsOldRules }) => !keepsOldRules);
-  return { problem: failure?.message ?? left ?? problems[0], shared };
+  return failure?.message ?? left ?? problems[0];
 }
 
 /** Removes the network of a daemon that is gone for good. A failure is only logged: blocked changes report it later. */
@@ -67,7 +64,7 @@ export async function removeLeftovers(
   modules.log.warn('removing the network that a daemon with another data root has left', {
     table: names.table,
   });
-  const err = await removeInstance(names, { bridges }, modules).then(({ problem }) => problem, messageOf);
+  const err = await removeInstance(names, { bridges }, modules).catch(messageOf);
   if (err !== undefined) modules.log.warn('cannot remove the network of another daemon', { err });
 }
 

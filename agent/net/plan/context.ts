@@ -20,7 +20,7 @@ const DATA_PATH_PORT = 4_789;
 export const ANY_SOURCE = '0.0.0.0';
 const MTU_OPTION = 'com.docker.network.driver.mtu';
 
-/** The address families in which Shoal enabled packet forwarding, and so must block it between non-Shoal devices. */
+/** The address families in which Shoal enables packet forwarding, and so must block it between non-Shoal devices. */
 export interface IsolatedDevices {
   readonly ipv4: boolean;
   readonly ipv6: boolean;
@@ -111,7 +111,7 @@ export interface PlanContext extends ChosenPeers {
   readonly netnsDir: string;
   readonly ownNetns: string;
   readonly resolverPort: number;
-  /** Whether the node needs an IPv6 table: a local bridge network has IPv6, or `translates` is set. */
+  /** Whether the node needs to forward IPv6: a local bridge network has IPv6, or `translates` is set. */
   readonly ipv6: boolean;
   /** Whether ports are published for IPv6 clients of containers that only have IPv4. */
   readonly translates: boolean;

@@ -48,7 +48,8 @@ export function nodeTables(context: PlanContext): { readonly base: string; reado
     ingressOutputChain(context) +
     shortEntryChains(context, 'ip') +
     resetChains(context);
-  if (!context.ipv6) return { base };
+  const isolatesIpv6 = context.apart.ipv6 && !context.lacks.includes('ipv6');
+  if (!context.ipv6 && !isolatesIpv6) return { base };
   return {
     base,
     base6:

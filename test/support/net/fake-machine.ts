@@ -97,7 +97,13 @@ export class FakeMachine implements NetMachine {
     return [];
   }
 
-  openForwarding(): { ipv4: boolean; ipv6: boolean } {
+  readonly forwarded = new Set<string>();
+
+  openForwarding(family: string): void {
+    this.forwarded.add(family);
+  }
+
+  neededIsolation(): { ipv4: boolean; ipv6: boolean } {
     return this.apart;
   }
 

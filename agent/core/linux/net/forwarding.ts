@@ -5,25 +5,31 @@ export type ForwardingFamily = 'ipv4' | 'ipv6';
 
 const ROUTER = { ipv4: 'net/ipv4/ip_forward', ipv6: 'net/ipv6/conf/all/forwarding' } as const;
 
+/** Returns who has enabled forwarding: `other` if another program has made this machine a router. */
+export function forwardingOwner(family: ForwardingFamily): 'none' | 'shoal' | 'other' {
+  const isRouter = readSetting(undefined, ROUTER[family]) === 1;
+  const byDefault = readSetting(undefined, deviceSwitch(family, 'default')) === 1;
+  if (family === 'ipv4') {
+    if (isRouter) return 'other';
+    return byDefault ? 'shoal' : 'none';
+  }
+  if (!isRouter) return 'none';
+  return byDefault ? 'other' : 'shoal';
+}
+
 /**
- * Enables forwarding of packets to and from containers. Returns true if no other program has made this machine a router: the
- * machine's other interfaces must then remain isolated from each other.
+ * Enables forwarding of packets to and from containers. The caller must first have loaded rules that isolate the machine's
+ * other interfaces from each other.
  *
  * IPv4: forwarding is enabled for each device and `ip_forward` stays 0, so that an administrator who wants a router still
  * finds it disabled. IPv6 has only one switch for all devices. Setting it also sets `default/forwarding`, which Shoal resets
  * to 0. So if the switch is on and `default/forwarding` is 0, only Shoal has enabled forwarding.
  */
-export function openForwarding(family: ForwardingFamily): boolean {
-  const isRouter = readSetting(undefined, ROUTER[family]) === 1;
-  const byDefault = readSetting(undefined, deviceSwitch(family, 'default')) === 1;
-  if (family === 'ipv4') {
-    if (isRouter) return false;
-    // Set `default` last: its value 1 means that all devices are set.
-    if (!byDefault) setDevices(family, [...devices(family), 'default'], 1);
-    return true;
-  }
-  if (!isRouter) openIpv6();
-  return !isRouter || !byDefault;
+export function openForwarding(family: ForwardingFamily): void {
+  if (forwardingOwner(family) !== 'none') return;
+  if (family === 'ipv6') openIpv6();
+  // Set `default` last: its value 1 means that all devices are set.
+  else setDevices(family, [...devices(family), 'default'], 1);
 }
 
 /** Returns the settings with which `openForwarding` enables IPv4 forwarding for the devices that exist now. */
@@ -33,16 +39,8 @@ export function forwardingSettings(): KernelSettings {
 
 /** Undoes `openForwarding`, unless another program has made the machine a router since. */
 export function closeForwarding(): void {
-  if (
-    readSetting(undefined, ROUTER.ipv4) === 0 &&
-    readSetting(undefined, deviceSwitch('ipv4', 'default')) === 1
-  )
-    setDevices('ipv4', [...devices('ipv4'), 'default'], 0);
-  if (
-    readSetting(undefined, ROUTER.ipv6) === 1 &&
-    readSetting(undefined, deviceSwitch('ipv6', 'default')) === 0
-  )
-    setSettings(undefined, { [ROUTER.ipv6]: 0 });
+  if (forwardingOwner('ipv4') === 'shoal') setDevices('ipv4', [...devices('ipv4'), 'default'], 0);
+  if (forwardingOwner('ipv6') === 'shoal') setSettings(undefined, { [ROUTER.ipv6]: 0 });
 }
 
 /**

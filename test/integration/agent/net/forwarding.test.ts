@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import test from 'ava';
 import { lanAddress } from '#test/support/net/cluster.ts';
 import { runIn } from '#test/support/net/other-firewalls.ts';
@@ -11,6 +13,17 @@ const BRIDGE = { id: 'e'.repeat(64), name: 'other', driver: 'bridge', internal: 
 const SUBNETS = { subnet: '172.18.0.0/16', ipv6: { subnet: 'fd00:18::/64', gateway: 'fd00:18::1' } };
 const PORT = { protocol: 'tcp' as const, containerPort: 80, hostPort: 8080, hostIp: '' };
 const FAR = { ipv4: '10.95.0.2', ipv6: 'fd00:95::2' };
+const SEND_TO_FAR = `
+  const [ipv4, ipv6] = [dgram.createSocket('udp4'), dgram.createSocket('udp6')];
+  setInterval(() => {
+    ipv4.send('', 9, '${FAR.ipv4}', () => {});
+    ipv6.send('', 9, '${FAR.ipv6}', () => {});
+  }, 2);
+  console.log('sending');`;
+const COUNT_PACKETS = `table inet seen { chain input {
+  type filter hook input priority 0;
+  meta nfproto ipv4 udp dport 9 counter drop;
+  meta nfproto ipv6 udp dport 9 counter drop; }; }`;
 
 let topology: Topology;
 let ext: Remote;
@@ -116,3 +129,30 @@ test.serial('teardown: switches forwarding off only if Shoal switched it on', as
   await node.driver.call('teardown', node.opts);
   await eventually(t, fromExt, [`far ${OUTSIDE_CLIENT}`, 'far fd00:90::2']);
 });
+
+test.serial(
+  'forwarding: no packet passes between other networks, from the start to the teardown',
+  async (t) => {
+    const [node, far] = [topology.node(1), topology.node(2)];
+    const switches = ['ipv4/ip_forward', 'ipv6/conf/all/forwarding'];
+    for (const name of switches) setting(name, 0);
+    runIn(far.netns, ['nft', COUNT_PACKETS]);
+    const counts = () => runIn(far.netns, ['nft', 'list table inet seen']).match(/(?<=packets )\d+/g);
+    const sender = spawn('nsenter', [`--net=${topology.ext}`, process.execPath, '--eval', SEND_TO_FAR]);
+    t.teardown(() => void sender.kill('SIGKILL'));
+    await once(sender.stdout, 'data');
+
+    await node.restart('kill', []);
+    await node.net('createLocal', { ...BRIDGE, ...SUBNETS });
+    t.deepEqual(counts(), ['0', '0'], 'during the start');
+    await node.net('removeLocal', BRIDGE.id);
+    await node.restart('kill', []);
+    t.deepEqual(await fromExt(), ['silence', 'silence'], 'after the last IPv6 network is removed');
+    await node.driver.call('dispose');
+    await node.driver.call('teardown', node.opts);
+    t.deepEqual(counts(), ['0', '0'], 'until the end of the teardown');
+
+    for (const name of switches) setting(name, 1);
+    await waitFor('a router passes the same packets', () => counts()?.includes('0') === false);
+  },
+);

@@ -327,6 +327,22 @@ test('repair: a namespace is brought into the planned state if another program c
   t.is(loads(), before + 6, 'the node got its first IPv6 address');
 });
 
+test('forwarding: stays off until the table that isolates other networks is loaded', async (t) => {
+  using b = bench();
+  b.machine.apart = { ipv4: true, ipv6: true };
+  b.machine.translates = true;
+  b.machine.refusal = () => 'no such thing';
+  await t.throwsAsync(b.network.applyCluster(clusterWith(['web']).stateFor(1)));
+  await b.network.repair();
+  t.deepEqual([...b.machine.forwarded], []);
+  b.machine.refusal = () => undefined;
+  await b.network.applyCluster(clusterWith(['web']).stateFor(1));
+  t.deepEqual([...b.machine.forwarded], ['ipv4', 'ipv6']);
+  b.machine.forwarded.clear();
+  await b.network.repair();
+  t.deepEqual([...b.machine.forwarded], ['ipv4', 'ipv6'], 'after another program has switched it off');
+});
+
 test('repair: a transaction of the daemon itself is no damage, a second one in the meantime is', async (t) => {
   using b = bench();
   await b.network.applyCluster(clusterWith(['web']).stateFor(1));
