@@ -5,9 +5,9 @@ import { replaceFile } from '../core/linux/files/durable.ts';
 /** Format that this version writes, and the newest it reads. */
 const FORMAT = 1;
 
-/** What to do about a lost file of a node's membership. */
+/** What to do about a lost file of a node's membership. Without `--force`, a manager refuses to erase its state. */
 const MEMBERSHIP_REMEDY =
-  'Restore it from a backup and restart the daemon. Without one, delete it, restart the daemon, run "docker swarm leave --force" and join again';
+  'Restore it from a backup and restart the daemon. Without one, delete it, restart the daemon, run "docker swarm leave" and join again';
 
 /**
  * Like `readJson`, for a file that cannot be rebuilt: errors end with the remedy. `check` throws for wrong content.

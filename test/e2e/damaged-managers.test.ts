@@ -1,4 +1,4 @@
-import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { RaftView } from '#proto/api/managers.ts';
@@ -80,17 +80,23 @@ releaseTest(
   async (t) => {
     await withCluster(t, { managers: 1, workers: 0 }, async (cluster) => {
       t.is((await cluster.try('m1', 'network', 'create', '-d', 'overlay', 'kept')).code, 0);
-      for (const file of ['settings.json', 'identity.json', 'raft/keys.json']) {
+      for (const file of ['settings.json', 'identity.json', 'raft/keys.json', 'raft']) {
         await cluster.stop('m1');
         const path = join(swarmFolder(cluster, 'm1'), file);
-        const content = await readFile(path);
         await rename(path, `${path}.lost`);
         await cluster.start('m1');
-        await untilSays(cluster, 'm1', new RegExp(`${path} is missing`));
-        for (const command of [['init'], ['leave']])
-          t.not((await cluster.try('m1', 'swarm', ...command)).code, 0, `swarm ${command} without ${file}`);
+        const cause = new RegExp(`swarm/${file} is missing`);
+        await untilSays(cluster, 'm1', cause);
+        for (const flags of [[], ['--force-new-cluster']]) {
+          const { code, err } = await cluster.try('m1', 'swarm', 'init', ...flags);
+          t.not(code, 0);
+          t.regex(err, cause);
+          t.notRegex(err, /leave --force/);
+        }
+        if (file !== 'raft')
+          t.not((await cluster.try('m1', 'swarm', 'leave')).code, 0, `leave without ${file}`);
         await cluster.stop('m1');
-        t.deepEqual(await readFile(`${path}.lost`), content, 'the folder is as it was');
+        await rm(path, { recursive: true, force: true });
         await rename(`${path}.lost`, path);
         await cluster.start('m1');
         await waitFor('m1 goes on', async () => (await cluster.try('m1', 'network', 'ls')).code === 0);

@@ -31,6 +31,9 @@ export interface ManagerSwitchModules {
 const RETRY = { firstMs: 500, maxMs: 4_000 };
 /** How long a manager with unusable state asks to rejoin the Raft group before it retries starting from that state. */
 const ASK_MS_MAX = 5_000;
+const ONLY_STATE_LOST =
+  'the state in swarm/raft is missing from the data root, and no other manager is known. Stop the daemon and replace that directory with the original. ' +
+  'Without it, leave the swarm and restore a backup with "shoal cluster restore"';
 
 /** Addresses and ports of this node's manager. */
 export type ManagerPlace = Pick<SwarmSettings, 'listen' | 'raftPort' | 'advertiseHost' | 'advertisePort'>;
@@ -241,7 +244,10 @@ export class ManagerSwitch implements AsyncDisposable {
 
   async #askToJoin(): Promise<ManagerStart> {
     const failed = (error: unknown): void => {
-      this.#failure = `this manager has not joined the Raft group yet: ${messageOf(error)}`;
+      const isAlone = this.#modules.managers().every((addr) => addr === controlAddrOf(this.#settings));
+      this.#failure = isAlone
+        ? ONLY_STATE_LOST
+        : `this manager has not joined the Raft group yet: ${messageOf(error)}`;
     };
     const modules = { ...this.#modules, failed };
     return { start: await askToJoin(this.#caller(), modules, this.#stopping.signal) };

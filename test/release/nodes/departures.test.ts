@@ -40,7 +40,7 @@ async function leavesWithoutSettings(t: ExecutionContext, cluster: E2eCluster): 
   rmSync(join(cluster.node('w1').dataRoot, 'swarm', 'settings.json'));
   await cluster.start('w1');
   t.is((await cluster.lines('w1', 'ps', '-q')).length, 1);
-  await cluster.docker('w1', 'swarm', 'leave', '--force');
+  await cluster.docker('w1', 'swarm', 'leave');
   t.deepEqual(await cluster.lines('w1', 'ps', '-aq'), []);
   await cluster.docker('m1', 'service', 'rm', 'web');
 }

@@ -8,6 +8,7 @@ import type { NodeId } from '#proto/types/ids.ts';
 import { openingLock } from '../manager-lock.ts';
 import { withAddresses } from '../swarm-settings.ts';
 import { startAgain } from './restart.ts';
+import { failureOf, type SwarmState } from './state.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
 
 const NOT_MANAGER = 'This node is not a swarm manager: only a manager can continue the swarm alone.';
@@ -27,7 +28,7 @@ export function recoverSwarm(
     const settings = await folder.read();
     const { certified } = membership;
     if (settings === undefined || certified === undefined || !holdsManager(membership))
-      throw new ShoalError('NOT_MANAGER', NOT_MANAGER);
+      throw new ShoalError('NOT_MANAGER', notManagerText(membership.state));
     const cluster = membership.services?.manager.current?.store.view().cluster;
     const kept = named ? checkForcedClusterSettings(cluster, named) : [];
     if (kept.length > 0)
@@ -42,6 +43,11 @@ export function recoverSwarm(
     await startAgain(membership, next);
     return certified.nodeId;
   });
+}
+
+function notManagerText(state: SwarmState): string {
+  const failure = failureOf(state);
+  return failure === undefined ? NOT_MANAGER : `This node cannot continue the swarm alone: ${failure}`;
 }
 
 /** Leaves out a supplied root, whose key must not be stored in clear text. */

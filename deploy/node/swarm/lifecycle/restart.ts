@@ -45,9 +45,12 @@ function refuseMissingFile(
   if (!identity.joined && (folder.holdsRaft() || (settings !== undefined && folder.holdsManagers())))
     missing = 'identity.json';
   if (missing === undefined) return;
+  const otherwise = folder.holdsRaft()
+    ? `. If this is the only manager, leaving the swarm erases all services and secrets, which are stored in ${folder.raft}`
+    : ', or delete the other files with "docker swarm leave"';
   throw refused(
     `${folder.path}/${missing} is missing, but the other files of this node's swarm membership exist. Nothing was changed. ` +
-      'Restore the file and restart the daemon, or delete the other files with "docker swarm leave --force"',
+      `Restore the file and restart the daemon${otherwise}`,
   );
 }
 

@@ -74,3 +74,9 @@ function successor(state: SwarmState, event: SwarmEvent): SwarmState | undefined
 export function settingsOf(state: SwarmState): SwarmSettings | undefined {
   return state.kind === 'inactive' ? undefined : state.settings;
 }
+
+/** Returns why the node's services or its manager do not run. */
+export function failureOf(state: SwarmState): string | undefined {
+  if (state.kind === 'error') return state.error;
+  return state.kind === 'active' ? state.services.manager.failure : undefined;
+}

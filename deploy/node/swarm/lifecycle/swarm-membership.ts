@@ -13,7 +13,7 @@ import {
   startSwarmServices,
 } from '../swarm-services.ts';
 import { chooseSettings, directAddress, type SwarmSettings } from '../swarm-settings.ts';
-import { nextState, type SwarmEvent, type SwarmState } from './state.ts';
+import { failureOf, nextState, type SwarmEvent, type SwarmState } from './state.ts';
 
 const ALREADY_MEMBER =
   'This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and join another one.';
@@ -27,12 +27,6 @@ function membershipText(state: SwarmState): string {
   const isManager =
     state.kind === 'locked' || (state.kind === 'active' && state.services.manager.current !== undefined);
   return isManager ? ALREADY_MANAGER : ALREADY_MEMBER;
-}
-
-/** Returns why the node's services or its manager do not run. */
-function failureOf(state: SwarmState): string | undefined {
-  if (state.kind === 'error') return state.error;
-  return state.kind === 'active' ? state.services.manager.failure : undefined;
 }
 
 /** Options for starting the swarm services at init, join, restore or recovery. A plain restart needs none. */
