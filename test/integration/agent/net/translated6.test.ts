@@ -125,5 +125,5 @@ test.serial('without published ports, nothing is translated', async (t) => {
   cluster.endpoints.clear();
   await tellAll(topology, cluster);
   t.notRegex(topology.run(topology.node(1).netns, 'ip link'), /ipv[46]-shoal/);
-  t.notRegex(topology.run(topology.node(1).netns, 'nft list tables'), /ip6/);
+  t.notRegex(topology.run(topology.node(1).netns, 'nft list table ip6 shoal'), /ipv6-shoal|elements =/);
 });
