@@ -82,8 +82,10 @@ export class StorageServers extends AsyncDisposableStack {
     ];
     const config = this.#write('sshd_config', `${settings.join('\n')}\n`);
     // sshd wants /var/empty, and that only root can write to the folders above a chroot.
+    // A mount on /etc/passwd alone would vanish when anyone adds a user to the machine, which replaces that file.
     const script = `mount -t tmpfs -o mode=755 tmpfs /run; mkdir /run/box; mount --bind box /run/box; cp own.pub /run
-      mount --bind passwd /etc/passwd; mount -t tmpfs -o mode=755 tmpfs /var; mkdir /var/empty; exec "$@"`;
+      mount -t tmpfs -o mode=755 tmpfs /etc; cp passwd /etc
+      mount -t tmpfs -o mode=755 tmpfs /var; mkdir /var/empty; exec "$@"`;
     const args = ['--mount', 'sh', '-ec', script, 'sh', storageProgram('sshd'), '-De', '-f', config];
     const front = await this.#serve(port, 'unshare', args);
     return {
