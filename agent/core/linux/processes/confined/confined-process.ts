@@ -5,6 +5,7 @@ import { ShoalError } from '#proto/base/errors.ts';
 import { joinBackgroundGroup } from '../../cgroups/low-weights.ts';
 import { spawnHelper } from '../helper-process.ts';
 import { signalPid } from '../process.ts';
+import { killLeftovers } from './leftovers.ts';
 import { CHANNEL_FD, CONTROL_FD, type ConfinedSpec, LAUNCH_FAILED, type LaunchRequest } from './spec.ts';
 
 const PLAIN_LAUNCHER = fileURLToPath(new URL('main.ts', import.meta.url));
@@ -35,12 +36,13 @@ export class ConfinedProcess implements Disposable {
   readonly ended: Promise<ConfinedEnd>;
   readonly #child: ChildProcess;
   readonly #control: Duplex;
+  #membership: Disposable | undefined;
 
   /** `launcher` is a file that calls `launch`. */
   constructor(launcher = PLAIN_LAUNCHER) {
     const child = spawnHelper(launcher, CHANNEL_FD + 1);
-    this.ended = endOf(child);
-    if (child.pid === undefined)
+    const [pid, closed] = [child.pid, endOf(child)];
+    if (pid === undefined)
       throw new ShoalError('UNAVAILABLE', 'cannot start a process: out of memory or file descriptors');
     // A write fails if the process has ended, which `ended` reports.
     for (const stream of child.stdio) stream?.on('error', () => undefined);
@@ -50,16 +52,20 @@ export class ConfinedProcess implements Disposable {
     this.stderr = child.stderr as Readable;
     this.#control = child.stdio[CONTROL_FD] as Duplex;
     this.channel = child.stdio[CHANNEL_FD] as Duplex;
-    child.once('exit', () => this.#control.destroy());
+    this.ended = this.#cleanUpAfterExit(pid).then(() => closed);
+  }
+
+  async #cleanUpAfterExit(pid: number): Promise<void> {
+    await new Promise((resolve) => this.#child.once('exit', resolve));
+    this.#control.destroy();
+    await killLeftovers(pid);
+    this.#membership?.[Symbol.dispose]();
   }
 
   /** Starts the program. Call it once. */
   run(spec: ConfinedSpec, input?: unknown): void {
     const [pid, cgroup] = [this.pid, spec.background?.cgroup];
-    if (pid !== undefined && cgroup !== undefined) {
-      const membership = joinBackgroundGroup(pid, cgroup);
-      this.#child.once('exit', () => membership[Symbol.dispose]());
-    }
+    if (pid !== undefined && cgroup !== undefined) this.#membership = joinBackgroundGroup(pid, cgroup);
     const request: LaunchRequest = { spec, input, daemonPid: process.pid };
     this.#control.write(`${JSON.stringify(request)}\n`);
   }

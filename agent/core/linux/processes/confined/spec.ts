@@ -12,7 +12,10 @@ export interface ConfinedSpec {
   readonly hasNetwork?: boolean;
   /** The host name that the program sees. Default: the machine's. */
   readonly hostname?: string;
-  /** The program starts no others, or only such as end with it. It then gets no PID namespace, and keeps the pid of its launcher. */
+  /**
+   * The program gets no PID namespace, and keeps the pid of its launcher. Its children must stay in its session, and
+   * end by themselves if the daemon is killed.
+   */
   readonly isSingleProcess?: boolean;
   /** Runs the program with a low CPU and I/O priority; with `cgroup`, also beside the cgroups that have the same parent. */
   readonly background?: { readonly oomScoreAdj: number; readonly cgroup?: string | undefined };

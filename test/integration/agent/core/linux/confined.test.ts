@@ -17,7 +17,7 @@ import { groupsUnder } from '#agent/core/linux/cgroups/cgroup.ts';
 import { readCgroupLayout } from '#agent/core/linux/cgroups/cgroup-layout.ts';
 import { ConfinedProcess } from '#agent/core/linux/processes/confined/confined-process.ts';
 import { LAUNCH_FAILED } from '#agent/core/linux/processes/confined/spec.ts';
-import { processRef, signalPid } from '#agent/core/linux/processes/process.ts';
+import { isAlive, processRef, signalPid, signalProcess } from '#agent/core/linux/processes/process.ts';
 import { hasLowCpuWeight } from '#test/support/cpu-weight.ts';
 import { runningProcesses } from '#test/support/processes.ts';
 import { uniqueName } from '#test/support/unique-name.ts';
@@ -111,5 +111,21 @@ test('confined program: its cgroup in the background has a low CPU weight, and e
   t.true(hasLowCpuWeight(confined.pid as number));
   confined.kill();
   await confined.ended;
+  t.false(groupsUnder(readCgroupLayout(), '/').includes(name));
+});
+
+test('confined program: a child that outlives it has ended before its end is reported', async (t) => {
+  using confined = new ConfinedProcess();
+  const name = uniqueName('shoal-background');
+  // Like the ssh of a newer restic, the child has its own process group, and none of the program's streams.
+  const args = ['-c', 'set -m; sleep 60 </dev/null >/dev/null 2>&1 & echo $!; read _; exit 7'];
+  const background = { oomScoreAdj: 900, cgroup: `/${name}` };
+  confined.run({ program: '/bin/bash', args, mounts: [], isSingleProcess: true, background });
+  const child = processRef(Number(await once(confined.stdout, 'data')));
+  if (child === undefined) return t.fail('the child does not run');
+  t.teardown(() => void signalProcess(child, 'SIGKILL'));
+  confined.stdin.end();
+  t.is((await confined.ended).code, 7);
+  t.false(isAlive(child));
   t.false(groupsUnder(readCgroupLayout(), '/').includes(name));
 });
