@@ -118,9 +118,11 @@ export class DetachedProcess<Config, Reply extends DetachedReply> implements Asy
     });
   }
 
+  /** The configuration goes last: if this daemon is killed, it tells the next one that something is left. */
   async #removeTraces(): Promise<void> {
-    for (const file of Object.values(this.#files)) rmSync(file, { force: true });
+    const { control, log, config } = this.#files;
     await removeDetachedGroup(this.#opts.group, this.#modules);
+    for (const file of [control, log, config]) rmSync(file, { force: true });
   }
 
   async #ask(): Promise<Reply> {
