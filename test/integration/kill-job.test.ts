@@ -33,3 +33,17 @@ test('interrupted job: leaves neither the process of a frozen container nor its 
   await Promise.all([once(job, 'close'), killJob(job)]);
   t.false(hasControlGroup(daemon));
 });
+
+test('interrupted job: leaves no cgroup parent of a daemon that runs no container', async (t) => {
+  const parent = uniqueName('/shoal-kj');
+  const daemon = spawn('sh', ['-c', 'echo started; read line', 'daemon', '--cgroup-parent', parent]);
+  t.teardown(async () => {
+    daemon.kill('SIGKILL');
+    await removeWhenEmpty(parent);
+  });
+  await once(daemon.stdout, 'data');
+  mkdirSync(`${readCgroupLayout().roots[0]}${parent}/buildkit`, { recursive: true });
+
+  await killJob(daemon);
+  t.false(hasControlGroup(parent));
+});

@@ -10,8 +10,10 @@ import { removeWhenEmpty } from './server-cgroups.ts';
 
 /** In /proc/PID/cgroup: the group of one daemon, or the parent that a test has given it. */
 const DAEMON_GROUP = /(?<=^\d+:[^:]*:)\/shoal[-/][^/\n]+/gm;
+/** In /proc/PID/cmdline. It finds the group of a daemon that runs no container at the moment. */
+const PARENT_FLAG = /(?<=\0--cgroup-parent\0)\/shoal-[^/\0]+/g;
 
-/** Kills a job, and removes the cgroups of the daemons whose containers it ran. */
+/** Kills a job, and removes the cgroups of its daemons. */
 export async function killJob(job: ChildProcess): Promise<void> {
   const layout = readCgroupLayout();
   const used = new Set(withDescendants(String(job.pid)).flatMap(daemonGroupsOf));
@@ -36,7 +38,10 @@ function withDescendants(root: string): string[] {
 }
 
 function daemonGroupsOf(pid: string): string[] {
-  return readIfThere(`/proc/${pid}/cgroup`).match(DAEMON_GROUP) ?? [];
+  return [
+    ...(readIfThere(`/proc/${pid}/cgroup`).match(DAEMON_GROUP) ?? []),
+    ...(readIfThere(`/proc/${pid}/cmdline`).match(PARENT_FLAG) ?? []),
+  ];
 }
 
 function thaw(layout: CgroupLayout, path: string): void {
