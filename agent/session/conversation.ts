@@ -201,11 +201,17 @@ export class ManagerStream {
     if (message.assignments) this.#assign(assignments.fromWire(message.assignments), message.more);
     if (message.cluster) {
       const { managers, role, rootCertificates, issuer, renewalSpreadMs: spreadMs } = message.cluster;
+      const { wasIssuedOtherRole, refusesWorkerImages } = message.cluster;
       this.#modules.onCluster({
         managers: managers.map(({ nodeId, addr }) => ({ nodeId: nodeId as NodeId, addr })),
-        certificate: { role: nodeRole.fromWire(role), spreadMs, ...(issuer && { issuer }) },
+        certificate: {
+          role: nodeRole.fromWire(role),
+          wasIssuedOtherRole,
+          spreadMs,
+          ...(issuer && { issuer }),
+        },
         roots: rootCertificates,
-        refusesWorkerImages: message.cluster.refusesWorkerImages,
+        refusesWorkerImages,
         ...(message.cluster.export && { export: exportSettings.fromWire(message.cluster.export) }),
       });
     }

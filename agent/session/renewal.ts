@@ -21,6 +21,8 @@ export interface RenewalModules {
 /** The certificate that managers want this node to have. */
 export interface WantedCertificate {
   readonly role: NodeRole;
+  /** The managers have recorded a certificate with the other role, which this node may never have received. */
+  readonly wasIssuedOtherRole?: boolean;
   /** Digest of the root that should have signed it; undefined for any. */
   readonly issuer?: string;
   /** A certificate of another root is renewed at a random time within this period, so that nodes do not all ask at once. */
@@ -73,8 +75,10 @@ export class Renewal implements AsyncDisposable {
    */
   follow(wanted: WantedCertificate): void {
     const { role, issuer, spreadMs = 0 } = wanted;
-    if (role === this.#wanted?.role && issuer === this.#wanted.issuer) return;
     const { identity, clock, random } = this.#modules;
+    // Only a renewal corrects the role in the store, which placement constraints read.
+    if (wanted.wasIssuedOtherRole && role === identity.peer().role) this.renewNow();
+    if (role === this.#wanted?.role && issuer === this.#wanted.issuer) return;
     const isUrgent = spreadMs === 0 || role !== identity.peer().role;
     this.#wanted = wanted;
     this.#unwanted = 0;

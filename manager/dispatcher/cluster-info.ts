@@ -20,6 +20,7 @@ export function clusterInfoFor(view: StoreView, nodeId: NodeId): ClusterInfo {
       manager ? [{ nodeId: id, addr: manager.addr }] : [],
     ),
     role: node === undefined ? 'worker' : certificateRole(node),
+    wasIssuedOtherRole: node !== undefined && node.role !== certificateRole(node),
     rootCertificates: view.cluster === undefined ? '' : trustedRoots(view.cluster),
     issuer: view.cluster === undefined ? null : signingRoot(view.cluster).digest,
     renewalSpreadMs: pacingFor(view.nodes.size).renewalSpreadMs,

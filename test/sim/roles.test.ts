@@ -5,8 +5,12 @@ import { replayCommand } from '../support/sim/main-args.ts';
 import { simulateRoles } from '../support/sim/roles/simulate-roles.ts';
 
 const HISTORIES = sized({ short: 3, full: 12 });
-/** 1187295: one of two managers is demoted while the other leaves. */
-const FAILED_SEEDS = [1_187_295];
+const FAILED_SEEDS = [
+  // One of two managers is demoted while the other leaves.
+  1_187_295,
+  // A promoted node is killed before it has saved its certificate, and is then demoted.
+  4_761_377,
+];
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {
   const sums = { commands: 0, kills: 0, leaves: 0 };

@@ -220,6 +220,29 @@ test('promotion: the node renews its certificate at once, and every manager acce
   t.true((await client.report({ managerId: agent.nodeId })).resend);
 });
 
+test('demotion of a node that never received its manager certificate: the store learns that it is a worker', async (t) => {
+  await using cluster = await openTestCluster({ managers: 1, periodMs: PERIOD_MS });
+  const agent = await cluster.join();
+  await ready(cluster, agent);
+  const node = nodeOf(cluster, agent) as Node;
+  const manager = {
+    raftId: 9,
+    addr: '127.0.0.1:1',
+    raftAddr: '127.0.0.1:1',
+    reachability: 'unreachable',
+  } as const;
+  // A change of the managers sends the role to all nodes, as a new session does.
+  await cluster.at.store.update({
+    changes: [
+      { kind: 'putNode', node: { ...node, role: 'manager' } },
+      { kind: 'putNode', node: { ...node, id: 'other' as Node['id'], manager } },
+    ],
+  });
+  await until('the store has the role worker', () => nodeOf(cluster, agent)?.role === 'worker');
+  t.not(nodeOf(cluster, agent)?.certificateKey, node.certificateKey);
+  t.is(agent.identity.peer().role, 'worker');
+});
+
 test('authorisation: a session needs a certificate, and a worker cannot report for other nodes', async (t) => {
   await using cluster = await openTestCluster({ managers: 1, periodMs: PERIOD_MS });
   const agent = await cluster.join();

@@ -1,3 +1,4 @@
+import type { WantedCertificate } from '#agent/session/renewal.ts';
 import { mayBeMember } from '#manager/ca/role.ts';
 import { renew } from '#manager/ca/service.ts';
 import type { Consensus, Membership } from '#manager/consensus/consensus.ts';
@@ -235,20 +236,23 @@ export class RoleCluster {
     const { random } = this.#modules;
     let teller: ProcessState | undefined;
     let listener: RoleDaemon | undefined;
-    let latestRole: NodeRole | undefined;
+    let latest: WantedCertificate | undefined;
     for (;;) {
       await this.group.time.sleep(random.next() * SESSION_EVERY_MS_MAX);
       const { daemon } = node;
       const now = this.#teller(node, teller);
       const view = now?.store?.view();
       if (daemon === undefined || view?.nodes.get(node.id) === undefined) continue;
-      const { role, managers } = clusterInfoFor(view, node.id);
-      if (now === teller && role === latestRole && daemon === listener) continue;
+      const { role, wasIssuedOtherRole, managers } = clusterInfoFor(view, node.id);
+      const wanted = { role: role as NodeRole, wasIssuedOtherRole: wasIssuedOtherRole ?? false };
+      // A manager sends each change of the role. This loop can miss two in a row, of which only the flag remains.
+      const hasChanged = role !== latest?.role || (wasIssuedOtherRole && !latest?.wasIssuedOtherRole);
+      latest = wanted;
+      if (now === teller && !hasChanged && daemon === listener) continue;
       teller = now;
       listener = daemon;
-      latestRole = role as NodeRole;
       if (managers?.length) node.managers = managers.map(({ addr }) => addr ?? '');
-      daemon.told(latestRole);
+      daemon.told(wanted);
     }
   }
 

@@ -1,4 +1,4 @@
-import { Renewal } from '#agent/session/renewal.ts';
+import { Renewal, type WantedCertificate } from '#agent/session/renewal.ts';
 import type { LocalManager } from '#deploy/node/swarm/manager.ts';
 import type { ManagerHost } from '#deploy/node/swarm/manager-host.ts';
 import { ManagerSwitch } from '#deploy/node/swarm/manager-switch.ts';
@@ -114,9 +114,9 @@ export class RoleDaemon implements Owner {
   }
 
   /** A manager names the role that the node should have. */
-  told(role: NodeRole): void {
-    if (this.#modules.comparesRoles) this.#renewal.follow({ role });
-    else if (role !== this.#node.role) this.#renewal.renewNow();
+  told(wanted: WantedCertificate): void {
+    if (this.#modules.comparesRoles) this.#renewal.follow(wanted);
+    else if (wanted.role !== this.#node.role) this.#renewal.renewNow();
   }
 
   get killed(): Promise<void> {
