@@ -10,6 +10,8 @@ const FAILED_SEEDS = [
   1_187_295,
   // A promoted node is killed before it has saved its certificate, and is then demoted.
   4_761_377,
+  // A new manager is killed before it has a log, and is demoted and promoted before it starts again.
+  5_000_155,
 ];
 
 test('roles: after any role changes and faults, spec, certificate, vote and manager of each node agree', async (t) => {

@@ -1,5 +1,6 @@
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import { refusalOf } from '#manager/api/manager.ts';
+import type { StartOpts } from '#manager/consensus/opts.ts';
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf } from '#proto/base/errors.ts';
@@ -29,8 +30,10 @@ export interface ManagerSwitchModules {
 }
 
 const RETRY = { firstMs: 500, maxMs: 4_000 };
-/** How long a manager with unusable state asks to rejoin the Raft group before it retries starting from that state. */
+/** How long a manager that has state asks to rejoin the Raft group before it goes on with that state. */
 const ASK_MS_MAX = 5_000;
+/** How long a manager waits for the log entry that adds it before it asks the leader whether it is still a member. */
+const OWN_ENTRY_MS_MAX = 5_000;
 const ONLY_STATE_LOST =
   'the state in swarm/raft is missing from the data root, and no other manager is known. Stop the daemon and replace that directory with the original. ' +
   'Without it, leave the swarm and restore a backup with "shoal cluster restore"';
@@ -175,14 +178,11 @@ export class ManagerSwitch implements AsyncDisposable {
    * its old membership has been removed, as they rely on its state. Returns whether it has rejoined.
    */
   async #rejoinAsNew(error: unknown, signal: AbortSignal): Promise<boolean> {
-    const { folder, identity, log, clock } = this.#modules;
+    const { folder, identity, log } = this.#modules;
     if (codeOf(error) !== 'FAILED_PRECONDITION' || !folder.holdsRaft()) return false;
-    const late = new AbortController();
-    const cancel = clock.timer(ASK_MS_MAX, () => late.abort(new Error('the other managers do not respond')));
     try {
       if (identity.peer().role !== 'manager') return false;
-      const askSignal = AbortSignal.any([signal, late.signal]);
-      const start = await askToJoin(this.#caller(), this.#modules, askSignal);
+      const start = await this.#askToRejoin(signal);
       log.warn('this manager rejoins the Raft group as a new member, its unusable state is moved', {
         movedTo: await folder.setAsideRaft(),
       });
@@ -191,6 +191,15 @@ export class ManagerSwitch implements AsyncDisposable {
     } catch (refused) {
       log.debug('cannot rejoin the Raft group as a new member yet', { err: refused });
       return false;
+    }
+  }
+
+  async #askToRejoin(signal: AbortSignal): Promise<StartOpts> {
+    const { clock } = this.#modules;
+    const late = new AbortController();
+    const cancel = clock.timer(ASK_MS_MAX, () => late.abort(new Error('the other managers do not respond')));
+    try {
+      return await askToJoin(this.#caller(), this.#modules, AbortSignal.any([signal, late.signal]));
     } finally {
       cancel();
     }
@@ -222,6 +231,27 @@ export class ManagerSwitch implements AsyncDisposable {
     };
     if (manager.membership.isRemoved()) return removed();
     manager.membership.onRemoved(removed);
+    this.#wasRemovedWhileJoining(manager).then(
+      (wasRemoved) => wasRemoved && removed(),
+      (err: unknown) =>
+        this.#modules.log.debug('the manager stopped before its membership was checked', { err }),
+    );
+  }
+
+  /**
+   * A manager learns of its removal from the members in its log. One that was restarted before its log had caught up may
+   * know none of them, so it asks to join again: the leader gives another Raft id only if the old one was removed.
+   */
+  async #wasRemovedWhileJoining(manager: LocalManager): Promise<boolean> {
+    const { signal } = this.#stopping;
+    for (;;) {
+      await this.#modules.clock.sleep(OWN_ENTRY_MS_MAX, signal);
+      if (this.current !== manager || this.#isLeaving) return false;
+      const { self, members } = await manager.consensus.status();
+      if (members.some(({ member }) => member.raftId === self.raftId)) return false;
+      const answer = await this.#askToRejoin(signal).catch(() => undefined);
+      if (answer?.kind === 'join' && answer.raftId !== self.raftId) return true;
+    }
   }
 
   /** Stops a manager that was removed from its group, and starts it again if the node still has that role. */
