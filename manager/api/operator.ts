@@ -12,6 +12,7 @@ import { raftView } from './convert/raft-view.ts';
 import { restoreRequest } from './convert/swarm-requests.ts';
 import type { OperatorLifecycle } from './lifecycle.ts';
 import { type NoManager, requireManager } from './manager.ts';
+import { NOT_CAUGHT_UP } from './quorum.ts';
 import type { MemberReport, RaftReport } from './raft-status.ts';
 import { collectRaftReport, hasQuorumAndLeader, type RaftStatusModules } from './raft-status.ts';
 
@@ -111,6 +112,7 @@ function refusals(
       'This cluster has a quorum and a leader: there is nothing to recover. "shoal node demote" removes a manager.',
     ];
   }
+  if (own === undefined) return [NOT_CAUGHT_UP];
   if (report.clockOff !== undefined) return [`The other managers are not lost: ${report.clockOff}.`];
   const answering = others.filter(({ standing }) => standing !== undefined);
   return answering.map((other) => {

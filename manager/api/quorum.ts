@@ -8,6 +8,11 @@ import type { ManagerApiModules } from './manager.ts';
 const NO_LEADER =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
+/** For a manager whose log does not list it yet. The members in that log say nothing about the quorum. */
+export const NOT_CAUGHT_UP =
+  'This manager has not received the whole state of the swarm yet. ' +
+  'Use another manager, and check that the managers reach each other at their Raft port (by default 2378).';
+
 export function noLeaderError(): ShoalError {
   return new ShoalError('UNAVAILABLE', NO_LEADER, { subcode: 'no-leader' });
 }
@@ -77,6 +82,7 @@ export interface QuorumModules extends Pick<ManagerApiModules, 'nodeId' | 'leade
 /** Explains why this manager has no leader: it is cut off from the leader, or the quorum is lost. Else undefined. */
 async function noLeaderCause(manager: QuorumModules): Promise<string | undefined> {
   const { members } = await manager.consensus.status();
+  if (!members.some(({ member }) => member.nodeId === manager.nodeId)) return NOT_CAUGHT_UP;
   for (const { member, follows } of members) {
     const leader = members.find((other) => other.member.raftId === follows)?.member;
     if (leader !== undefined && leader.nodeId !== manager.nodeId)

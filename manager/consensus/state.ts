@@ -44,6 +44,13 @@ export function hasRaftState(disk: Disk, stateDir: string, lock?: Uint8Array): b
   return identity !== undefined || snapshotPaths(disk, snapshotDirectory(stateDir)).length > 0;
 }
 
+/** Whether the state holds any entry or snapshot. That of a new manager has none until the leader has reached it. */
+export function hasRaftEntries(disk: Disk, stateDir: string, lock?: Uint8Array): boolean {
+  if (snapshotPaths(disk, snapshotDirectory(stateDir)).length > 0) return true;
+  const modules = { disk, keys: loadKeys(disk, stateDir, lock) };
+  return readWal(logDirectory(stateDir), modules).content.entries.length > 0;
+}
+
 /**
  * Opens or creates a member's state. Throws FAILED_PRECONDITION if it is damaged or belongs to another manager,
  * CONFLICT if a new manager finds existing state, NOT_FOUND if a restart finds none.

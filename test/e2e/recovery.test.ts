@@ -76,3 +76,41 @@ releaseTest('force-new-cluster: refused while there is a quorum, and on workers'
     /only a manager can continue the swarm alone/,
   );
 });
+
+releaseTest(
+  'new manager with a blocked Raft port: refuses a recovery, and joins after a kill and a second promotion',
+  async (t) => {
+    await using lab = await SwarmLab.open('erb', 1, 1);
+    const nft = async (script: string) =>
+      t.is((await lab.shell('w1', `/usr/sbin/nft '${script}'`, '/')).err, '');
+    await lab.docker('m1', 'network', 'create', '-d', 'overlay', 'kept');
+    await nft(
+      'table inet cut { chain i { type filter hook input priority 0; tcp dport 2378 drop; tcp sport 2378 drop; }; }',
+    );
+    await lab.docker('m1', 'node', 'promote', 'w1');
+    await waitFor('w1 names the cause', async () =>
+      (await lab.shoal('w1', 'swarm', 'status')).out.includes('Raft port'),
+    );
+    t.regex((await lab.docker('w1', 'node', 'ls')).err, /has not received the whole state/);
+    t.is((await lab.shoal('w1', 'swarm', 'recover', '--yes')).code, 1);
+    t.regex((await lab.shoal('w1', 'swarm', 'recover', '--yes', '--force')).err, /its Raft log is empty/);
+    t.regex((await lab.docker('w1', 'swarm', 'init', '--force-new-cluster')).err, /its Raft log is empty/);
+
+    await lab.untilNode('m1', 'w1', 'is in the Raft group', (node) => node.ManagerStatus !== undefined);
+    await lab.kill('w1');
+    await waitFor('w1 is demoted', async () => (await lab.docker('m1', 'node', 'demote', 'w1')).code === 0);
+    await lab.untilNode('m1', 'w1', 'has left the Raft group', (node) => node.ManagerStatus === undefined);
+    await waitFor('w1 is promoted', async () => (await lab.docker('m1', 'node', 'promote', 'w1')).code === 0);
+    await nft('delete table inet cut');
+    await lab.start('w1');
+    await lab.untilNode(
+      'w1',
+      'w1',
+      'is reachable',
+      (node) => node.ManagerStatus?.Reachability === 'reachable',
+    );
+    await waitFor('w1 has the state', async () =>
+      (await lab.docker('w1', 'network', 'ls')).out.includes('kept'),
+    );
+  },
+);

@@ -250,7 +250,9 @@ export class ManagerSwitch implements AsyncDisposable {
       const { self, members } = await manager.consensus.status();
       if (members.some(({ member }) => member.raftId === self.raftId)) return false;
       const answer = await this.#askToRejoin(signal).catch(() => undefined);
-      if (answer?.kind === 'join' && answer.raftId !== self.raftId) return true;
+      if (answer?.kind !== 'join' || answer.raftId === self.raftId) continue;
+      this.#modules.log.warn('this manager was removed before it had joined the Raft group, joining again');
+      return true;
     }
   }
 

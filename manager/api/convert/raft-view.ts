@@ -3,7 +3,7 @@ import type { RaftLatency } from '#proto/gen/shoal.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { nodeSettingsOf } from '#proto/types/settings/read.ts';
 import { isTrial } from '#proto/types/trial.ts';
-import { cutFromLeaderText, quorumText } from '../quorum.ts';
+import { cutFromLeaderText, NOT_CAUGHT_UP, quorumText } from '../quorum.ts';
 import type { MemberReport, RaftReport } from '../raft-status.ts';
 import { hasQuorumAndLeader } from '../raft-status.ts';
 import { managersBackupView } from './backup-replies.ts';
@@ -55,7 +55,8 @@ function cutOffMessage({ self, view, members, leader: ownLeader }: RaftReport): 
   return undefined;
 }
 
-function messageOf({ quorum, leaderlessSinceMs, clockOff }: RaftReport): string {
+function messageOf({ self, members, quorum, leaderlessSinceMs, clockOff }: RaftReport): string {
+  if (!members.some(({ member }) => member.nodeId === self)) return NOT_CAUGHT_UP;
   if (quorum.reachable < quorum.needed) return quorumText(quorum, leaderlessSinceMs, clockOff);
   return 'There is no leader although enough managers respond: an election is running. If it does not end, check that the managers reach each other at their Raft addresses.';
 }

@@ -1,9 +1,9 @@
 import type { Addresses, NamedSettings } from '#manager/api/convert/swarm-requests.ts';
 import { refusalOf } from '#manager/api/manager.ts';
 import { machineDisk } from '#manager/consensus/log/disk.ts';
-import { hasRaftState } from '#manager/consensus/state.ts';
+import { hasRaftEntries, hasRaftState } from '#manager/consensus/state.ts';
 import { checkForcedClusterSettings, type ForcedClusterSettings } from '#manager/leader/force-new-cluster.ts';
-import { ShoalError } from '#proto/base/errors.ts';
+import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { openingLock } from '../manager-lock.ts';
 import { withAddresses } from '../swarm-settings.ts';
@@ -12,6 +12,9 @@ import { failureOf, type SwarmState } from './state.ts';
 import type { SwarmMembership } from './swarm-membership.ts';
 
 const NOT_MANAGER = 'This node is not a swarm manager: only a manager can continue the swarm alone.';
+const EMPTY_STATE =
+  'This node cannot continue the swarm alone: its Raft log is empty, so it has none of the services and secrets. ' +
+  'Nothing was changed. Recover on another manager, or restore a backup with "shoal cluster restore".';
 
 /**
  * Continues the swarm with this manager alone, because the others are lost for good. `requested` replaces the node's
@@ -29,6 +32,7 @@ export function recoverSwarm(
     const { certified } = membership;
     if (settings === undefined || certified === undefined || !holdsManager(membership))
       throw new ShoalError('NOT_MANAGER', notManagerText(membership.state));
+    refuseEmptyState(membership);
     const cluster = membership.services?.manager.current?.store.view().cluster;
     const kept = named ? checkForcedClusterSettings(cluster, named) : [];
     if (kept.length > 0)
@@ -43,6 +47,12 @@ export function recoverSwarm(
     await startAgain(membership, next);
     return certified.nodeId;
   });
+}
+
+/** The other managers would give up their state for the empty one as soon as they reach this node. */
+function refuseEmptyState({ modules: { identity, folder } }: SwarmMembership): void {
+  if (!hasRaftEntries(machineDisk, folder.raft, openingLock(identity, folder.raft)))
+    throw refused(EMPTY_STATE);
 }
 
 function notManagerText(state: SwarmState): string {

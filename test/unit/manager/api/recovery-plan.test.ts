@@ -61,6 +61,11 @@ test('recovery plan: refused with a quorum and a leader', (t) => {
   t.regex(recoveryPlan(report(members, 'm1')).refusals.join(), /there is nothing to recover/);
 });
 
+test('recovery plan: refused on a manager whose log does not list it yet', (t) => {
+  for (const members of [[], [{ id: 'm2' }]])
+    t.regex(recoveryPlan(report(members)).refusals.join(), /has not received the whole state/);
+});
+
 test('recovery plan: refused while another manager answers, with a further warning if its log is longer', (t) => {
   const behind = recoveryPlan(
     report([{ id: 'm1', commitIndex: 9 }, { id: 'm2', commitIndex: 9 }, { id: 'm3' }, { id: 'm4' }]),
