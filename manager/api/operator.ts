@@ -112,7 +112,7 @@ function refusals(
       'This cluster has a quorum and a leader: there is nothing to recover. "shoal node demote" removes a manager.',
     ];
   }
-  if (own === undefined) return [NOT_CAUGHT_UP];
+  if (!report.listedInOwnLog) return [NOT_CAUGHT_UP];
   if (report.clockOff !== undefined) return [`The other managers are not lost: ${report.clockOff}.`];
   const answering = others.filter(({ standing }) => standing !== undefined);
   return answering.map((other) => {

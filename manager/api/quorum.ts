@@ -1,6 +1,6 @@
 import { ShoalError, subcodeOf } from '#proto/base/errors.ts';
 import type { NodeId } from '#proto/types/ids.ts';
-import type { Member } from '../consensus/consensus.ts';
+import type { ConsensusStatus, Member } from '../consensus/consensus.ts';
 import type { StoreView } from '../store/view.ts';
 import { timestamp } from './convert/time.ts';
 import type { ManagerApiModules } from './manager.ts';
@@ -8,7 +8,15 @@ import type { ManagerApiModules } from './manager.ts';
 const NO_LEADER =
   "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
 
-/** For a manager whose log does not list it yet. The members in that log say nothing about the quorum. */
+/**
+ * Returns whether this manager's log has reached the entry that added it. Until then, the members in that log say nothing
+ * about the quorum. They can include the same node under an earlier Raft id.
+ */
+export function isListedInOwnLog({ self, members }: ConsensusStatus): boolean {
+  return members.some(({ member }) => member.raftId === self.raftId);
+}
+
+/** For a manager whose log does not list it yet. */
 export const NOT_CAUGHT_UP =
   'This manager has not received the whole state of the swarm yet. ' +
   'Use another manager, and check that the managers reach each other at their Raft port (by default 2378).';
@@ -81,8 +89,9 @@ export interface QuorumModules extends Pick<ManagerApiModules, 'nodeId' | 'leade
 
 /** Explains why this manager has no leader: it is cut off from the leader, or the quorum is lost. Else undefined. */
 async function noLeaderCause(manager: QuorumModules): Promise<string | undefined> {
-  const { members } = await manager.consensus.status();
-  if (!members.some(({ member }) => member.nodeId === manager.nodeId)) return NOT_CAUGHT_UP;
+  const status = await manager.consensus.status();
+  if (!isListedInOwnLog(status)) return NOT_CAUGHT_UP;
+  const { members } = status;
   for (const { member, follows } of members) {
     const leader = members.find((other) => other.member.raftId === follows)?.member;
     if (leader !== undefined && leader.nodeId !== manager.nodeId)

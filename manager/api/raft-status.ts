@@ -6,7 +6,7 @@ import type { LeadershipTimer } from '../consensus/client/leadership-timer.ts';
 import type { RaftHealth } from '../consensus/client/raft-health.ts';
 import type { Consensus, Member } from '../consensus/consensus.ts';
 import type { Store, StoreView } from '../store/view.ts';
-import { hasQuorum, type Quorum, quorumOf } from './quorum.ts';
+import { hasQuorum, isListedInOwnLog, type Quorum, quorumOf } from './quorum.ts';
 
 /** The sources of a manager's Raft status. */
 export interface RaftStatusSources {
@@ -63,6 +63,7 @@ export interface MemberReport {
 /** The Raft group as seen by one manager. */
 export interface RaftReport {
   readonly self: NodeId;
+  readonly listedInOwnLog: boolean;
   readonly view: StoreView;
   readonly quorum: Quorum;
   readonly members: readonly MemberReport[];
@@ -78,7 +79,8 @@ export async function collectRaftReport(
   signal: AbortSignal,
 ): Promise<RaftReport> {
   const { consensus, store, nodeId, leadWatch } = modules;
-  const { members } = await consensus.status();
+  const status = await consensus.status();
+  const { members } = status;
   const view = store.view();
   const reports = await Promise.all(
     members.map(async ({ member }): Promise<MemberReport> => {
@@ -93,6 +95,7 @@ export async function collectRaftReport(
   const leaderlessSinceMs = leadWatch.leaderless()?.sinceMs;
   return {
     self: nodeId,
+    listedInOwnLog: isListedInOwnLog(status),
     view,
     quorum: quorumOf(
       members.map(({ member }) => member),

@@ -1,5 +1,6 @@
 import type { NodeIdentity } from '#agent/session/identity.ts';
 import { refusalOf } from '#manager/api/manager.ts';
+import { isListedInOwnLog } from '#manager/api/quorum.ts';
 import type { StartOpts } from '#manager/consensus/opts.ts';
 import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
@@ -247,10 +248,10 @@ export class ManagerSwitch implements AsyncDisposable {
     for (;;) {
       await this.#modules.clock.sleep(OWN_ENTRY_MS_MAX, signal);
       if (this.current !== manager || this.#isLeaving) return false;
-      const { self, members } = await manager.consensus.status();
-      if (members.some(({ member }) => member.raftId === self.raftId)) return false;
+      const status = await manager.consensus.status();
+      if (isListedInOwnLog(status)) return false;
       const answer = await this.#askToRejoin(signal).catch(() => undefined);
-      if (answer?.kind !== 'join' || answer.raftId === self.raftId) continue;
+      if (answer?.kind !== 'join' || answer.raftId === status.self.raftId) continue;
       this.#modules.log.warn('this manager was removed before it had joined the Raft group, joining again');
       return true;
     }

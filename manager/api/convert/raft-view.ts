@@ -55,8 +55,8 @@ function cutOffMessage({ self, view, members, leader: ownLeader }: RaftReport): 
   return undefined;
 }
 
-function messageOf({ self, members, quorum, leaderlessSinceMs, clockOff }: RaftReport): string {
-  if (!members.some(({ member }) => member.nodeId === self)) return NOT_CAUGHT_UP;
+function messageOf({ listedInOwnLog, quorum, leaderlessSinceMs, clockOff }: RaftReport): string {
+  if (!listedInOwnLog) return NOT_CAUGHT_UP;
   if (quorum.reachable < quorum.needed) return quorumText(quorum, leaderlessSinceMs, clockOff);
   return 'There is no leader although enough managers respond: an election is running. If it does not end, check that the managers reach each other at their Raft addresses.';
 }

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { footnotes, headlines } from '#deploy/cli/swarm-status.ts';
 import { raftView } from '#manager/api/convert/raft-view.ts';
-import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
-import { quorumOf, quorumText } from '#manager/api/quorum.ts';
+import { type OperatorModules, operatorRoutes, recoveryPlan } from '#manager/api/operator.ts';
+import { noLeaderError, quorumOf, quorumText, withQuorumReason } from '#manager/api/quorum.ts';
 import { collectRaftReport, type RaftStatusModules, raftReportService } from '#manager/api/raft-status.ts';
 import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import type { ConsensusStatus, Member } from '#manager/consensus/consensus.ts';
@@ -226,6 +226,25 @@ test("lost quorum: reads and writes fail with Docker's message and the reason", 
   const asked = [networks.list(), networks.create({ Name: 'front' }), networks.remove('front')];
   await Promise.all(asked.map((one) => t.throwsAsync(one, { code: 'UNAVAILABLE', message: expected })));
 });
+
+const PARTIAL_LOGS = {
+  'no member': [],
+  'only other members': [member(2, 'm2')],
+  'this node under another Raft id': [member(2, 'm2'), member(3, SELF)],
+};
+
+for (const [listed, members] of Object.entries(PARTIAL_LOGS)) {
+  test(`a log that lists ${listed}: no lost quorum is reported, and a recovery is refused`, async (t) => {
+    await using lab = await ApiLab.open();
+    const manager = modulesOf(lab, members, nobody);
+    lab.opened.log.loseLeadership();
+    const report = await collectRaftReport(manager, signal);
+    const expected = /has not received the whole state/;
+    t.regex(raftView(report).Quorum.Message, expected);
+    t.regex(recoveryPlan(report).refusals.join(), expected);
+    t.regex(String(await withQuorumReason(noLeaderError(), manager)), expected);
+  });
+}
 
 test('stale reads: need no quorum and are marked', async (t) => {
   await using lab = await ApiLab.open();

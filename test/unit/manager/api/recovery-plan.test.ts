@@ -17,6 +17,7 @@ function report(members: readonly Given[], leader?: string): RaftReport {
   const needed = Math.floor(members.length / 2) + 1;
   return {
     self: 'm1' as NodeId,
+    listedInOwnLog: true,
     view: { cluster: { id: 'c1' } } as StoreView,
     quorum: { voters: members.length, needed, reachable: answering, missing: [] },
     members: members.map(({ id, commitIndex }, at) => ({
@@ -59,11 +60,6 @@ test('recovery plan: the remaining manager may continue, and the plan names the 
 test('recovery plan: refused with a quorum and a leader', (t) => {
   const members = ['m1', 'm2'].map((id) => ({ id, commitIndex: 9 }));
   t.regex(recoveryPlan(report(members, 'm1')).refusals.join(), /there is nothing to recover/);
-});
-
-test('recovery plan: refused on a manager whose log does not list it yet', (t) => {
-  for (const members of [[], [{ id: 'm2' }]])
-    t.regex(recoveryPlan(report(members)).refusals.join(), /has not received the whole state/);
 });
 
 test('recovery plan: refused while another manager answers, with a further warning if its log is longer', (t) => {
