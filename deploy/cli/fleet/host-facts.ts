@@ -13,7 +13,7 @@ export interface HostFacts {
   /** In Debian's words; empty without apt and dpkg. */
   readonly architecture: string;
   readonly hasSystemd: boolean;
-  /** How far its clock is ahead of this machine's. */
+  /** How far its clock is ahead of this machine's, at least. */
   readonly clockAheadS: number;
   /** The IPv4 address for the other nodes; empty if it has none. */
   readonly address: string;
@@ -67,6 +67,7 @@ const SCRIPT = `
 const ANSWER_MS_MAX = 30_000;
 
 export async function readHostFacts(server: Server, address?: string): Promise<HostFacts> {
+  const askedMs = Date.now();
   const lines = (await server.run(SCRIPT)).split('\n');
   const values = new Map(lines.map((line) => line.split(/=(.*)/, 2) as [string, string]));
   const value = (name: string): string => values.get(name) ?? '';
@@ -78,7 +79,7 @@ export async function readHostFacts(server: Server, address?: string): Promise<H
     ? server.login.address
     : /src (\S+)/.exec(value('route'))?.[1];
   const installed = /^installed (.*)/.exec(value('package'))?.[1] ?? '';
-  const clockAheadS = Number(value('time')) - Math.floor(Date.now() / 1_000);
+  const clockAheadS = provenOffsetS(Number(value('time')), askedMs, Date.now());
   const member =
     value('package') || values.has('other') ? await membershipOf(server, values.has('member')) : undefined;
   return {
@@ -95,6 +96,12 @@ export async function readHostFacts(server: Server, address?: string): Promise<H
     firewall: value('firewall') as HostFacts['firewall'],
     settings: Buffer.from(value('settings'), 'base64').toString(),
   };
+}
+
+/** The server has read its clock at some time between question and answer, which can be minutes apart if it is busy. */
+export function provenOffsetS(timeS: number, askedMs: number, answeredMs: number): number {
+  const nearestMs = Math.min(Math.max(timeS * 1_000, askedMs), answeredMs);
+  return timeS - Math.floor(nearestMs / 1_000);
 }
 
 /** A daemon that does not answer counts as a member if it has the files of one. */

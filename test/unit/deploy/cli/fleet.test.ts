@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { HostFacts } from '#deploy/cli/fleet/host-facts.ts';
+import { type HostFacts, provenOffsetS } from '#deploy/cli/fleet/host-facts.ts';
 import { Packages } from '#deploy/cli/fleet/packages.ts';
 import {
   findObstacles,
@@ -186,4 +186,11 @@ test('setup: a cluster without encryption needs no package of WireGuard', (t) =>
   const facts = setup([host(1, { hasKernelWireguard: false })]);
   t.true(planHosts(facts)[0]?.packages.includes('wireguard-go'));
   t.notRegex(String(planHosts({ ...facts, tunnelPort: undefined })[0]?.packages), /wireguard/);
+});
+
+test('clock of a server: the time that its answer takes is no offset', (t) => {
+  const offsets = [700, 1_000, 1_060, 1_125, 1_425].map((timeS) =>
+    provenOffsetS(timeS, 1_000_900, 1_125_900),
+  );
+  t.deepEqual(offsets, [-300, 0, 0, 0, 300]);
 });
