@@ -6,6 +6,7 @@ import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { createWeb } from '#test/support/e2e/e2e-tasks.ts';
 import { startAuthority } from '#test/support/e2e/https/authority.ts';
 import { EchoSocket } from '#test/support/e2e/https/echo-socket.ts';
+import { proxyEvidence } from '#test/support/e2e/https/proxy-evidence.ts';
 import { haproxyPids, untilServed } from '#test/support/e2e/https/routes.ts';
 import { trusting, visit } from '#test/support/e2e/https/site.ts';
 import type { LoadOrder } from '#test/support/e2e/load/client.ts';
@@ -229,6 +230,7 @@ async function repeatUnderLoad(
   }
   const { answered, repeated, failures } = await load.stop();
   t.log({ ...answered, repeated });
+  if (failures.length > 0 && order.site) t.log(await proxyEvidence(cluster));
   t.true(Object.values(answered).every((count) => count > 0));
   t.deepEqual(failures, []);
 }

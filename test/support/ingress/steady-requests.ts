@@ -7,7 +7,7 @@ import type { Answer, ProcessLab } from './process-lab.ts';
 export class SteadyRequests implements AsyncDisposable {
   readonly failures: string[] = [];
   readonly answers: Answer[] = [];
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #agent = new Agent({ keepAlive: true, scheduling: 'fifo' });
   readonly #clients: readonly Promise<void>[];
   #answered = Promise.withResolvers<void>();
   #isStopped = false;

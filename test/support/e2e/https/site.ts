@@ -35,6 +35,8 @@ export function trusting(root: string, { keepAlive = false } = {}): Agent {
     secureContext: createSecureContext({ ca: root }),
     maxCachedSessions: 0,
     keepAlive,
+    // Node opens a spare connection at times. By default, it would rest until the proxy closes it, which can cross a request.
+    scheduling: 'fifo',
   });
 }
 
@@ -46,7 +48,10 @@ export async function ask({ address, host, agent, port, path, body, pauseMs }: Q
   const call = request({ ...target, agent, timeout: ANSWER_MS_MAX });
   call.on('timeout', () => call.destroy(new Error(`no answer within ${ANSWER_MS_MAX} ms`)));
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    call.on('response', resolve).on('error', reject);
+    call.on('response', resolve).on('error', (error) => {
+      error.message += ` (${method} of ${body?.length ?? 0} bytes, ${call.reusedSocket ? 'kept' : 'new'} connection)`;
+      reject(error);
+    });
     if (body === undefined || pauseMs === undefined) return void call.end(body);
     call.write(body.slice(0, -1));
     setTimeout(() => call.end(body.slice(-1)), pauseMs);
