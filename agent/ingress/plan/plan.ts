@@ -10,7 +10,7 @@ import { buffersOf } from './buffers.ts';
 import { capacityOf } from './capacity.ts';
 import { POOL_OPTIONS } from './config/attempts.ts';
 import { backendSection, templateOf } from './config/backend.ts';
-import { configText } from './config/config.ts';
+import { configText, KEEP_ALIVE_MS } from './config/config.ts';
 import { pageFilesOf } from './config/pages.ts';
 import { streamTimeoutMs } from './config/streams.ts';
 import type { IngressPlan, PlannedBackend, PlannedServer } from './ingress-plan.ts';
@@ -25,7 +25,6 @@ export interface IngressMachine {
   readonly memoryBytes: number;
 }
 
-const CLIENT_TIMEOUT_MS_MIN = 60_000;
 const NO_SERVERS: PlannedBackend['servers'] = [];
 const DEFAULT_TEMPLATE = defaultTemplate();
 
@@ -51,7 +50,7 @@ export function planIngress(
     clientTimeoutMs: state.routes.reduce(
       (max, { route }) =>
         Math.max(max, route.protocol === 'h2c' ? streamTimeoutMs(route.timeoutMs) : route.timeoutMs),
-      CLIENT_TIMEOUT_MS_MIN,
+      KEEP_ALIVE_MS,
     ),
   });
   const pages = [...routes].flatMap(([key, served]) => pageFilesOf(served, assignment[key] ?? ''));

@@ -19,6 +19,9 @@ import { quoted, section } from './syntax.ts';
 /** Log lines wait here while the daemon is busy: about 50,000 of them. */
 const LOG_RING_BYTES = 8 * 1_024 * 1_024;
 
+/** Longer than the 60 s for which common load balancers keep their connections. A shorter `timeout client` would end them first. */
+export const KEEP_ALIVE_MS = 75_000;
+
 const GLOBAL_LINES = [
   `log ring@requests len ${LOG_LINE_BYTES_MAX} format raw local0`,
   `lua-load-per-thread ${planPath(LUA_FILE)}`,
@@ -88,8 +91,7 @@ const DEFAULTS = section('defaults', [
   'timeout connect 2s',
   'timeout check 2s',
   'timeout http-request 10s',
-  // Longer than the 60 s for which common load balancers keep their connections.
-  'timeout http-keep-alive 75s',
+  `timeout http-keep-alive ${KEEP_ALIVE_MS}`,
   'timeout client-fin 30s',
   'timeout server 1m',
   ...ERROR_PAGES,
