@@ -1,6 +1,7 @@
 import type { Argument, Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { ServiceJson } from '#proto/api/docker.ts';
+import { refused } from '#proto/base/errors.ts';
 import { STACK_LABEL, stackOf } from '#proto/types/stacks.ts';
 import { clientFor } from './context.ts';
 import { errorText } from './error-text.ts';
@@ -69,7 +70,17 @@ async function fullNameOf(name: string, command: Command): Promise<string> {
   const hasOldLogs = command.name() === 'logs' && name !== stack;
   if (isMeant && (isPreferred || hasOldLogs)) return name.startsWith(`${stack}_`) ? name : `${stack}_${name}`;
   if (!isTaken && candidates.length > 0) suggest(name, candidates);
+  if (isTaken === false && (isMeant || candidates.length > 0)) await refuseIdPrefix(name, command);
   return name;
+}
+
+/** The manager takes an unknown name as the start of an id, and one id in 1,296 starts with `db`. */
+async function refuseIdPrefix(name: string, command: Command): Promise<void> {
+  const [other] = (await specsOf(command, { id: [name] })) ?? [];
+  if (other === undefined) return;
+  throw refused(
+    `${name} is a service's name in a project, and also the start of the id of ${other.Name}: give the full name`,
+  );
 }
 
 type Spec = ServiceJson['Spec'];

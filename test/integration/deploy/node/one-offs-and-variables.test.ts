@@ -158,6 +158,16 @@ test.serial(
   },
 );
 
+test.serial('short names: never mean another service whose id starts with them', async (t) => {
+  const short = (await docker('service', 'inspect', '-f', '{{.ID}}', 'app')).slice(0, 6);
+  const options = ['--name', `shop_${short}`, '--label', `${STACK_LABEL}=shop`, '--replicas=0'];
+  await docker('service', 'create', '-d', ...options, 'box');
+  t.teardown(async () => void (await docker('stack', 'rm', 'shop')));
+  t.like(await shoal('run', short, '--', 'echo', 'ran'), { code: 125, out: '' });
+  t.regex((await shoal('service', 'rm', short)).err, /the start of the id of app: give the full name/);
+  t.regex(await services(), /^app$/m);
+});
+
 test.serial('run: Ctrl-C stops the command and removes its job', async (t) => {
   const args = ['-H', `unix://${daemon.socket}`, 'run', 'app', '--', 'sh', '-c', 'printf up; sleep 1000'];
   const child = spawn(SHOAL, args, { stdio: ['ignore', 'pipe', 'ignore'] });
