@@ -74,7 +74,7 @@ async function fullNameOf(name: string, command: Command): Promise<string> {
   return name;
 }
 
-/** The manager takes an unknown name as the start of an id, and one id in 1,296 starts with `db`. */
+/** The manager takes an unknown name as the start of an id, and a random id can start with `db`. */
 async function refuseIdPrefix(name: string, command: Command): Promise<void> {
   const [other] = (await specsOf(command, { id: [name] })) ?? [];
   if (other === undefined) return;
