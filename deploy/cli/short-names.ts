@@ -10,8 +10,9 @@ import { checkProjectCluster, projectFor } from './stack/project-stack.ts';
 
 /* Lets a service be named as in its Compose file: `db` for `shop_db`. */
 
-/** The command goes on with the names as they are, and reports a cause that lasts. */
-const RESPONSE_MS_MAX = 3_000;
+/** After this time, names are looked up in the manager's own state, which needs no leader. */
+const LEADER_MS_MAX = 3_000;
+const RESPONSE_MS_MAX = 30_000;
 
 /** Returns the names of services that an argument holds, and their places: `web.2`, `web=3`, `web:/path`. */
 function patternOf(command: Command, argument: Argument): RegExp | undefined {
@@ -85,15 +86,24 @@ async function refuseIdPrefix(name: string, command: Command): Promise<void> {
 
 type Spec = ServiceJson['Spec'];
 
-/** Returns undefined if the manager does not respond. */
+/**
+ * Returns undefined if the daemon is not reached or refuses: the command goes on and reports that.
+ * Throws if it does not respond, since it might still run the command with the name as the start of an id.
+ */
 async function specsOf(command: Command, filters: Record<string, string[]>): Promise<Spec[] | undefined> {
-  try {
-    const signal = AbortSignal.timeout(RESPONSE_MS_MAX);
-    return (await callApi(clientFor(command), 'GET /services', { query: { filters }, signal })).map(
+  const read = async (opts: { signal: AbortSignal; stale?: true }): Promise<Spec[]> =>
+    (await callApi(clientFor(command), 'GET /services', { query: { filters }, ...opts })).map(
       ({ Spec }) => Spec,
     );
-  } catch {
-    return undefined;
+  const signal = AbortSignal.timeout(RESPONSE_MS_MAX);
+  try {
+    return await read({ signal: AbortSignal.timeout(LEADER_MS_MAX) }).catch(() =>
+      read({ signal, stale: true }),
+    );
+  } catch (cause) {
+    if (!signal.aborted) return undefined;
+    const found = `the daemon has not listed the services within ${RESPONSE_MS_MAX / 1000} s`;
+    throw refused(`${found}, so nothing was done: see "shoal status" and try again`, { cause });
   }
 }
 
