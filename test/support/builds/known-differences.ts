@@ -76,9 +76,11 @@ const WITH_BUILDKIT: Rules = {
     ['Labels', 'ExposedPorts', 'Volumes'].includes(subject) &&
     hasStagesOfOneStage(dockerfile) &&
     (shoal.match(/"[^"]*":/g)?.every((key) => peer.includes(key)) ?? false),
-  'Empty mount points': ({ shoal, peer }) =>
-    /\/(dev|proc|sys) drwx/.test(peer) &&
-    shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, ''),
+  'Empty mount points': ({ subject, shoal, peer }) =>
+    // They show in a copy of a stage's root, and in a listing of it.
+    (/\/(dev|proc|sys)$/.test(subject) && shoal === 'none' && peer.startsWith('directory ')) ||
+    (/\/(dev|proc|sys) drwx/.test(peer) &&
+      shoal === peer.replace(/(?<=\\n)[^\\ ]*\/(dev|proc|sys) drwxr-xr-x 0:0\\n/g, '')),
   '`mode` of a cache mount': ({ shoal, peer }, { dockerfile }) => {
     const masked = (text: string): string =>
       text.replaceAll('drwxrwxrwx', 'drwxr-xr-x').replaceAll('writable\\n', '');
