@@ -4,7 +4,7 @@ import { archiveOf } from './case-files.ts';
 import type { BuildOutcome } from './client-build.ts';
 import { BASE_IMAGES } from './fixtures.ts';
 import { summaryOfFiles } from './image-summary.ts';
-import { type Difference, KNOWN_DIFFERENCES } from './known-differences.ts';
+import { buildKitTwinOf, type Difference, KNOWN_DIFFERENCES } from './known-differences.ts';
 import type { PeerAnswers } from './peer-answers.ts';
 import { inPeerDialect } from './peer-dialect.ts';
 
@@ -22,7 +22,12 @@ export async function differencesOf(
     Object.values(KNOWN_DIFFERENCES[given.isClassic ? 'classic' : 'buildkit']).some((matches) =>
       matches(difference, given),
     );
-  return (await allDifferences(given, found, answers)).filter((difference) => !isKnown(difference));
+  const unknown = (await allDifferences(given, found, answers)).filter((difference) => !isKnown(difference));
+  const twin = buildKitTwinOf(given);
+  if (unknown.length === 0 || twin === undefined) return unknown;
+  const toBuildKit = new Set((await allDifferences(twin, found, answers)).map(({ subject }) => subject));
+  if (toBuildKit.has('result')) return unknown;
+  return unknown.filter(({ subject }) => !subject.startsWith('/') || toBuildKit.has(subject));
 }
 
 /**

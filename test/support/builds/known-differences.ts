@@ -93,6 +93,18 @@ const CONTAINER_FOLDER = /^\/(usr\/src|data|rel|v|srv|srv\/data)(\/|$)/;
 /** Has the names of the links to directories in generated builds. */
 const WILDCARD_BELOW_LINK = /\b(soft|sub|lib|link|clash\/app)\/[^\s"]*[*?[]|[*?\]]\/[\s"]/;
 
+function hasWildcardBelowLink({ dockerfile, buildArgs = {} }: BuildCase): boolean {
+  return [dockerfile, ...Object.values(buildArgs)].some((text) => WILDCARD_BELOW_LINK.test(`${text}\n`));
+}
+
+/**
+ * Returns the same build for BuildKit, if its result decides: files that the classic builder's wildcards miss can replace
+ * any other file, which no rule could tell from a fault.
+ */
+export function buildKitTwinOf(given: BuildCase): BuildCase | undefined {
+  return given.isClassic && hasWildcardBelowLink(given) ? { ...given, isClassic: false } : undefined;
+}
+
 const WITH_CLASSIC_BUILDER: Rules = {
   'Set-uid bits and capabilities': ({ shoal, peer }) =>
     shoal.replace(/^file [246](?=\d{3} )/, 'file ').replace(/ security\.capability=\w+/, '') === peer,
@@ -115,10 +127,10 @@ const WITH_CLASSIC_BUILDER: Rules = {
       .slice(1, -1)
       .split(',')
       .every((field) => peer.includes(field)),
-  'Wildcards below a link': ({ shoal, peer }, { dockerfile, buildArgs = {} }) =>
+  'Wildcards below a link': ({ shoal, peer }, given) =>
     (peer === 'none' || peer.includes('no source files were specified')) &&
     !shoal.startsWith('refused') &&
-    [dockerfile, ...Object.values(buildArgs)].some((text) => WILDCARD_BELOW_LINK.test(`${text}\n`)),
+    hasWildcardBelowLink(given),
   'The group of new directories below a set-gid directory': ({ shoal, peer }) =>
     shoal === 'directory 2755 0:200' && peer === 'directory 2755 0:0',
   'A destination that ends in `/.`': ({ subject, shoal, peer }, { dockerfile }) =>

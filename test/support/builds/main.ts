@@ -6,6 +6,7 @@ import { printCase } from './build-case.ts';
 import { startShoal } from './build-engines.ts';
 import { compareBuilds, forEachBuild, RECORDED_SEEDS, seedsFrom } from './comparison.ts';
 import { generateBuild } from './generator/generate.ts';
+import { buildKitTwinOf } from './known-differences.ts';
 import { COLLECTED, PeerAnswers, RECORDED } from './peer-answers.ts';
 import { WRITTEN_BUILDS } from './written/all.ts';
 
@@ -47,7 +48,7 @@ async function record(): Promise<void> {
   const generated = [
     ...RECORDED_SEEDS.buildkit.map((seed) => generateBuild(seed)),
     ...RECORDED_SEEDS.classic.map((seed) => generateBuild(seed, { isClassic: true })),
-  ];
+  ].flatMap((given) => [given, buildKitTwinOf(given) ?? []].flat());
   await forEachBuild(
     [...written, ...generated],
     async (given) => void (await answers.outcomeOf(DOCKERD, given)),
