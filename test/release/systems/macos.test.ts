@@ -15,7 +15,8 @@ test('macOS: npm start names a virtual machine', async (t) => {
 });
 
 test('macOS: npm test passes what needs no Linux, and counts the rest', async (t) => {
-  t.timeout(20 * 60_000);
+  // All tests need about 10 minutes of processor time, and share the processors with other jobs.
+  t.timeout((SAMPLE.length === 0 ? 45 : 20) * 60_000);
   const { code, text } = await runToEnd([process.execPath, 'test/run/main.ts', ...SAMPLE], ON_MAC);
   t.regex(text, /Missing: Linux .*\nNot run .*\n\d{3,} passed, 0 failed, \d+ skipped/);
   t.is(code, 0);
