@@ -1,6 +1,7 @@
 import { assert } from '#proto/base/assert.ts';
 import type { NodeId, TaskId } from '#proto/types/ids.ts';
 import type { Task } from '#proto/types/objects.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import type { Volume, VolumeData } from '#proto/types/volumes/volume.ts';
 import { pendingTasks } from '#scheduler/cluster-facts.ts';
 import { NodeLoads } from '#scheduler/node-loads.ts';
@@ -11,12 +12,12 @@ import type { StoreView } from '../store/view.ts';
 import type { Controller, Plan } from './controller.ts';
 import { withJoins } from './dependencies/join-pins.ts';
 import { wantedHostOf } from './dependencies/joins.ts';
-import { EMPTY_PLAN, indivisible, joinPlans } from './plans.ts';
+import { EMPTY_PLAN, indivisible, joinPlans, waitUntil } from './plans.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 import { nextGeneration } from './volumes/operations/operation.ts';
 import { pinOf } from './volumes/pins.ts';
 import { rowOf } from './volumes/records.ts';
-import { groupPinOf } from './volumes/spec-groups.ts';
+import { groupOf, groupPinOf } from './volumes/spec-groups.ts';
 import { isUnused } from './volumes/unused.ts';
 
 /**
@@ -34,7 +35,7 @@ export const scheduleController: Controller = {
     const changes = [...held, ...waiting]
       .filter(({ task, reason }) => task.status.error !== reason)
       .map(({ task, reason }) => blockedTaskChange(task, reason, nowMs));
-    return joinPlans([assignments(view, placed), { changes }]);
+    return joinPlans([assignments(view, placed, nowMs), { changes }]);
   },
 };
 
@@ -62,9 +63,9 @@ function applyPins(
   return { free, pins, held };
 }
 
-/** If tasks that share a new volume got different nodes, the first decides; the next round places the others there. */
-function assignments(view: StoreView, placed: Placement['placed']): Plan {
-  const chosen = new Map<string, NodeId>();
+/** If tasks of one new volume or one group got different nodes, the first decides; the next round or pass places the others there. */
+function assignments(view: StoreView, placed: Placement['placed'], nowMs: number): Plan {
+  const chosen = new Map<string | ServiceSpec, NodeId>();
   const plans = placed.map(({ task, nodeId }): Plan => {
     const host = wantedHostOf(view, task);
     const assignment: Change = {
@@ -74,9 +75,12 @@ function assignments(view: StoreView, placed: Placement['placed']): Plan {
       ...(host && { joinedTaskId: host.id }),
     };
     const volumes = boundVolumesOf(view, task);
-    if (volumes.some(({ id }) => (chosen.get(id) ?? nodeId) !== nodeId)) return EMPTY_PLAN;
+    const keys = [...volumes.map(({ id }) => id), groupOf(view, task)?.[0]].filter(
+      (key) => key !== undefined,
+    );
+    if (keys.some((key) => (chosen.get(key) ?? nodeId) !== nodeId)) return waitUntil(nowMs);
     const moved = volumes.filter(({ id, data }) => !chosen.has(id) && data?.nodeId !== nodeId);
-    for (const { id } of volumes) chosen.set(id, nodeId);
+    for (const key of keys) chosen.set(key, nodeId);
     if (moved.length === 0) return { changes: [assignment] };
     assert(
       moved.every((volume) => hasNoData(view, volume)),

@@ -1,14 +1,12 @@
 import { sameValue } from '#proto/types/same-value.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
-import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { shortName } from '#proto/types/stacks.ts';
 import { hostFoldersText, tieConstraintOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
-import type { NamedMount } from '#proto/types/volumes/rules.ts';
 import { normalTaskOf } from '../../../orchestrator/normal-spec.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
-import { isWhollyBound, managersKnowSharing, sharesVolumes } from '../../../orchestrator/volumes/sharing.ts';
-import { commonMountsOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
+import { managersKnowSharing } from '../../../orchestrator/volumes/sharing.ts';
+import { commonMountsOf, gatheringVolumesOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
 import type { StackDraft } from '../stack-draft.ts';
 
@@ -21,30 +19,6 @@ export function withSharedVolumes(view: StoreView, spec: ServiceSpec): ServiceSp
   const hadLabel = view.services.byName(spec.name)?.spec.labels?.[SHARED] !== undefined;
   if (commonMountsOf(spec).length === 0 || !(hadLabel || managersKnowSharing(view))) return spec;
   return { ...spec, labels: { [SHARED]: 'true', ...spec.labels } };
-}
-
-/** Whether managers may follow the volume of a mount. One without labels, as of an external volume, has those of the volume. */
-export function isFollowable({ volumes }: StoreView, { source, volume }: NamedMount): boolean {
-  const row = volumes.get(source);
-  const hasLabels = Object.keys(volume?.labels ?? {}).length > 0;
-  return (
-    volumeSettingsOf(hasLabels ? volume : row).follows && !row?.copies.some(({ folder }) => folder?.hasDriver)
-  );
-}
-
-/** Whether a service runs, or will run, where the data of a volume is. It does not if it has used the folders of several nodes. */
-export function gathersAt(view: StoreView, spec: ServiceSpec, mount: NamedMount): boolean {
-  if (!sharesVolumes(spec) || !isFollowable(view, mount)) return false;
-  const row = view.volumes.get(mount.source);
-  if (row === undefined) return true;
-  const folders = row.wasRemoved ? 0 : row.copies.filter(({ folder }) => folder).length;
-  const user = row.users.find(({ serviceId }) => serviceId === view.services.byName(spec.name)?.id);
-  return folders <= 1 || (user === undefined ? row.data !== undefined : isWhollyBound(user));
-}
-
-/** Returns the names of the volumes at whose data a service runs. */
-export function gatheringVolumesOf(view: StoreView, spec: ServiceSpec): string[] {
-  return commonMountsOf(spec).flatMap((mount) => (gathersAt(view, spec, mount) ? mount.source : []));
 }
 
 /** Refuses services that share volumes if each has a suitable node, but no node suits all. */

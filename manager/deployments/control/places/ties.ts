@@ -19,12 +19,12 @@ import { nodeNameOf } from '../../../orchestrator/slots.ts';
 import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
 import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
 import { hasSeveralTasks, managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
-import { groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
+import { gatheringVolumesOf, groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { changesTasks } from '../../plan/wanted-spec.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
-import { changesPlace, gatheringVolumesOf } from './shared-volumes.ts';
+import { changesPlace } from './shared-volumes.ts';
 import type { Survey } from './survey.ts';
 
 /*

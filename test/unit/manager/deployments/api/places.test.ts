@@ -266,6 +266,47 @@ test('places: the first task goes to a node that suits the services which follow
     }
 });
 
+const OTHER = volume('shop_other', 'shop');
+const AFTER_BOTH = { 'shoal.depends-on': 'a:healthy,b:healthy' };
+const joinerOf = (host: string) => ({ Labels: { ...AFTER_BOTH, 'shoal.join.service': host } });
+
+/** The services `a` and `b` have nothing in common but those that follow them. */
+const LINKED: Record<string, (ofB: { Labels: Record<string, string> }) => NamedJson[]> = {
+  'two volumes': (ofB) => [
+    user('a', UPLOADS),
+    user('b', OTHER, ofB),
+    service('c', { container: { Mounts: [UPLOADS, { ...OTHER, Target: '/other' }] }, Labels: AFTER_BOTH }),
+  ],
+  'namespaces and a volume': (ofB) => [service('a'), user('b', OTHER, ofB), user('c', OTHER, joinerOf('a'))],
+  'the volume of their joiners': (ofB) => [
+    service('a'),
+    service('b', ofB),
+    user('c', OTHER, joinerOf('a')),
+    user('d', OTHER, joinerOf('b')),
+  ],
+};
+
+for (const [link, servicesOf] of Object.entries(LINKED))
+  for (const [order, Labels] of Object.entries({
+    'at once': {},
+    'in turn': { 'shoal.depends-on': 'a:healthy' },
+  }))
+    test(`places: services that start ${order} and are later linked by ${link} start once, on one node`, async (t) => {
+      await using lab = await openLab();
+      const Services = servicesOf({ Labels });
+      await lab.deploy({ Services });
+      t.deepEqual(nodesOf(lab), Array(Services.length).fill(nodesOf(lab)[0]));
+      t.is([...lab.view.tasks.all()].length, Services.length);
+    });
+
+for (const on of ['', 'w2'])
+  test(`places: a volume that is not followed draws no replica to its other user on ${on || 'any node'}`, async (t) => {
+    await using lab = await openLab();
+    const cache = { ...UPLOADS, VolumeOptions: { Labels: { 'shoal.volume.follow': 'false' } } };
+    await lab.deploy({ Services: [user('web', cache, THREE), user('worker', cache, { on })] });
+    t.is(new Set(nodesOf(lab)).size, 3);
+  });
+
 test('places: a service that shares namespaces starts again only if the plan says so', async (t) => {
   await using lab = await openLab();
   const Labels = { 'shoal.depends-on': 'vpn:started', 'shoal.join.service': 'vpn' };
