@@ -97,7 +97,7 @@ export interface Stage extends Written {
   readonly name?: string;
   readonly platform?: string;
   readonly instructions: readonly Instruction[];
-  /** The build context with the stage's name has replaced its base and its instructions. */
+  /** The build context with the stage's name has replaced its base and its instructions. As in BuildKit, ONBUILD stays. */
   readonly isContext?: true;
 }
 

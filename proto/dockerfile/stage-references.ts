@@ -24,7 +24,8 @@ export function withContexts(
     const { name } = stage;
     const platform = located(stage, () => platformOf(stage, globals, dockerfile.escape)) ?? target;
     if (name === undefined || !hasContext(name, platform)) return stage;
-    return { ...stage, text: `FROM ${name}`, base: name, instructions: [], isContext: true };
+    const instructions = stage.instructions.filter(({ kind }) => kind === 'onbuild');
+    return { ...stage, text: `FROM ${name}`, base: name, instructions, isContext: true };
   });
   return { ...dockerfile, stages };
 }

@@ -34,8 +34,13 @@ export function selectTarget(written: Dockerfile, opts: TargetOpts): Target {
   }
   const stages = dockerfile.stages
     .slice(0, last + 1)
-    .map((stage, at) => (at === last ? withLabels(stage, opts.labels) : stage));
+    .map((stage, at) => (at === last ? withLabels(asTarget(stage), opts.labels) : stage));
   return { dockerfile: { ...dockerfile, stages }, args };
+}
+
+/** The triggers of a stage that a context replaces are only for the stages that start from it, not for the built image. */
+function asTarget(stage: Stage): Stage {
+  return stage.isContext ? { ...stage, instructions: [] } : stage;
 }
 
 /** Evaluates the arguments before the first FROM. INVALID_ARGUMENT if a default value is invalid. Pure. */

@@ -18,7 +18,7 @@ export interface LintStage {
   readonly base: string;
   /** Index of the earlier stage that FROM names; undefined if FROM names an image. */
   readonly parent: number | undefined;
-  /** A build context with the stage's name replaces it, so its instructions have no effect. */
+  /** A build context with the stage's name replaces it, so only its ONBUILD instructions have an effect. */
   readonly isContext: boolean;
 }
 
@@ -65,9 +65,8 @@ export function lintFileOf(
     const [written = '', , name = ''] = from.args;
     const base = resultOrNothing(() => expandWord(written, globalArgs, { escape: escapeChar })) ?? '';
     const parent = stages.findLastIndex((stage) => stage.name !== '' && isSame(stage.name, base));
-    const builtParent = stages[parent]?.isContext ? undefined : stages[parent];
     const inherited =
-      builtParent?.nodes.flatMap(({ child }) => child ?? []) ??
+      stages[parent]?.nodes.flatMap(({ child }) => child ?? []) ??
       triggersOf(base).flatMap((trigger) => resultOrNothing(() => parseDockerfile(trigger).nodes) ?? []);
     stages.push({
       triggers: inherited.map((node) => ({ ...node, startLine: from.startLine, endLine: from.endLine })),

@@ -54,6 +54,16 @@ test('stages with one name: FROM takes the last one before it, --from and the ta
   t.deepEqual(needed(text, { target: 'x' }), [2]);
 });
 
+test('stage that a context replaces: keeps its triggers, unless it is the target', (t) => {
+  const text = 'FROM a AS x\nRUN false\nONBUILD RUN true\nFROM x AS y';
+  const kindsFor = (target: string) =>
+    select(text, { target, hasContext: (name) => name === 'x' }).dockerfile.stages[0]?.instructions.map(
+      ({ kind }) => kind,
+    );
+  t.deepEqual(kindsFor('y'), ['onbuild']);
+  t.deepEqual(kindsFor('x'), []);
+});
+
 test('stage that a context replaces: its base is not needed, and earlier stages may copy from it', (t) => {
   const opts = { hasContext: (name: string) => name === 'x' };
   t.deepEqual(needed('FROM a AS base\nFROM base AS x\nRUN false\nFROM x', opts), [1, 2]);

@@ -165,6 +165,7 @@ test('triggers of the base set the working directory and variables of a stage', 
   const opts = { envOf: () => [], triggersOf: () => ['WORKDIR /a', 'ARG A'] };
   const text = 'FROM x AS base\nWORKDIR b\nONBUILD ARG B\nFROM base\nUSER $A$B\n';
   t.deepEqual(found(text, opts), []);
+  t.deepEqual(found(text.replace('$A', ''), { ...opts, hasContext: (name) => name === 'base' }), []);
 });
 
 test('stage that the build does not need: only the rules about syntax apply', (t) => {
