@@ -1,15 +1,18 @@
 import type { LifecycleVerb, LifecycleView } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
+import type { Service } from '#proto/types/objects.ts';
 import { followsCompose } from '#proto/types/settings/read.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { findService } from '../control/lookup.ts';
 import type { ServicesModules } from '../control/services.ts';
 import { imageVolumesOf } from '../deployments/control/image-volumes.ts';
 import { unnamedPathsOf } from '../deployments/control/lasting-volumes.ts';
+import { joinersOf } from '../orchestrator/dependencies/partners.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { refuseUnreadable } from '../store/releases.ts';
 import { retryOutOfSequence } from '../store/retry.ts';
-import { planLifecycle } from './plan.ts';
+import type { StoreView } from '../store/view.ts';
+import { joinerRisk, planLifecycle } from './plan.ts';
 
 type LifecycleModules = Pick<ServicesModules, 'store' | 'clock' | 'images' | 'log'>;
 
@@ -44,7 +47,7 @@ export class Lifecycle {
       risks,
     } = planLifecycle(verb, new ServiceState(view, service), atMs);
     refuseUnreadable({ changes, atMs }, view);
-    const costs = risks ? [...risks, ...(await this.#lostVolumesOf(spec, request.signal))] : [];
+    const costs = risks ? [...risks, ...(await this.#allLostVolumes(view, service, request.signal))] : [];
     if (costs.length > 0 && !request.isForced)
       throw refused(
         `cannot ${verb} service ${spec.name}: ${costs.join('; ')}. To ${verb} it anyway, add --force`,
@@ -52,6 +55,13 @@ export class Lifecycle {
     if (changes.length > 0 && !request.isDryRun)
       await store.update({ expects: [{ table: 'service', id, version }], changes });
     return { Action: action, Notes: [...costs, ...notes] };
+  }
+
+  async #allLostVolumes(view: StoreView, service: Service, signal: AbortSignal): Promise<string[]> {
+    const risks = await this.#lostVolumesOf(service.spec, signal);
+    for (const joiner of joinersOf(view, service))
+      for (const risk of await this.#lostVolumesOf(joiner.spec, signal)) risks.push(joinerRisk(joiner, risk));
+    return risks;
   }
 
   /** `shoal deploy` gives anonymous volumes names. Those of other services are removed with their tasks. */

@@ -2,11 +2,12 @@ import type { LifecycleVerb, LifecycleView } from '#proto/api/services.ts';
 import { refused } from '#proto/base/errors.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import { isScheduled } from '#proto/types/job-schedule.ts';
-import type { Revision, UpdateStatus } from '#proto/types/objects.ts';
+import type { Revision, Service, UpdateStatus } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { restartsOf } from '../deployments/plan/restarts.ts';
 import { isRestarting } from '../orchestrator/dependencies/origin.ts';
+import { joinersOf } from '../orchestrator/dependencies/partners.ts';
 import { hasFirstStart } from '../orchestrator/lifecycle.ts';
 import { desiredOf, isUpdating } from '../orchestrator/rollout/readiness.ts';
 import { haveSameTasks, isPaused, type ServiceState, updateConfigOf } from '../orchestrator/service-state.ts';
@@ -17,6 +18,7 @@ import { dumpersOf } from '../orchestrator/volumes/operations/backup-schedule.ts
 import { lossesOfStart } from '../orchestrator/volumes/stopped-users.ts';
 import { slotOrderOf } from '../orchestrator/volumes/writers.ts';
 import type { Change } from '../store/changes.ts';
+import type { StoreView } from '../store/view.ts';
 
 /* Decides what a stop, start or restart does to one service. Each may be repeated. Pure. */
 
@@ -73,7 +75,13 @@ function planStop(state: ServiceState): LifecyclePlan {
   const ofUpdate = runsOtherVersion(state)
     ? ['its update is unfinished, and the old version may not start again']
     : [];
-  return { action: 'stop', changes, notes, risks: [...dataRisksOf(state), ...ofUpdate] };
+  const ofJoiners = joinerNotes(state, 'is down until the start');
+  return {
+    action: 'stop',
+    changes,
+    notes: [...ofJoiners, ...notes],
+    risks: [...risksOf(state), ...ofUpdate],
+  };
 }
 
 /** The same version needs no canaries. Its revision stays in its deployment, so that a rollback of the stack looks past it. */
@@ -98,7 +106,8 @@ function planRestart(state: ServiceState, nowMs: number): LifecyclePlan {
     { kind: 'putService', service: { id, spec: { ...spec, task } } },
     { kind: 'annotateSpec', serviceId: id, update, ...(deployment !== undefined && { deployment }) },
   ];
-  return { action: 'restart', changes, notes: downtimeOf(state), risks: dataRisksOf(state) };
+  const notes = [...downtimeOf(state), ...joinerNotes(state, 'restarts too')];
+  return { action: 'restart', changes, notes, risks: risksOf(state) };
 }
 
 /** Whether an unfinished update has left tasks that differ from the spec by more than a restart. */
@@ -111,7 +120,24 @@ function runsOtherVersion({ view, service, slots }: ServiceState): boolean {
     .some((row) => !row || !current || !haveSameTasks(unforced(row), unforced(current)));
 }
 
-function dataRisksOf({ view, service }: ServiceState): string[] {
+function joinerNotes({ view, service }: ServiceState, effect: string): string[] {
+  return joinersOf(view, service).map(
+    ({ spec }) => `service ${spec.name} runs in its namespaces, and ${effect}`,
+  );
+}
+
+export function joinerRisk({ spec }: Service, risk: string): string {
+  return `service ${spec.name} runs in its namespaces and would stop too, but ${risk}`;
+}
+
+function risksOf({ view, service }: ServiceState): string[] {
+  const ofJoiners = joinersOf(view, service).flatMap((joiner) =>
+    dataRisksOf(view, joiner).map((risk) => joinerRisk(joiner, risk)),
+  );
+  return [...dataRisksOf(view, service), ...ofJoiners];
+}
+
+function dataRisksOf(view: StoreView, service: Service): string[] {
   const ofVolumes = view.volumes.byService(service.id).flatMap((volume) => {
     const kind = volume.operation?.kind;
     const needsTask = kind === 'restore' || (kind === 'backup' && dumpersOf(view, volume).length > 0);

@@ -6,6 +6,7 @@ import { TaskState } from '#proto/types/states.ts';
 import { hostFoldersOf } from '#proto/types/volumes/host-folders.ts';
 import { compareAge, endedAtMs, isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
+import { joinersOf } from './dependencies/partners.ts';
 import { isStarting } from './slots.ts';
 import { boundVolumesOf, mountsOf } from './volumes/bindings.ts';
 
@@ -90,6 +91,11 @@ export function hasFirstStart(view: StoreView, service: Service): boolean {
   return (
     keepsData(view, service) && view.tasks.byService(service.id).some((task) => isInFirstStart(view, task))
   );
+}
+
+/** Whether the end of a service's tasks would cut a first start short: its own, or one in its namespaces. */
+export function hostsFirstStart(view: StoreView, service: Service): boolean {
+  return [service, ...joinersOf(view, service)].some((each) => hasFirstStart(view, each));
 }
 
 /** The managers do not know the check of an image. */

@@ -9,7 +9,7 @@ import { isUnknownRoute } from '../engine-client.ts';
 import { withRetries } from '../progress/retry.ts';
 import { followProgress } from '../progress/service.ts';
 import { harmless } from '../terminal.ts';
-import { dependenciesOf, isJob, stagesOf } from './order.ts';
+import { dependenciesOf, hostsOf, isJob, stagesOf } from './order.ts';
 import { awaitStandbyCopies, awaitStop } from './stopping.ts';
 
 export interface LifecycleOpts {
@@ -82,6 +82,8 @@ function warnOfDependents(plan: readonly Step[], all: readonly ServiceJson[]): v
   const stopping = new Set(plan.filter(({ Action }) => Action === 'stop').map(({ service }) => service));
   const dependents = all
     .filter((each) => !each.Stopped && !isJob(each) && !plan.some(({ service }) => service === each))
+    // The plan says that these stop too.
+    .filter((each) => !hostsOf(each, all).some((host) => stopping.has(host)))
     .filter((each) => dependenciesOf(each, all).some((other) => stopping.has(other)));
   if (dependents.length > 0)
     console.error(`Warning: these services lose a dependency, and are not stopped: ${namesOf(dependents)}`);

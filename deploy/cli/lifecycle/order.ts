@@ -1,6 +1,6 @@
 import type { ServiceJson } from '#proto/api/docker.ts';
 import type { LifecycleVerb } from '#proto/api/services.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts';
 import { findByNames } from '#proto/types/stacks.ts';
 
 export function isJob({ Spec: { Mode } }: ServiceJson): boolean {
@@ -9,13 +9,24 @@ export function isJob({ Spec: { Mode } }: ServiceJson): boolean {
 
 /** Returns the services that one depends on or shares namespaces with, also through others. */
 export function dependenciesOf(service: ServiceJson, all: readonly ServiceJson[]): ServiceJson[] {
+  return reachedFrom(service, all, ({ dependsOn = [], joins = [] }) => [dependsOn, joins].flat());
+}
+
+/** Returns the services in whose namespaces one runs, also through others. */
+export function hostsOf(service: ServiceJson, all: readonly ServiceJson[]): ServiceJson[] {
+  return reachedFrom(service, all, ({ joins }) => (joins ? [joins] : []));
+}
+
+function reachedFrom(
+  service: ServiceJson,
+  all: readonly ServiceJson[],
+  linksOf: (settings: ServiceSettings) => readonly { readonly fullNames: readonly string[] }[],
+): ServiceJson[] {
   const byName = (name: string): ServiceJson | undefined => all.find(({ Spec }) => Spec.Name === name);
   const reached = new Set([service]);
-  for (const { Spec } of reached) {
-    const { dependsOn = [], joins = [] } = settingsOf({ labels: Spec.Labels });
-    for (const { fullNames } of [dependsOn, joins].flat())
+  for (const { Spec } of reached)
+    for (const { fullNames } of linksOf(settingsOf({ labels: Spec.Labels })))
       reached.add(findByNames({ byName }, fullNames) ?? service);
-  }
   return [...reached].slice(1);
 }
 

@@ -8,6 +8,7 @@ import type { Mount, PortConfig, ServiceSpec } from '#proto/types/specs.ts';
 import { currentPinWithPlatforms } from '../../control/image-pin.ts';
 import { pendingSpecsOf } from '../../control/pending-deployments.ts';
 import { secondWriterWarnings } from '../../control/volume-checks.ts';
+import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
@@ -68,18 +69,26 @@ function undoneChanges(view: StoreView, { stack, spec }: Deployment): StackProbl
   );
 }
 
+function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
+  if (!changesTasks(before, spec)) return [];
+  return [before, ...joinersOf(view, before)]
+    .filter((service) => mayBeInFirstStart(view, service))
+    .map(({ id, spec: { name } }) => {
+      const task = id === before.id ? 'a task' : `a task of ${name} in its namespaces`;
+      return `this change stops ${task} that may not have finished its first start. An import that is cut short is not repeated: if "shoal logs ${name}" shows one, wait for its end`;
+    });
+}
+
 /**
  * Without a health check, only a failed deployment that has spared the service tells of a first start. If it has failed because
  * the service was not ready, the task's state tells.
  */
-function cutFirstStarts(view: StoreView, before: Service, spec: ServiceSpec): string[] {
-  const { changed, failure } = keeperOf(view, before)?.status ?? {};
-  const entry = changed?.find(({ name }) => name === spec.name);
-  const wasSpared = entry && !entry.hasRun && failure?.service !== spec.name && keepsData(view, before);
-  if (!(wasSpared || hasFirstStart(view, before)) || !changesTasks(before, spec)) return [];
-  return [
-    `this change stops a task that may not have finished its first start. An import that is cut short is not repeated: if "shoal logs ${spec.name}" shows one, wait for its end`,
-  ];
+function mayBeInFirstStart(view: StoreView, service: Service): boolean {
+  const { name } = service.spec;
+  const { changed, failure } = keeperOf(view, service)?.status ?? {};
+  const entry = changed?.find((each) => each.name === name);
+  const wasSpared = entry && !entry.hasRun && failure?.service !== name && keepsData(view, service);
+  return wasSpared || hasFirstStart(view, service);
 }
 
 function moveText(port: PortConfig, wanted: readonly ServiceSpec[]): string | undefined {

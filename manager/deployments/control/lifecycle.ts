@@ -3,7 +3,7 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
-import { hasFirstStart } from '../../orchestrator/lifecycle.ts';
+import { hostsFirstStart } from '../../orchestrator/lifecycle.ts';
 import { isServer } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
@@ -32,7 +32,7 @@ export function withRunOnce(
  */
 export function withFirstStartSpared({ view, findings, stack }: StackDraft, spec: ServiceSpec): ServiceSpec {
   const service = view.services.byName(spec.name);
-  if (service === undefined || !hasFirstStart(view, service) || !changesTasks(service, spec)) return spec;
+  if (service === undefined || !hostsFirstStart(view, service) || !changesTasks(service, spec)) return spec;
   const { healthcheck: wanted, ...container } = spec.task.container;
   const { healthcheck } = service.spec.task.container;
   // Another command or timeout may be what makes the check pass at all.

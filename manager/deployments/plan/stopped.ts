@@ -1,6 +1,7 @@
 import type { ChangedService } from '#proto/types/deployment.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isJob } from '#proto/types/specs.ts';
+import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
@@ -35,7 +36,7 @@ export function stopBefore(end: Step, input: StepInput, staying: ReadonlySet<str
   if (untilMs > nowMs) return { status, requeueAtMs: untilMs };
   const open = entries
     .flatMap((entry) => startedService(view, entry) ?? [])
-    .filter((each) => !isLoading(view, each));
+    .filter((each) => ![each, ...joinersOf(view, each)].some((one) => isLoading(view, one)));
   const next = open.filter((service) => !isNeeded(view, service, open));
   if (next.length === 0 || next.length === open.length)
     return { ...end, changes: [...open.map(stop), ...(end.changes ?? [])] };

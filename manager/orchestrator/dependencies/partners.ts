@@ -4,6 +4,7 @@ import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { isOneOff, settingsOf } from '#proto/types/settings/read.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
+import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { boundVolumesOf, type MountingTask } from '../volumes/bindings.ts';
 import { firstSlotOf, hostServiceOf } from './joins.ts';
@@ -27,6 +28,16 @@ function joinersByHost(view: StoreView): Joiners {
   const group = ({ joining }: StoreView['services']): Joiners =>
     Map.groupBy(joining.all(), ({ spec }) => hostServiceOf(view, settingsOf(spec))?.id);
   return memoize(view.cached(newCache), group)(view.services);
+}
+
+/** Returns the services whose tasks end with those of `host`, because they run in its namespaces, also through others. */
+export function joinersOf(view: StoreView, host: Service): Service[] {
+  if (view.services.joining.size === 0) return [];
+  const group = new Map([[host.id, host]]);
+  // The loop also visits the entries that it adds.
+  for (const id of group.keys())
+    for (const each of joinersByHost(view).get(id) ?? []) group.set(each.id, each);
+  return [...group.values()].slice(1).filter(({ id }) => view.tasks.byService(id).some(isActive));
 }
 
 /** Returns one task with the current spec for each service that must run on the node of a task, also through others. */

@@ -56,6 +56,28 @@ test.serial(
   },
 );
 
+test.serial('lifecycle: an import is also protected from the service in whose network it runs', async (t) => {
+  t.timeout(TEST_MS_MAX);
+  await withSharedPair(t, async (cluster) => {
+    const { deploy, inDb, shoal } = await projectOn(cluster);
+    const check = 'healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}';
+    const services = (version: number) =>
+      `vpn: {image: "web:1", init: true, environment: [A=${version}], command: sleep 999}, db: {${DB}, ${check}, network_mode: "service:vpn"}`;
+    await deploy(services(1), '1', '--detach');
+    await waitFor('the import runs', async () => (await inDb('test -e /data/rows')) === 'exit 0');
+    t.regex(await shoal(['stack', 'abort', 'shop']), /Still running.*shop_db/s);
+    for (const verb of ['restart', 'stop'])
+      t.regex(await shoal([verb, 'vpn', '--yes']), /shop_db runs in its namespaces.*--force.*exit 1$/s);
+    t.regex(await deploy(services(2), '1', '--dry-run'), /DANGER.*shop_db.*first start/);
+    await inDb('touch /go');
+    t.regex(await deploy(services(1)), /exit 0$/);
+    t.is(await inDb('cat /data/rows'), '1\n2\nexit 0');
+    const plan = await shoal(['stop', 'vpn', '--dry-run']);
+    t.regex(plan, /shop_db runs in its namespaces, and is down until the start/);
+    t.notRegex(plan, /not stopped/);
+  });
+});
+
 for (const [cause, services] of Object.entries({
   "a neighbour's failure": `db: {${DB}}, typo: {${BASE}, restart: "no", depends_on: [db], command: "false"}`,
   'its failed hook': `db: {${DB}, post_start: [{command: test -e /ready}]}`,

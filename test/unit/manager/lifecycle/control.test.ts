@@ -176,6 +176,31 @@ test('a database is not stopped in its first start', async (t) => {
   await t.throwsAsync(shop.send('stop', { name: 'db' }), { message: /initialising/ });
 });
 
+const IN_WEB = { 'shoal.join.service': 'shop_web' };
+
+test('a service is not stopped or restarted during a first start in its namespaces', async (t) => {
+  const shop = new Shop();
+  shop.sim.outcome = (_task, _spec, step) => (step === 'start' ? 'hangs' : 'works');
+  const labels = { ...IN_WEB, 'shoal.lifecycle': 'compose' };
+  shop.write('db', 'db:1', { ...mounting({ source: 'data' }), labels });
+  shop.sim.advance(1_000);
+  for (const task of shop.sim.tasks(shop.service('db').id))
+    shop.sim.report(task, { state: TaskState.Starting });
+  for (const verb of ['stop', 'restart'] as const)
+    await t.throwsAsync(shop.send(verb), { message: /shop_db runs in its namespaces.*initialising/ });
+  t.is(shop.service('db').tasksMade, 1);
+});
+
+test('an anonymous volume of a service in its namespaces is lost only by force, and the plan names that service', async (t) => {
+  const shop = new Shop();
+  shop.write('cache', 'cache:1', { ...mounting({}), labels: IN_WEB });
+  shop.sim.advance(30_000);
+  await t.throwsAsync(shop.send('restart'), { message: /shop_cache runs in its namespaces/ });
+  const { Notes } = await shop.send('stop', { isForced: true });
+  t.true(Notes.includes('service shop_cache runs in its namespaces, and is down until the start'));
+  t.deepEqual(shop.running('cache'), []);
+});
+
 test('a dump that is due during a stop is made five minutes after the start', async (t) => {
   const labels = { 'shoal.backup.command': 'dump', 'shoal.backup.schedule': '30 * * * *' };
   const shop = new Shop(mounting({ source: 'data', volume: { labels } }));
