@@ -3,24 +3,13 @@ import { UPDATE_DEFAULTS } from '#proto/types/defaults.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
-import type { Node, Revision, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
+import type { Node, Service, Task, UpdateStatus } from '#proto/types/objects.ts';
 import { isAwayForReboot } from '#proto/types/reboot.ts';
-import { sameValue } from '#proto/types/same-value.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
-import { startSameTasks } from '#proto/types/settings/task-labels.ts';
 import type { TaskShare } from '#proto/types/settings/value-types.ts';
-import {
-  isJob,
-  type LabelMap,
-  type PortConfig,
-  type TaskSpec,
-  type UpdateConfig,
-  type UpdateOrder,
-  withPinnedImage,
-} from '#proto/types/specs.ts';
+import { isJob, type UpdateConfig, type UpdateOrder } from '#proto/types/specs.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
-import { withoutLiveLabels } from '#proto/types/volumes/live-labels.ts';
 import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
@@ -30,6 +19,7 @@ import { isWrittenInOrder } from './dependencies/origin.ts';
 import { partnerVolumeOf } from './dependencies/partners.ts';
 import { type PlacementCheck, serviceCheckOf } from './placement.ts';
 import { decodeSlot, endedByItself, groupBySlot, isGone, lastToLeave, newestOf, type Slot } from './slots.ts';
+import { type Difference, differenceOf } from './task-difference.ts';
 import { Deadline } from './updates/deadline.ts';
 import { boundVolumesOf } from './volumes/bindings.ts';
 
@@ -331,44 +321,6 @@ function volumesUsedBy({ volumes }: StoreView, { id }: Service): readonly Volume
   return volumes
     .byService(id)
     .filter(({ users }) => users.some((user) => user.serviceId === id && user.isBound));
-}
-
-type Difference = 'none' | 'placement' | 'all';
-
-/** What a spec says about its tasks. */
-interface Template {
-  readonly task: TaskSpec;
-  readonly ports?: readonly PortConfig[] | undefined;
-  readonly serviceLabels?: LabelMap | undefined;
-}
-
-/** Whether the tasks of two revisions are identical, including the placement. */
-export function haveSameTasks(a: Revision, b: Revision): boolean {
-  return differenceOf(a, b) === 'none';
-}
-
-function differenceOf(revision: Template, spec: Template): Difference {
-  if (!sameValue(portsOf(revision.ports), portsOf(spec.ports))) return 'all';
-  if (!startSameTasks(revision.serviceLabels, spec.serviceLabels)) return 'all';
-  if (sameValue(revision.task, spec.task)) return 'none';
-  const { placement: was, ...before } = comparable(withPinnedImage(revision.task));
-  const { placement: is, ...now } = comparable(withPinnedImage(spec.task));
-  if (!sameValue(before, now)) return 'all';
-  return sameValue(was, is) ? 'none' : 'placement';
-}
-
-/**
- * Removes what requires no new tasks: registry credentials, the live labels of volumes, and the order of mounts, which
- * Docker's client changes in any update.
- */
-function comparable(task: TaskSpec): TaskSpec {
-  const { registryAuth: _, mounts = [], ...container } = withoutLiveLabels(task).container;
-  const sorted = mounts.toSorted((a, b) => Number(a.target > b.target) - Number(a.target < b.target));
-  return { ...task, container: { ...container, mounts: sorted } };
-}
-
-function portsOf(ports: readonly PortConfig[] | undefined): readonly PortConfig[] {
-  return ports ?? [];
 }
 
 /**

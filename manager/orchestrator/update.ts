@@ -14,7 +14,6 @@ import { isUpdating } from './rollout/readiness.ts';
 import { judgedRevisionsOf, verdictChange } from './rollout/verdicts.ts';
 import {
   hasCanariesBeside,
-  haveSameTasks,
   isRollback,
   openCanaryOf,
   type ServiceState,
@@ -22,6 +21,7 @@ import {
 } from './service-state.ts';
 import { activeOf, isUnplaced, taskNameOf } from './slots.ts';
 import { isBeingDeployed } from './stacks.ts';
+import { haveSameTasks } from './task-difference.ts';
 import {
   brokenMembers,
   downText,

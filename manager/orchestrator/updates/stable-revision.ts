@@ -6,8 +6,9 @@ import { keptSpecOf } from '../../store/kept-spec.ts';
 import type { StoreView } from '../../store/view.ts';
 import { judgedRevisionsOf } from '../rollout/verdicts.ts';
 import { routesOfOthers } from '../routes/book.ts';
-import { haveSameTasks, isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
+import { isRollback, openCanaryOf, type ServiceState } from '../service-state.ts';
 import { isBeingDeployed } from '../stacks.ts';
+import { haveSameTasks } from '../task-difference.ts';
 
 /*
  * Finds the stable revision of a service: the last revision that ran well, to which a failed update rolls back. Each update
