@@ -85,11 +85,11 @@ function ownedMountsOf(project: Project, owner: string, visited: readonly string
   const service = entryOf(project.model.services, owner);
   if (service === undefined || visited.includes(owner)) return [];
   const inherited = (service.volumes_from ?? []).flatMap((entry) => {
-    const [other, access] = splitOnce(entry, ':');
+    const { other, modes } = volumesFromOf(entry);
     const found = ownedMountsOf(project, other, [...visited, owner]).filter(
       ({ mount }) => mount.type !== 'tmpfs',
     );
-    return access === 'ro'
+    return modes.includes('ro')
       ? found.map((each) => ({ ...each, mount: { ...each.mount, read_only: true } }))
       : found;
   });
@@ -97,14 +97,24 @@ function ownedMountsOf(project: Project, owner: string, visited: readonly string
   return [...new Map(all.map((each) => [each.mount.target, each])).values()];
 }
 
+/** The modes of Docker's `--volumes-from`. Shoal sets no SELinux labels, so `z` and `Z` change nothing. */
+const SHARING_MODES = ['ro', 'rw', 'z', 'Z'];
+
+function volumesFromOf(entry: string): { other: string; modes: string[] } {
+  const [other, list] = splitOnce(entry, ':');
+  return { other, modes: list ? list.split(',') : [] };
+}
+
 function checkVolumesFrom({ project, service, refuse, warn }: ServiceContext): void {
   for (const entry of service.volumes_from ?? []) {
-    const [other] = splitOnce(entry, ':');
+    const { other, modes } = volumesFromOf(entry);
     if (entry.startsWith('container:'))
       refuse(
         'volumes_from',
         `expected a service, found ${entry}: mount its volumes by name, with \`external: true\``,
       );
+    else if (modes.some((mode) => !SHARING_MODES.includes(mode)))
+      refuse('volumes_from', `expected the mode ro or rw, found ${entry}: write ${other}:ro or ${other}:rw`);
     else if (ownedMountsOf(project, other, []).length === 0)
       warn(
         'volumes_from',
@@ -181,7 +191,7 @@ function namedVolumeOf(project: Project, key: string, mount: ComposeMount): Json
 /** A volume that another service shares through `volumes_from` needs a name. */
 function anonymousVolumeOf(project: Project, { owner, mount }: OwnedMount): Json {
   const sharers = servicesOf(project.model).flatMap(([, service]) => service.volumes_from ?? []);
-  if (sharers.some((entry) => splitOnce(entry, ':')[0] === owner)) {
+  if (sharers.some((entry) => volumesFromOf(entry).other === owner)) {
     const Labels = withStackLabel(project, mount.volume?.labels);
     const Source = derivedName(project, owner, `${owner}:${mount.target}`);
     return { Source, VolumeOptions: { ...volumeOptionsOf(mount), Labels } };

@@ -92,6 +92,17 @@ test('volumes_from: shares named and anonymous volumes, unless the service has t
   ]);
 });
 
+test('volumes_from: ro counts beside other modes, and an unknown mode is refused', (t) => {
+  const app = { image: 'app', volumes: [{ type: 'volume', source: 'data', target: '/data' }] };
+  const withMode = (mode: string) =>
+    translated({ services: { app, web: { image: 'web', volumes_from: [`app:${mode}`] } } });
+  const isReadOnly = (mode: string) =>
+    specOf(withMode(mode).stack, 'web').task.container.mounts?.[0]?.readOnly;
+  t.deepEqual(['ro,z', 'Z,ro', 'rw'].map(isReadOnly), [true, true, undefined]);
+  for (const mode of ['readonly', 'RO', 'ro:z'])
+    t.deepEqual(placesOf(withMode(mode).problems), ['web volumes_from']);
+});
+
 test('tmpfs: options are translated, and a mode for another owner is left out', (t) => {
   const { spec, warnings } = translatedService({
     tmpfs: ['/a:size=1m,mode=770,exec', '/b:uid=1000,mode=0700'],
