@@ -191,7 +191,7 @@ function checkJoin(spec: ServiceSpec): void {
     throw refusal(
       spec,
       SERVICE_SETTINGS.joins,
-      `the tasks have the ${own} of ${joins.service}: move that setting there`,
+      `the tasks have the ${own} of ${joins.service}: move that setting there. In a Compose file, network_mode, pid and ipc set this label`,
     );
 }
 

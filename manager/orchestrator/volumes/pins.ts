@@ -56,7 +56,7 @@ function remedyOf({ id, users }: Volume): string {
   const move = `"shoal volume move ${id} NODE"`;
   const isShared = users.filter(({ isBound }) => isBound).length > 1;
   return isShared
-    ? `${move}; or, if its services are not meant to share data, give each its own volume`
+    ? `${move}; or give the services that mount it the same constraints; or, if they are not meant to share data, give each its own volume`
     : move;
 }
 
@@ -149,7 +149,7 @@ function whyApart({ nodes }: StoreView, [first, ...others]: readonly Volume[]): 
   const other = others.find(({ data }) => data?.nodeId !== first?.data?.nodeId);
   if (first === undefined || other === undefined) return undefined;
   const [here, there] = [first, other].map(({ data }) => nodeNameOf(nodes, data?.nodeId as NodeId));
-  return `volume ${first.id} is on ${here} and volume ${other.id} on ${there}, but the task needs both on one node. Possible changes: "shoal volume move ${other.id} ${here}"`;
+  return `volume ${first.id} is on ${here} and volume ${other.id} on ${there}, but the task needs both on one node. Possible changes: "shoal volume move ${other.id} ${here}"; or give the services that mount them a constraint for one node`;
 }
 
 function whyInUse(view: StoreView, task: Task, volumes: readonly Volume[]): string | undefined {
