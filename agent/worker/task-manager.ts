@@ -226,7 +226,10 @@ export class TaskManager implements AsyncDisposable {
   /** Stores the reason why the task is still preparing or starting. `docker service ps` shows it. */
   readonly #explain = (reason: string | undefined): void => {
     if (reason === this.#status.error) return;
-    this.#status = waitingStatus(this.#status, reason, this.#modules.controller.info().fault);
+    const { fault, container } = this.#modules.controller.info();
+    // Managers let a first start outlive the task that it has joined only if it has a process.
+    const process = container?.pid !== undefined && { container };
+    this.#status = { ...waitingStatus(this.#status, reason, fault), ...process };
     this.#modules.saved(this.#status);
   };
 

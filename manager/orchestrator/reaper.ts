@@ -7,6 +7,7 @@ import { isDead, isOver } from '#scheduler/slots.ts';
 import type { Change } from '../store/changes.ts';
 import type { StoreView } from '../store/view.ts';
 import type { Controller, Scope } from './controller.ts';
+import { isStillJoined } from './dependencies/lost-hosts.ts';
 import { servicesInScope, stateOf } from './in-scope.ts';
 import { hasTasksOn } from './network-tasks.ts';
 import { rejectionsOf } from './rejections.ts';
@@ -64,10 +65,11 @@ function history(state: ServiceState, nowMs: number): Change[] {
 
 /**
  * Whether other controllers still need an ended task: the last task of a slot without active tasks, from which the
- * restart policy decides; or a failure that counts against a running update.
+ * restart policy decides; one in whose namespaces a task still runs; or a failure that counts against a running update.
  */
 function isStillNeeded(state: ServiceState, slot: Slot, task: Task, nowMs: number): boolean {
   if (activeOf(slot).length === 0 && newestOf(slot) === task) return true;
+  if (isStillJoined(state.view, state.service, task)) return true;
   const status = state.service.update;
   if (status?.state !== 'updating' && status?.state !== 'rollback_started') return false;
   const policy = updatePolicy(state, status, nowMs);

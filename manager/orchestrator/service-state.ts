@@ -14,7 +14,8 @@ import { holdsTasks } from '#proto/types/volumes/rules.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive, runningSinceMs, type SlotKey, slotKeyOf } from '#scheduler/slots.ts';
 import type { StoreView } from '../store/view.ts';
-import { hasLostHost, settingsOfTask } from './dependencies/joins.ts';
+import { settingsOfTask } from './dependencies/joins.ts';
+import { leavesWithHost } from './dependencies/lost-hosts.ts';
 import { isWrittenInOrder } from './dependencies/origin.ts';
 import { partnerVolumeOf } from './dependencies/partners.ts';
 import { type PlacementCheck, serviceCheckOf } from './placement.ts';
@@ -125,7 +126,7 @@ export class ServiceState {
   #misfitOn(node: Node, task: Task | LazyTask, specVersion: number | undefined): ReplaceReason | undefined {
     const isOfSpec = task.specVersion === this.service.specVersion;
     const { joins } = isOfSpec ? settingsOf(this.service.spec) : settingsOfTask(this.view, task);
-    if (joins && hasLostHost(this.view, 'task' in task ? task.task : task)) return 'unsuitable';
+    if (joins && leavesWithHost(this.view, 'task' in task ? task.task : task)) return 'unsuitable';
     if (this.hasDataOn(node, task.slot, specVersion)) return undefined;
     const shared = joins ? undefined : partnerVolumeOf(this.view, task);
     if (shared !== undefined && this.volumesOf(task.slot, specVersion).length === 0)

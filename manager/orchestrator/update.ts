@@ -1,8 +1,10 @@
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import type { UpdateStatus } from '#proto/types/objects.ts';
+import type { Task, UpdateStatus } from '#proto/types/objects.ts';
 import { hasFailed, type RolloutCause, ranWell, type Verdict } from '#proto/types/verdict.ts';
 import type { Change } from '../store/changes.ts';
 import type { Controller, Plan, ReconcileContext } from './controller.ts';
+import { hostsOf } from './dependencies/joins.ts';
+import { joinersOf } from './dependencies/partners.ts';
 import { waitOfUpdate } from './dependencies/waiting.ts';
 import { serviceStates } from './in-scope.ts';
 import { isInFirstStart } from './lifecycle.ts';
@@ -206,11 +208,9 @@ function stop(
   ];
   if (isRollback(status)) return pause('rollback_paused', `rollback paused ${reason}`);
   if (config.failureAction !== 'rollback') return pause('paused', `update paused ${reason}`);
-  const first = state.view.tasks
-    .byService(service.id)
-    .find((task) => !state.isOutdated(task) && isInFirstStart(state.view, task));
+  const first = firstStartAtRisk(state);
   const target = first
-    ? { refusal: `task ${taskNameOf(service, first)} may still be initialising a new volume` }
+    ? { refusal: `task ${first} may still be initialising a new volume` }
     : rollbackTarget(state, status);
   if ('refusal' in target)
     return pause('paused', `update paused ${reason}; it is not rolled back: ${target.refusal}`);
@@ -221,6 +221,19 @@ function stop(
     verdictChange(service, { ...verdict, result: 'rolled-back' }),
     { kind: 'rollBackService', serviceId: service.id, update, ...target },
   ];
+}
+
+/** Returns the name of a task in its first start that a rollback would stop: a new one, or one in the namespaces of a new one. */
+function firstStartAtRisk(state: ServiceState): string | undefined {
+  const { view, service } = state;
+  const isNew = (task: Task): boolean => task.serviceId === service.id && !state.isOutdated(task);
+  for (const each of [service, ...joinersOf(view, service)]) {
+    const first = view.tasks
+      .byService(each.id)
+      .find((task) => [task, ...hostsOf(view, task)].some(isNew) && isInFirstStart(view, task));
+    if (first !== undefined) return taskNameOf(each, first);
+  }
+  return undefined;
 }
 
 /** Returns the final status. With too many failures (action `continue`) or no tasks, the stable revision stays. */

@@ -1,8 +1,8 @@
 import { areOfOneProject } from '#proto/types/access/owners.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
 import { type Mount, networkIdsOf, type PortConfig, type ServiceSpec } from '#proto/types/specs.ts';
+import { allJoinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { isSamePort, portsConflict } from '../../orchestrator/endpoints.ts';
 import { type RouteBook, routesOfOthers } from '../../orchestrator/routes/book.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
@@ -94,10 +94,9 @@ export function isPublishedBy(specs: readonly ServiceSpec[], port: PortConfig): 
  * port or its volume, as after a service was renamed. Two databases must not run on the same data. Nor should a service
  * that shares the other one's namespaces start once more in those of its new task.
  */
-export function mustMakeWay({ services }: StoreView, leaving: Service, spec: ServiceSpec): boolean {
-  const present = services.byName(spec.name)?.spec;
-  const isHost = settingsOf(leaving.spec).joins?.fullNames.includes(spec.name);
-  if (isHost && present !== undefined && changesTasks({ spec: present }, spec)) return true;
+export function mustMakeWay(view: StoreView, leaving: Service, spec: ServiceSpec): boolean {
+  if (replacesHostOf(view, leaving, spec)) return true;
+  const present = view.services.byName(spec.name)?.spec;
   const isNewPort = (port: PortConfig): boolean =>
     isPublishedBy([spec], port) && !isPublishedBy(present ? [present] : [], port);
   if (portsOf(leaving.spec).some(isNewPort)) return true;
@@ -106,6 +105,16 @@ export function mustMakeWay({ services }: StoreView, leaving: Service, spec: Ser
   );
   return volumesOf(leaving.spec).some(({ source, readOnly }) =>
     added.some((mount) => mount.source === source && !mount.readOnly && !readOnly),
+  );
+}
+
+/** Whether a spec replaces the tasks in whose namespaces a service runs, also through others. */
+export function replacesHostOf(view: StoreView, joiner: Service, spec: ServiceSpec): boolean {
+  const host = view.services.byName(spec.name);
+  return (
+    host !== undefined &&
+    allJoinersOf(view, host).some(({ id }) => id === joiner.id) &&
+    changesTasks(host, spec)
   );
 }
 

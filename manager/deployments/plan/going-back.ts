@@ -12,7 +12,14 @@ import { isUpdating, readinessOf } from '../../orchestrator/rollout/readiness.ts
 import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
-import { mustMakeWay, portReleases, type Surroundings, surroundingsOf, whyUnwritable } from './conflicts.ts';
+import {
+  mustMakeWay,
+  portReleases,
+  replacesHostOf,
+  type Surroundings,
+  surroundingsOf,
+  whyUnwritable,
+} from './conflicts.ts';
 import { removalsOfLaterRuns } from './finished-steps.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { peerAheadOf } from './peers.ts';
@@ -150,11 +157,14 @@ function restorePresent(
 }
 
 function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | undefined {
-  const holder = input.deployment.status.changed.find((entry) => {
-    const service = entry.name === before.name ? undefined : presentService(input.view, entry.serviceId);
-    return service && mustMakeWay(input.view, service, before) && mayFillData(input, entry);
-  });
-  return holder && `${holder.name} has its port or volume, and may still be initialising a new volume`;
+  const { view, deployment } = input;
+  for (const entry of deployment.status.changed) {
+    const service = entry.name === before.name ? undefined : presentService(view, entry.serviceId);
+    if (service === undefined || !mustMakeWay(view, service, before) || !mayFillData(input, entry)) continue;
+    const tie = replacesHostOf(view, service, before) ? 'runs in its namespaces' : 'has its port or volume';
+    return `${entry.name} ${tie}, and may still be initialising a new volume`;
+  }
+  return undefined;
 }
 
 export function changesToRestore(

@@ -55,6 +55,12 @@ export function wantedHostOf(view: StoreView, task: Joiner): Task | undefined {
     .at(-1);
 }
 
+/** Returns the task that a task has joined, the one which that has joined, and so on, as far as they are stored. */
+export function hostsOf(view: StoreView, { joinedTaskId }: Task): Task[] {
+  const host = joinedTaskId && view.tasks.get(joinedTaskId);
+  return host ? [host, ...hostsOf(view, host)] : [];
+}
+
 function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): boolean {
   return dependsOn.some(
     ({ fullNames, condition }) => condition === 'healthy' && fullNames.includes(spec.name),
@@ -75,8 +81,8 @@ export function firstSlotOf({ tasks }: StoreView, { id }: Service): number {
 }
 
 /**
- * Whether a task must be replaced because of its host. It stays while a host without a successor drains, because it may answer
- * that host's requests. A job is not interrupted while its host runs.
+ * Whether a task's host has ended or has a successor. A host without a successor counts while it drains, because the task may
+ * answer its requests. A job is not interrupted while its host runs.
  */
 export function hasLostHost(view: StoreView, task: Task): boolean {
   if (task.joinedTaskId === undefined) return false;

@@ -32,12 +32,17 @@ function joinersByHost(view: StoreView): Joiners {
 
 /** Returns the services whose tasks end with those of `host`, because they run in its namespaces, also through others. */
 export function joinersOf(view: StoreView, host: Service): Service[] {
+  return allJoinersOf(view, host).filter(({ id }) => view.tasks.byService(id).some(isActive));
+}
+
+/** Like `joinersOf`, with the services that have no task now. */
+export function allJoinersOf(view: StoreView, host: Service): Service[] {
   if (view.services.joining.size === 0) return [];
   const group = new Map([[host.id, host]]);
   // The loop also visits the entries that it adds.
   for (const id of group.keys())
     for (const each of joinersByHost(view).get(id) ?? []) group.set(each.id, each);
-  return [...group.values()].slice(1).filter(({ id }) => view.tasks.byService(id).some(isActive));
+  return [...group.values()].slice(1);
 }
 
 /** Returns one task with the current spec for each service that must run on the node of a task, also through others. */

@@ -4,7 +4,7 @@ import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import type { NodeFilterResult } from '#scheduler/filter-nodes.ts';
 import type { NodeLoad } from '#scheduler/node-load.ts';
 import type { StoreView } from '../../store/view.ts';
-import { hasLostHost } from '../dependencies/joins.ts';
+import { leavesWithHost } from '../dependencies/lost-hosts.ts';
 import { isUnhealthy } from '../lifecycle.ts';
 import { activityOf } from '../rollout/causes.ts';
 import { currentUpdateOf, type ServiceState } from '../service-state.ts';
@@ -110,7 +110,8 @@ function livingReason(state: ServiceState, slot: Slot, task: Task, found: NodeFi
 
 /** Why a running task is to be replaced. */
 function misfitReason(state: ServiceState, task: Task): string | undefined {
-  if (hasLostHost(state.view, task)) return 'waits to be replaced: so is the task whose namespaces it shares';
+  if (leavesWithHost(state.view, task))
+    return 'waits to be replaced: so is the task whose namespaces it shares';
   const misfit = state.misfitOf(task);
   if (misfit === 'drained') return 'waits to be moved: its node is drained';
   if (misfit === 'unsuitable') return 'waits to be moved: its node no longer satisfies the placement';

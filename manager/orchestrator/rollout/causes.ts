@@ -2,6 +2,7 @@ import type { Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { FAULT_WORDS, isTerminal, TaskState, taskStateName } from '#proto/types/states.ts';
 import type { RolloutCause } from '#proto/types/verdict.ts';
+import { lostHostText } from '../dependencies/lost-hosts.ts';
 import { isInFirstStart, isUnhealthy } from '../lifecycle.ts';
 import type { ServiceState } from '../service-state.ts';
 import { endedByItself, nodeNameOf, taskNameOf } from '../slots.ts';
@@ -69,7 +70,12 @@ export function reasonInStatus(cause: RolloutCause): string {
 }
 
 /** Returns what a task is doing, such as `is preparing on node-1`. */
-export function activityOf({ view }: ServiceState, task: Task): string {
+export function activityOf(state: ServiceState, task: Task): string {
+  const ofHost = lostHostText(state.view, state.service, task);
+  return `${ownActivityOf(state, task)}${ofHost ? `; ${ofHost}` : ''}`;
+}
+
+function ownActivityOf({ view }: ServiceState, task: Task): string {
   const { status, nodeId, desired } = task;
   if (isTerminal(status.state)) return `has ended: ${endOf(task)}`;
   if (isUnhealthy(task)) return unhealthyText(task, isInFirstStart(view, task) ? ' in its first start' : '');

@@ -78,6 +78,30 @@ test.serial('lifecycle: an import is also protected from the service in whose ne
   });
 });
 
+test.serial(
+  'lifecycle: an import finishes although the service in whose network it runs crashes',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, inDb, shoal } = await projectOn(cluster);
+      const check = 'healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}';
+      const vpn = `vpn: {${BASE}, restart: always, command: [sh, -c, 'until [ -e /crash ]; do sleep 0.1; done; exit 1']}`;
+      const services = `${vpn}, db: {${DB}, ${check}, network_mode: "service:vpn"}`;
+      const inVpn = (script: string) => shoal(['service', 'exec', 'shop_vpn', '--', 'sh', '-c', script]);
+      await deploy(services, '1', '--detach');
+      await waitFor('the import runs', async () => (await inDb('test -e /data/rows')) === 'exit 0');
+      await shoal(['stack', 'abort', 'shop']);
+      await inVpn('touch /crash');
+      await waitFor('vpn runs again', async () => (await inVpn('test ! -e /crash')) === 'exit 0');
+      t.regex(await shoal(['status']), /only localhost.*shoal restart shop_db --force/s);
+      await inDb('touch /go');
+      const NETWORK = 'readlink /proc/self/ns/net';
+      await waitFor('db has the new network', async () => (await inDb(NETWORK)) === (await inVpn(NETWORK)));
+      t.is(await inDb('cat /data/rows'), '1\n2\nexit 0');
+    });
+  },
+);
+
 for (const [cause, services] of Object.entries({
   "a neighbour's failure": `db: {${DB}}, typo: {${BASE}, restart: "no", depends_on: [db], command: "false"}`,
   'its failed hook': `db: {${DB}, post_start: [{command: test -e /ready}]}`,

@@ -3,6 +3,7 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, isTerminal, TaskState } from '#proto/types/states.ts';
 import { endedAtMs, isActive, runningSinceMs } from '#scheduler/slots.ts';
+import { lostHostText } from '../../../orchestrator/dependencies/lost-hosts.ts';
 import { waitOfFirstTasks } from '../../../orchestrator/dependencies/waiting.ts';
 import { shownTask } from '../../../orchestrator/explain/task-reason.ts';
 import { faultOf } from '../../../orchestrator/rollout/old-state.ts';
@@ -142,7 +143,8 @@ export function taskText({ view, service }: Pick<ServiceState, 'view' | 'service
   const { slot, nodeId, status } = task;
   const node = nodeId && view.nodes.get(nodeId)?.description?.hostname;
   const note = faultOf(status) === 'out-of-memory' ? ` (${oomReasonOf({ view, service }, task)})` : '';
-  return `${slotName(service, slot)}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}${note}`;
+  const ofHost = lostHostText(view, service, task);
+  return `${slotName(service, slot)}${node ? ` on ${node}` : ''}: ${status.error ?? status.message}${note}${ofHost ? `; ${ofHost}` : ''}`;
 }
 
 /** Returns the command that tells why a task has failed. A process that is killed for lack of memory logs nothing about it. */

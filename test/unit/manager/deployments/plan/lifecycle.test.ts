@@ -66,16 +66,6 @@ for (const failureAction of ['pause', 'rollback'] as const)
     t.regex(sim.status().goingBackError ?? '', /may still be initialising a new volume/);
   });
 
-const IN_VPN = { labels: { 'shoal.join.service': 'vpn' } };
-
-test('first start: a rollback leaves the changed service in whose namespaces it runs', (t) => {
-  const sim = running(app('vpn:1'));
-  t.is(sim.deploy([app('vpn:2'), db('stuck', { ...IN_VPN, after: 'vpn' })]), 'failed');
-  t.is(sim.imageOf(sim.task('vpn')), 'vpn:2');
-  t.is(sim.imageOf(sim.task('db')), 'db:stuck');
-  t.is(sim.tasksOf('db').length, 1);
-});
-
 test('first start: a changed service that listens has finished it, and is rolled back', (t) => {
   const sim = running(db(1, { port: 80 }), app('web:1'));
   sim.submit([db(2, { volume: 'next', port: 80 }), app('web:2')]);
