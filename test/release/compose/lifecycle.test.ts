@@ -61,14 +61,15 @@ test.serial('lifecycle: an import is also protected from the service in whose ne
   await withSharedPair(t, async (cluster) => {
     const { deploy, inDb, shoal } = await projectOn(cluster);
     const check = 'healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}';
-    const services = (version: number) =>
-      `vpn: {image: "web:1", init: true, environment: [A=${version}], command: sleep 999}, db: {${DB}, ${check}, network_mode: "service:vpn"}`;
+    const services = (version: number, retries = 1) =>
+      `vpn: {image: "web:1", init: true, environment: [A=${version}], command: sleep 999, healthcheck: {test: [CMD, "true"], interval: 500ms, retries: ${retries}}}, db: {${DB}, ${check}, network_mode: "service:vpn"}`;
     await deploy(services(1), '1', '--detach');
     await waitFor('the import runs', async () => (await inDb('test -e /data/rows')) === 'exit 0');
     t.regex(await shoal(['stack', 'abort', 'shop']), /Still running.*shop_db/s);
     for (const verb of ['restart', 'stop'])
       t.regex(await shoal([verb, 'vpn', '--yes']), /shop_db runs in its namespaces.*--force.*exit 1$/s);
     t.regex(await deploy(services(2), '1', '--dry-run'), /DANGER.*shop_db.*first start/);
+    t.regex(await deploy(services(1, 9), '1', '--dry-run'), /vpn.*keeps the timing of its health check/);
     await inDb('touch /go');
     t.regex(await deploy(services(1)), /exit 0$/);
     t.is(await inDb('cat /data/rows'), '1\n2\nexit 0');

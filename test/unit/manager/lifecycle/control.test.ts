@@ -9,6 +9,7 @@ import type { LifecycleVerb, LifecycleView } from '#proto/api/services.ts';
 import { nullLog } from '#proto/base/log.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { operationOn } from '#test/support/volume-rows.ts';
 import { ControlledStack } from '../deployments/history/controlled-stack.ts';
 import { JOB } from '../orchestrator/updates/deployed-stack.ts';
 
@@ -200,6 +201,18 @@ test('an anonymous volume of a service in its namespaces is lost only by force, 
   t.true(Notes.includes('service shop_cache runs in its namespaces, and is down until the start'));
   t.deepEqual(shop.running('cache'), []);
 });
+
+for (const kind of ['restore', 'backup'] as const)
+  test(`a service is not stopped during a ${kind} by a command in its namespaces`, async (t) => {
+    const shop = new Shop();
+    const volume = { labels: { 'shoal.backup.command': 'dump' } };
+    shop.write('db', 'db:1', { ...mounting({ source: 'data', volume }), labels: IN_WEB });
+    shop.sim.advance(30_000);
+    for (const row of shop.sim.view.volumes.all())
+      shop.sim.commit([put({ ...row, operation: operationOn(row.data?.nodeId ?? '', { kind }) })]);
+    const message = new RegExp(`shop_db runs in its namespaces.*a ${kind} of volume data is in progress`);
+    await t.throwsAsync(shop.send('stop'), { message });
+  });
 
 test('a dump that is due during a stop is made five minutes after the start', async (t) => {
   const labels = { 'shoal.backup.command': 'dump', 'shoal.backup.schedule': '30 * * * *' };

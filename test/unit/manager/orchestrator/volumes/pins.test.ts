@@ -122,7 +122,10 @@ test('pin: a new volume joins the other volumes of its task; volumes on differen
   sim.deploy('x', [mount('xx')], { on: 'a' });
   sim.deploy('y', [mount('yy')], { on: 'b' });
   const both = sim.deploy('both', [mount('xx'), mount('yy')], JOB);
-  t.regex(sim.reason(both), /^volume xx is on a and volume yy on b.*"shoal volume move yy a"$/);
+  t.regex(
+    sim.reason(both),
+    /^volume xx is on a and volume yy on b.*"shoal volume move yy a"; or give .* one node$/,
+  );
 });
 
 test('pin: rebalancing ends without replacing tasks that are bound', (t) => {
