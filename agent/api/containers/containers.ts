@@ -5,6 +5,7 @@ import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply }
 import type { Container } from '../../core/containers/container.ts';
 import { emitContainer } from '../../core/containers/container-events.ts';
 import type { CreateRequest, EndpointConfig, HostConfig } from '../../core/containers/container-types.ts';
+import { checkStartByClient } from '../../core/containers/task-containers.ts';
 import type { HostConfigChanges } from '../../core/containers/updater.ts';
 import type { WaitCondition } from '../../core/engine.ts';
 import { processTable } from '../../core/execs/top.ts';
@@ -36,7 +37,7 @@ export function containerRoutes({ engine }: { readonly engine: Engine }): Route[
     route('GET /containers/{id}/stats', 'view', (request) => stats(engine, request)),
     route('POST /containers/{id}/attach', 'exec', (request) => attach(engine, request)),
     route('GET /containers/{id}/attach/ws', 'exec', (request) => attachWebSocket(engine, request)),
-    change('start', ({ ref }) => containers.start(ref)),
+    change('start', (request) => start(engine, request)),
     change('stop', ({ ref, query }) => containers.stop(ref, stopOpts(query))),
     change('restart', ({ ref, query }) => containers.restart(ref, stopOpts(query))),
     change('kill', ({ ref, query }) => containers.kill(ref, query.get('signal') ?? '')),
@@ -88,6 +89,11 @@ async function inspect(engine: Engine, { ref, query, version }: ApiRequest): Pro
     SizeRw: await rootfs.changedBytes(id),
     SizeRootFs: await rootfs.totalBytes(id, imageId),
   });
+}
+
+async function start({ containers }: Engine, { ref }: ApiRequest): Promise<void> {
+  checkStartByClient(containers.find(ref));
+  await containers.start(ref);
 }
 
 function stopOpts(query: URLSearchParams): { signal?: string; graceMs?: number } {

@@ -34,6 +34,7 @@ import type { ExitHandler } from './exits.ts';
 import type { Remover } from './remover.ts';
 import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';
+import { checkReplacement, checkStartByClient, STOPPED_FOR_RESTART } from './task-containers.ts';
 
 /** The kernel drops a signal to process 1 that has no handler yet. A program gets this long after its start to set one. */
 const HANDLER_SETUP_MS = 50;
@@ -226,8 +227,17 @@ export class ContainerEngine implements Containers {
     if (number === SIGKILL) await this.#endsWithin(container, KILL_WAIT_MS);
   }
 
+  /** The container of a running task is only stopped: the managers start its successor. */
   async restart(idOrName: string, opts: { signal?: string; graceMs?: number } = {}): Promise<void> {
     const container = this.find(idOrName);
+    if (container.spec.extras && container.isRunning) {
+      checkReplacement(container);
+      // An invalid signal must not leave the error behind.
+      if (opts.signal) signalNumber(opts.signal);
+      container.setRun({ ...container.run, error: STOPPED_FOR_RESTART });
+      return await this.stop(container.id, opts);
+    }
+    checkStartByClient(container);
     const defaults = stopDefaults(container.spec.config);
     if (container.isRunning) {
       const goes = container.spec.hostConfig.AutoRemove;

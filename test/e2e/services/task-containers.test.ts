@@ -1,0 +1,45 @@
+import test from 'ava';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
+import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
+import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { waitFor } from '#test/support/wait-for.ts';
+
+/* Docker's commands for containers, used on those of tasks. */
+
+/** Exits with 0 when it is stopped, as databases do. */
+const WRITER = `trap 'echo end >>/data/log; exit 0' TERM; echo start >>/data/log; sleep 999 & wait`;
+
+function containersOf(cluster: E2eCluster, name: string): Promise<string[]> {
+  return cluster.lines('m1', 'ps', '-q', `--filter=label=com.docker.swarm.service.name=${name}`);
+}
+
+async function createWriter(cluster: E2eCluster, name: string, condition: string): Promise<string> {
+  const policy = [`--restart-condition=${condition}`, '--restart-delay=100ms'];
+  const options = [`--name=${name}`, `--mount=src=${name},dst=/data`, ...policy];
+  await cluster.docker('m1', 'service', 'create', '-d', ...options, 'web:1', 'sh', '-c', WRITER);
+  return waitFor(`${name} writes`, () => containerWithLog(cluster, name, 'start'));
+}
+
+async function containerWithLog(cluster: E2eCluster, name: string, log: string): Promise<string | undefined> {
+  const [id] = await containersOf(cluster, name);
+  const lines = id === undefined ? [] : await cluster.lines('m1', 'exec', id, 'cat', '/data/log');
+  return lines.join(' ') === log ? id : undefined;
+}
+
+test.serial('a restart gives a task one successor, and its container does not start again', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const old = await createWriter(cluster, 'restarted', 'on-failure');
+    await cluster.docker('m1', 'restart', old);
+    const next = await waitFor('it runs', () => containerWithLog(cluster, 'restarted', 'start end start'));
+    t.not(next, old);
+    for (const verb of ['start', 'restart'])
+      t.regex((await cluster.try('m1', verb, old)).err, /belongs to a task of service restarted/);
+    t.deepEqual(await containersOf(cluster, 'restarted'), [next]);
+
+    const once = await createWriter(cluster, 'unreplaced', 'none');
+    t.regex((await cluster.try('m1', 'restart', once)).err, /its restart policy starts no other/);
+    t.is(await containerWithLog(cluster, 'unreplaced', 'start'), once);
+  });
+});
