@@ -105,16 +105,34 @@ export function hasHealthCheck({ task }: ServiceSpec): boolean {
 
 /** Whether a task of the service has crashed in a first start since this time, and its successor has what it had written. */
 export function hasCrashedFirstStart(view: StoreView, service: Service, sinceMs: number): boolean {
-  const { id, spec } = service;
-  if (!keepsData(view, service) || view.tasks.serviceTaskCount(id) > TASKS_MAX) return false;
-  const tasks = view.tasks.byService(id).filter(({ createdAtMs }) => createdAtMs >= sinceMs);
+  const { spec } = service;
   const wasStarting = (task: Task): boolean =>
     task.status.startedAtMs === undefined ||
     (!hasHealthCheck(spec) && endedAtMs(task) - task.createdAtMs < settingsOf(spec).updateDeadlineMs);
+  const hasCrashed = (task: Task): boolean => task.status.state === TaskState.Failed && wasStarting(task);
+  return hasEndedFirstStart(view, service, sinceMs, hasCrashed);
+}
+
+/** Like `hasCrashedFirstStart`, for a task that was stopped. It has an exit code only if its process had begun. */
+export function hasStoppedFirstStart(view: StoreView, service: Service, sinceMs: number): boolean {
+  const wasStopped = ({ status: { state, startedAtMs, container } }: Task): boolean =>
+    state === TaskState.Shutdown && startedAtMs === undefined && container?.exitCode !== undefined;
+  return hasEndedFirstStart(view, service, sinceMs, wasStopped);
+}
+
+function hasEndedFirstStart(
+  view: StoreView,
+  service: Service,
+  sinceMs: number,
+  endedEarly: (task: Task) => boolean,
+): boolean {
+  const { id } = service;
+  if (!keepsData(view, service) || view.tasks.serviceTaskCount(id) > TASKS_MAX) return false;
+  const tasks = view.tasks.byService(id).filter(({ createdAtMs }) => createdAtMs >= sinceMs);
   const follows = (task: Task, before: Task): boolean =>
     task.slot === before.slot && compareAge(before, task) < 0 && hasDataOf(view, task, before);
   return tasks
-    .filter((task) => task.status.state === TaskState.Failed && wasStarting(task))
+    .filter(endedEarly)
     .filter((task) => !predecessorsOf(view, task).some((before) => follows(task, before)))
     .some((task) => tasks.some((later) => follows(later, task)));
 }

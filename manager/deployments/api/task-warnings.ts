@@ -4,7 +4,7 @@ import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { hasCrashedFirstStart } from '../../orchestrator/lifecycle.ts';
+import { hasCrashedFirstStart, hasStoppedFirstStart } from '../../orchestrator/lifecycle.ts';
 import { deploymentsSinceSuccess } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -16,11 +16,12 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
   const attempts = [...deploymentsSinceSuccess(view, stack, number), deployment];
   return status.changed.flatMap((entry) => {
     const service = view.services.get(entry.serviceId);
+    const cut = cutWarning(deployment, entry, attempts);
     const warnings = [
       ...(service && status.result === 'succeeded' ? remarksOn(view, service) : []),
       service && status.result === 'succeeded' && memoryWarning(view, service, deployment),
-      service && crashWarning(view, service, attempts),
-      cutWarning(deployment, entry, attempts),
+      service && firstStartWarning(view, service, attempts, cut !== undefined),
+      cut,
       entry.wasStopped &&
         status.result !== 'succeeded' &&
         service &&
@@ -61,10 +62,11 @@ function memoryWarning(
   return 'a new task ran out of memory, and the kernel killed one of its processes. Its work may be incomplete: see "shoal status"';
 }
 
-function crashWarning(
+function firstStartWarning(
   view: StoreView,
   service: Service,
   attempts: readonly Deployment[],
+  isStopNamed: boolean,
 ): string | undefined {
   const first = attempts.find(({ status }) => {
     const entry = status.changed.find(({ serviceId }) => serviceId === service.id);
@@ -73,8 +75,13 @@ function crashWarning(
       (status.stage !== 'going-back' && (entry?.action === 'create' || entry?.action === 'update'))
     );
   });
-  if (first === undefined || !hasCrashedFirstStart(view, service, first.createdAtMs)) return undefined;
-  return `it crashed in its first start, so its data may be incomplete. If "shoal logs ${service.spec.name}" shows a failed import, correct that, and begin again with "shoal volume reset"`;
+  if (first === undefined) return undefined;
+  const risk = `in its first start, so its data may be incomplete. If "shoal logs ${service.spec.name}" shows`;
+  if (hasCrashedFirstStart(view, service, first.createdAtMs))
+    return `it crashed ${risk} a failed import, correct that, and begin again with "shoal volume reset"`;
+  return !isStopNamed && hasStoppedFirstStart(view, service, first.createdAtMs)
+    ? `it was stopped ${risk} an unfinished import, begin again with "shoal volume reset"`
+    : undefined;
 }
 
 /** If the same program succeeds at a later attempt, it may have skipped the rest of its work. */

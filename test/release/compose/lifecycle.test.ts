@@ -103,6 +103,18 @@ test.serial(
   },
 );
 
+test.serial('lifecycle: the next success warns of an import that a user has stopped', async (t) => {
+  t.timeout(TEST_MS_MAX);
+  await withSharedPair(t, async (cluster) => {
+    const { deploy, inDb, shoal } = await projectOn(cluster);
+    const db = `db: {${DB}, healthcheck: {test: [CMD, test, -e, /ready], interval: 500ms, retries: 1}}`;
+    t.regex(await deploy(db), /Still running.*shop_db/s);
+    await shoal(['stop', 'db', '--force', '--yes']);
+    t.regex(await deploy(db), /it was stopped in its first start.*exit 0$/s);
+    t.is(await inDb('cat /data/rows'), '1\nexit 0');
+  });
+});
+
 for (const [cause, services] of Object.entries({
   "a neighbour's failure": `db: {${DB}}, typo: {${BASE}, restart: "no", depends_on: [db], command: "false"}`,
   'its failed hook': `db: {${DB}, post_start: [{command: test -e /ready}]}`,

@@ -62,6 +62,23 @@ for (const [how, joiners] of Object.entries(JOINERS)) {
   });
 }
 
+test('it outlives a new host that fails, and that the rollback removes', (t) => {
+  const sim = new Stack();
+  sim.actsAs.set('db:1', 'stuck');
+  const stack = [app('vpn:1'), ...JOINERS.directly];
+  sim.submit(stack);
+  sim.settle();
+  const { id } = sim.task('db');
+  sim.actsAs.set('vpn:1', 'bad');
+  sim.crash('vpn');
+  t.is(sim.finish(), 'rolled-back');
+  t.deepEqual([sim.specs(), sim.task('db').id], ['db:1', id]);
+  sim.actsAs.clear();
+  t.is(sim.deploy(stack), 'succeeded');
+  t.is(typeof sim.view.tasks.get(id)?.status.startedAtMs, 'number');
+  t.is(sim.task('db').joinedTaskId, sim.task('vpn').id);
+});
+
 test("the host's own update pauses instead of rolling back", (t) => {
   const sim = importing();
   const update = { failureAction: 'rollback', monitorNs: 300e9 } as const;
