@@ -34,7 +34,7 @@ import type { ExitHandler } from './exits.ts';
 import type { Remover } from './remover.ts';
 import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';
-import { checkReplacement, checkStartByClient, STOPPED_FOR_RESTART } from './task-containers.ts';
+import { checkReplacement, checkStartByClient, runsTask, STOPPED_FOR_RESTART } from './task-containers.ts';
 
 /** The kernel drops a signal to process 1 that has no handler yet. A program gets this long after its start to set one. */
 const HANDLER_SETUP_MS = 50;
@@ -230,7 +230,7 @@ export class ContainerEngine implements Containers {
   /** The container of a running task is only stopped: the managers start its successor. */
   async restart(idOrName: string, opts: { signal?: string; graceMs?: number } = {}): Promise<void> {
     const container = this.find(idOrName);
-    if (container.spec.extras && container.isRunning) {
+    if (runsTask(container)) {
       checkReplacement(container);
       // An invalid signal must not leave the error behind.
       if (opts.signal) signalNumber(opts.signal);

@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { Container } from './container.ts';
+import { ZERO_TIME } from './record.ts';
 
 /*
  * A task ends with its container's process. A second process in that container would get no traffic, and would write to the
@@ -9,13 +10,17 @@ import type { Container } from './container.ts';
 /** Makes the task fail regardless of its exit code, so that the restart policy `on-failure` replaces it too. */
 export const STOPPED_FOR_RESTART = 'a client asked for a restart of its container';
 
-/** Throws CONFLICT if a client may not start this container. That of a finished step, or of a task without a successor, may run again. */
+/** Whether the container's process is that of a task, which is its first. */
+export function runsTask({ spec, run, isRunning }: Container): boolean {
+  return spec.extras !== undefined && isRunning && run.finishedAt === ZERO_TIME;
+}
+
+/** Throws CONFLICT if a client may not start this container. That of a finished step may run again. */
 export function checkStartByClient(container: Container): void {
-  const { extras } = container.spec;
   const { status, exitCode, error, stoppedByUser } = container.run;
   const hasFinished = status === 'exited' && exitCode === 0 && error === '' && !stoppedByUser;
-  if (extras === undefined || extras.isNotReplaced || hasFinished || container.isRunning) return;
-  throw conflict(container, 'start', 'would run beside the task that Shoal starts');
+  if (container.spec.extras === undefined || hasFinished || container.isRunning) return;
+  throw conflict(container, 'start', 'would run outside that task, without traffic');
 }
 
 /** Throws CONFLICT if no new task would take the place of this running one. */
@@ -24,10 +29,10 @@ export function checkReplacement(container: Container): void {
     throw conflict(container, 'restart', 'the task would end, and its restart policy starts no other');
 }
 
-function conflict({ spec, name }: Container, verb: string, reason: string): ShoalError {
+function conflict({ spec, name }: Container, verb: 'start' | 'restart', reason: string): ShoalError {
   const service = spec.config.Labels?.['com.docker.swarm.service.name'];
   return new ShoalError(
     'CONFLICT',
-    `cannot ${verb} container ${name}: it belongs to a task of service ${service}, and ${reason}. See "shoal service ps ${service}", or run "shoal restart ${service}"`,
+    `cannot ${verb} container ${name}: it belongs to a task of service ${service}, and ${reason}. Run "shoal ${verb} ${service}"; for a job or a service that has completed, "docker service update --force ${service}"`,
   );
 }

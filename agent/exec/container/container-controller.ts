@@ -244,7 +244,7 @@ export class ContainerController implements TaskController {
 
   async #exit(id: string, signal: AbortSignal): Promise<TaskExit> {
     const exit = await this.#modules.containers.wait(id, 'not-running', signal);
-    const isCutShort = this.#lifecycle?.runsOnce && exit.wasStopped;
+    const isCutShort = exit.wasStopped && this.#isSuccessFinal();
     const error = exitReason(exit) ?? (isCutShort ? 'its container was stopped' : undefined);
     const isKilled = exit.oomKilled && exit.exitCode !== 0;
     return {
@@ -252,6 +252,12 @@ export class ContainerController implements TaskController {
       ...(error && { error }),
       ...(isKilled && { fault: 'out-of-memory' as const }),
     };
+  }
+
+  /** Whether no task would follow an exit with 0. Under Swarm's rules, a stopped task that exits with 0 has completed. */
+  #isSuccessFinal(): boolean {
+    const { condition = 'any' } = this.#context.revision.task.restart ?? {};
+    return this.#lifecycle !== undefined && (this.#lifecycle.runsOnce === true || condition !== 'any');
   }
 
   async #stopUnhealthy(id: string, signal: AbortSignal): Promise<TaskExit> {

@@ -115,6 +115,29 @@ test.serial('lifecycle: the next success warns of an import that a user has stop
   });
 });
 
+test.serial(
+  'lifecycle: a server whose container was stopped has not finished, although it exits with 0',
+  async (t) => {
+    t.timeout(TEST_MS_MAX);
+    await withSharedPair(t, async (cluster) => {
+      const { deploy, shoal } = await projectOn(cluster);
+      const server = `${BASE}, command: [sh, -c, 'trap "exit 0" TERM; sleep 999 & wait'], deploy: {placement: {constraints: [node.role==manager]}}`;
+      const running = (name: string) => cluster.lines('m1', 'ps', '-q', `--filter=name=shop_${name}`);
+      t.regex(
+        await deploy(`retried: {${server}, restart: on-failure}, once: {${server}, restart: "no"}`),
+        /exit 0$/,
+      );
+      const [once = ''] = await running('once');
+      await cluster.docker('m1', 'stop', once, ...(await running('retried')));
+      await waitFor('a new task runs', async () => (await running('retried')).length === 1);
+      t.regex((await cluster.try('m1', 'start', once)).err, /"shoal start shop_once"/);
+      t.deepEqual(await running('once'), []);
+      t.regex(await shoal(['start', 'shop_once', '--yes']), /exit 0$/);
+      t.is((await running('once')).length, 1);
+    });
+  },
+);
+
 for (const [cause, services] of Object.entries({
   "a neighbour's failure": `db: {${DB}}, typo: {${BASE}, restart: "no", depends_on: [db], command: "false"}`,
   'its failed hook': `db: {${DB}, post_start: [{command: test -e /ready}]}`,
