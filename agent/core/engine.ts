@@ -151,8 +151,6 @@ export interface TaskExtras {
   readonly routedService?: string;
   /** See `AssignedTask.replacesHealthy`. Until its health check passes, that also runs each second. */
   readonly replacesHealthy?: boolean;
-  /** The task has the restart policy `none`. Absent for containers of releases before 0.6.0. */
-  readonly isNotReplaced?: boolean;
   /** Other containers go first on a busy disk. */
   readonly hasLowIoWeight?: boolean;
   /** Generic resources of the node that are assigned exclusively to this task. */
@@ -222,6 +220,8 @@ export interface Containers {
   imagePorts(idOrName: string): Promise<readonly number[]>;
   /** Gives a running container a mesh address for the HTTP routes of a service, if it has a network namespace of its own. */
   admitRoutes(idOrName: string, serviceId: string): Promise<void>;
+  /** Makes a client's restart fail while the container runs its task, which would get no successor. Lasts until the daemon ends. */
+  markNotReplaced(idOrName: string): void;
   /** Returns undefined if there is no container with this id, or if it has no process. */
   counters(id: string): ContainerCounters | undefined;
   /** Returns all containers with this label, and with this value if one is given. */

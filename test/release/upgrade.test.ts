@@ -138,6 +138,21 @@ test.serial('upgrade: a task passes its host name on, also to a service that is 
   });
 });
 
+test.serial('upgrade: a restart does not end an older task that would get no successor', async (t) => {
+  t.timeout(15 * 60_000);
+  const program = await releasedDaemon(PREVIOUS_RELEASE);
+  await withCluster(t, { managers: 1, workers: 0, program }, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const create = 'service create -q --name once --restart-condition none --init --update-monitor 1ms';
+    await cluster.docker('m1', ...create.split(' '), 'web:1', 'sleep', '999');
+    await cluster.stop('m1');
+    await cluster.start('m1');
+    const [id = ''] = await cluster.lines('m1', 'ps', '-q');
+    t.regex((await cluster.try('m1', 'restart', id)).err, /its restart policy starts no other/);
+    t.deepEqual(await cluster.lines('m1', 'ps', '-q'), [id]);
+  });
+});
+
 test.serial('upgrade: a volume is adopted where its task runs, and then moves with a drain', async (t) => {
   t.timeout(15 * 60_000);
   const program = await releasedDaemon(BEFORE_ADOPTION);

@@ -39,6 +39,8 @@ export class Container {
   suspensions = 0;
   /** Grows with each suspension, so that a check can tell that one has delayed it. */
   timesSuspended = 0;
+  /** Whether its task has the restart policy `none`. */
+  isNotReplaced = false;
   readonly #waiters = new Set<Waiter>();
   readonly #changed = new Set<() => void>();
   readonly #storage: ContainerStorage;

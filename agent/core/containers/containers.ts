@@ -365,6 +365,10 @@ export class ContainerEngine implements Containers {
     });
   }
 
+  markNotReplaced(idOrName: string): void {
+    this.find(idOrName).isNotReplaced = true;
+  }
+
   counters(id: string): ContainerCounters | undefined {
     const container = this.#core.containers.get(id);
     return container && countersOf(this.#core, container);

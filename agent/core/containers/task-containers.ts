@@ -25,7 +25,7 @@ export function checkStartByClient(container: Container): void {
 
 /** Throws CONFLICT if no new task would take the place of this running one. */
 export function checkReplacement(container: Container): void {
-  if (container.spec.extras?.isNotReplaced)
+  if (container.isNotReplaced)
     throw conflict(container, 'restart', 'the task would end, and its restart policy starts no other');
 }
 

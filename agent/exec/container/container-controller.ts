@@ -130,6 +130,7 @@ export class ContainerController implements TaskController {
   async start(signal: AbortSignal, explain: Explain = () => undefined): Promise<string | undefined> {
     const { id, state } = this.#mustHave();
     const { containers } = this.#modules;
+    this.#guardRestart(id);
     if (state.Status === 'created') {
       await awaitJoined(this.#context, this.#modules, signal, explain);
       if (awaitsClient(this.#context)) await containers.waitForClient(id, signal);
@@ -143,6 +144,12 @@ export class ContainerController implements TaskController {
     const { Running, ExitCode } = containers.summary(id).state;
     if (!Running && ExitCode !== 0) throw failure(await this.#exit(id, signal));
     return reason;
+  }
+
+  /** A new daemon resumes a task with `start` or `wait`, so both call this. */
+  #guardRestart(id: string): void {
+    if (this.#context.revision.task.restart?.condition === 'none')
+      this.#modules.containers.markNotReplaced(id);
   }
 
   /** Resolves when a starting container is healthy or has exited. Stops it and throws if it is unhealthy for too long. */
@@ -228,6 +235,7 @@ export class ContainerController implements TaskController {
 
   async wait(signal: AbortSignal, changed: () => void = () => undefined): Promise<TaskExit> {
     const { id } = this.#mustHave();
+    this.#guardRestart(id);
     const ended = new AbortController();
     const watching = AbortSignal.any([signal, ended.signal]);
     // A running task gets its rules late after an upgrade. The watch rejects only when the container or the wait has ended.

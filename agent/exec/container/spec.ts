@@ -238,7 +238,6 @@ function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
   const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
   return {
-    ...(revision.task.restart?.condition === 'none' && { isNotReplaced: true }),
     ...(task.replacesHealthy && { replacesHealthy: true }),
     ...(task.qosClass === 'expiring' && { hasLowIoWeight: true }),
     attachments: task.networks.flatMap((attachment) =>
