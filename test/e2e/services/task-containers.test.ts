@@ -43,3 +43,21 @@ test.serial('a restart gives a task one successor, and its container does not st
     t.is(await containerWithLog(cluster, 'unreplaced', 'start'), once);
   });
 });
+
+test.serial('the container of a completed task starts again, and then restarts like any other', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const options = ['--name=step', '--mount=src=step,dst=/data', '--restart-condition=none'];
+    const script = `if [ -e /data/log ]; then ${WRITER}; else echo done >/data/log; fi`;
+    await cluster.docker('m1', 'service', 'create', '-d', ...options, 'web:1', 'sh', '-c', script);
+    const state = () => cluster.docker('m1', 'service', 'ps', '--format={{.CurrentState}}', 'step');
+    await waitFor('the task completes', async () => (await state()).startsWith('Complete'));
+    const [id = ''] = await cluster.lines('m1', 'ps', '-aq', '--filter=name=step');
+    await cluster.docker('m1', 'start', id);
+    t.is(await waitFor('it runs', () => containerWithLog(cluster, 'step', 'done start')), id);
+    await cluster.docker('m1', 'restart', id);
+    t.is(await waitFor('it runs again', () => containerWithLog(cluster, 'step', 'done start end start')), id);
+    t.regex(await state(), /^Complete[^\n]*$/);
+  });
+});
