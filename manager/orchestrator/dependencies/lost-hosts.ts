@@ -10,8 +10,8 @@ import { joinersOf } from './partners.ts';
 
 /**
  * Whether a task is replaced because of its host. A first start ends first, unless a user has stopped or changed a host: the
- * plan has warned of that, and the change may be what the task needs to become healthy. It outlives a host that is removed,
- * as by the rollback of a first deployment.
+ * change may be what the task needs to become healthy. It outlives a host that is removed, as by the rollback of a first
+ * deployment.
  */
 export function leavesWithHost(view: StoreView, task: Task): boolean {
   if (!hasLostHost(view, task)) return false;
