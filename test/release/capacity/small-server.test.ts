@@ -16,9 +16,11 @@ const POSTGRES = `export PATH=/usr/lib/postgresql/15/bin:$$PATH PGDATA=/tmp/data
   [ -d $$PGDATA ] || initdb --no-sync; exec postgres -k /tmp -c fsync=off`;
 const FILL =
   "create table filler as select repeat('x', 1500) from generate_series(1, 60000); create table ticks (at int)";
-/** Six compilers, which each take memory until none is left. */
-const GREEDY =
-  'RUN for i in 1 2 3 4 5 6; do tail /dev/zero & all="$all $!"; done; for i in $all; do wait $i || exit; done\n';
+/** Six compilers, which each take memory until none is left. They start after OPEN_GATE. */
+const GREEDY = `RUN touch gate; while [ -e gate ]; do sleep 1; done; \\
+  for i in 1 2 3 4 5 6; do tail /dev/zero & all="$all $!"; done; for i in $all; do wait $i || exit; done\n`;
+/** Runs on the server, and ends when the step has begun. */
+const OPEN_GATE = 'until set -- /proc/[0-9]*/cwd/gate; [ -e "$1" ]; do sleep 1; done; rm -f "$@"';
 
 function projectOf(web: object): string {
   const labels = { 'shoal.http.host': HOST, 'shoal.http.port': '80' };
@@ -66,6 +68,8 @@ test.serial(
 
     busyboxContext(join(laptop.home, 'greedy'), GREEDY);
     const building = deploy({ build: 'greedy' });
+    // buildx gives its first call 15 s, which the emulated CPU can miss while it also serves the inserts and pages.
+    await Promise.race([building, inGuest(OPEN_GATE)]);
     const [inserts, pages] = await Promise.all([
       repeatUntil(building, () => sql('insert into ticks values (1)')),
       repeatUntil(building, page),
