@@ -22,8 +22,11 @@ import { Writer } from './writer.ts';
 const HEAL_MS_MAX = 30_000;
 /** An update that a fault has interrupted may have to wait for restart delays and for absent nodes. */
 const CONVERGE_MS_MAX = 90_000;
-/** The kernel keeps the link of a removed container while it repeats packets to a lost peer: for about 100 seconds. */
-const REMOVAL_MS_MAX = 150_000;
+/**
+ * The kernel keeps the link of a removed container while a closed socket repeats packets to a lost peer. It gives up at the
+ * first repetition after 102 s (`tcp_orphan_retries`), and repetitions are up to 120 s apart.
+ */
+const REMOVAL_MS_MAX = 240_000;
 /** Between two requests to one node. */
 const REQUEST_PAUSE_MS = 100;
 
