@@ -133,6 +133,8 @@ async function awaitSuccessors(stack: Stack, ended: readonly Container[]): Promi
     await waitFor(`${service} runs again`, async () => {
       const containers = await stack.containers(service);
       return containers.length > 0 && containers.every(runs);
+    }).catch(async (error: Error) => {
+      throw new Error(`${error.message}\n${await stack.describe(service)}`, { cause: error });
     });
 }
 

@@ -121,6 +121,16 @@ export class Stack {
     return container;
   }
 
+  /** Returns the service's tasks and the end of its log, for the report of a failure. */
+  async describe(service: string): Promise<string> {
+    const name = `${this.project.name}_${service}`;
+    const answers = [
+      await this.cluster.try('m1', 'service', 'ps', '--no-trunc', name),
+      await this.cluster.try('m1', 'service', 'logs', '--timestamps', '--tail=20', name),
+    ];
+    return answers.map(({ out, err }) => out + err).join('\n');
+  }
+
   async exec(service: string, ...command: string[]): Promise<string> {
     const { node, id } = await this.container(service);
     return this.cluster.docker(node, 'exec', id, ...command);
