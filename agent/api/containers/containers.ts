@@ -92,7 +92,7 @@ async function inspect(engine: Engine, { ref, query, version }: ApiRequest): Pro
 }
 
 async function start({ containers }: Engine, { ref }: ApiRequest): Promise<void> {
-  checkStartByClient(containers.find(ref));
+  checkStartByClient(containers.find(ref), containers);
   await containers.start(ref);
 }
 

@@ -121,6 +121,16 @@ export class Container {
     return this.#storage.committed();
   }
 
+  /** Like `saveRun`, but never throws, and does not wait for the disk: a full disk must not prevent a stop. */
+  tryToSaveRun(run: ContainerRun): void {
+    try {
+      this.#storage.write(undefined, run);
+    } catch {
+      // The next write stores the change.
+    }
+    this.setRun(run);
+  }
+
   /** Like `saveRunSync`, but only in memory: for changes that need not survive a crash. */
   setRun(run: ContainerRun): void {
     this.#run = run;

@@ -167,13 +167,14 @@ export class ContainerEngine implements Containers {
   }
 
   /**
-   * Records that the user stopped the container. The disk write is needed only if the restart policy could start it
-   * after a crash.
+   * Records that the user stopped the container. After a crash, its restart policy must not start it, and its task must
+   * not count as finished. Other containers need no disk write.
    */
   #recordStopByUser(container: Container): void {
     const run = { ...container.run, stoppedByUser: true };
-    if (container.spec.hostConfig.RestartPolicy?.Name === 'no') container.setRun(run);
-    else container.saveRunSync(run);
+    if (container.spec.hostConfig.RestartPolicy?.Name !== 'no') container.saveRunSync(run);
+    else if (container.spec.extras === undefined) container.setRun(run);
+    else container.tryToSaveRun(run);
   }
 
   /** Stops a container in the state `restarting` by cancelling its restart. Returns false in any other state. */
@@ -237,7 +238,7 @@ export class ContainerEngine implements Containers {
       container.setRun({ ...container.run, error: STOPPED_FOR_RESTART });
       return await this.stop(container.id, opts);
     }
-    checkStartByClient(container);
+    checkStartByClient(container, this);
     const defaults = stopDefaults(container.spec.config);
     if (container.isRunning) {
       const goes = container.spec.hostConfig.AutoRemove;

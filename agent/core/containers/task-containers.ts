@@ -1,4 +1,5 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import type { Containers } from '../engine.ts';
 import type { Container } from './container.ts';
 import { ZERO_TIME } from './record.ts';
 
@@ -16,11 +17,22 @@ export function runsTask({ spec, run, isRunning }: Container): boolean {
 }
 
 /** Throws CONFLICT if a client may not start this container. That of a finished step may run again. */
-export function checkStartByClient(container: Container): void {
-  const { status, exitCode, error, stoppedByUser } = container.run;
-  const hasFinished = status === 'exited' && exitCode === 0 && error === '' && !stoppedByUser;
-  if (container.spec.extras === undefined || hasFinished || container.isRunning) return;
-  throw conflict(container, 'start', 'would run outside that task, without traffic');
+export function checkStartByClient(container: Container, containers: Pick<Containers, 'withLabel'>): void {
+  if (container.spec.extras === undefined || container.isRunning) return;
+  if (!hasFinished(container))
+    throw conflict(container, 'start', 'would run outside that task, without traffic');
+  const serviceId = container.spec.config.Labels?.['com.docker.swarm.service.id'];
+  const other = containers
+    .withLabel('com.docker.swarm.service.id', serviceId)
+    .find(({ state }) => state.Running);
+  if (other !== undefined) throw conflict(container, 'start', `would run beside ${other.name}`);
+}
+
+/** Exit code 0 alone shows nothing: a database also exits with it after `pg_ctl stop`, and gets a successor. */
+function hasFinished({ spec, run }: Container): boolean {
+  const { status, exitCode, error, stoppedByUser } = run;
+  const hasSucceeded = status === 'exited' && exitCode === 0 && error === '' && !stoppedByUser;
+  return hasSucceeded && spec.extras?.endsWithSuccess === true;
 }
 
 /** Throws CONFLICT if no new task would take the place of this running one. */
@@ -33,6 +45,6 @@ function conflict({ spec, name }: Container, verb: 'start' | 'restart', reason: 
   const service = spec.config.Labels?.['com.docker.swarm.service.name'];
   return new ShoalError(
     'CONFLICT',
-    `cannot ${verb} container ${name}: it belongs to a task of service ${service}, and ${reason}. Run "shoal ${verb} ${service}"; for a job or a service that has completed, "docker service update --force ${service}"`,
+    `cannot ${verb} container ${name}: it belongs to a task of service ${service}, and ${reason}. On a manager, run "shoal ${verb} ${service}"; for a job or a service that has completed, "docker service update --force ${service}"`,
   );
 }

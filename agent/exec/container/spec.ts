@@ -237,7 +237,9 @@ function endpointsOf({ networks, revision }: TaskContext): CreateRequest['endpoi
 function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
   const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
+  const { condition = 'any' } = revision.task.restart ?? {};
   return {
+    ...(condition !== 'any' && { endsWithSuccess: true }),
     ...(task.replacesHealthy && { replacesHealthy: true }),
     ...(task.qosClass === 'expiring' && { hasLowIoWeight: true }),
     attachments: task.networks.flatMap((attachment) =>

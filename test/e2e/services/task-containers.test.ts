@@ -13,10 +13,16 @@ function containersOf(cluster: E2eCluster, name: string): Promise<string[]> {
   return cluster.lines('m1', 'ps', '-q', `--filter=label=com.docker.swarm.service.name=${name}`);
 }
 
-async function createWriter(cluster: E2eCluster, name: string, condition: string): Promise<string> {
-  const policy = [`--restart-condition=${condition}`, '--restart-delay=100ms'];
+async function createWriter(
+  cluster: E2eCluster,
+  name: string,
+  condition: string,
+  delay = '100ms',
+  script = WRITER,
+): Promise<string> {
+  const policy = [`--restart-condition=${condition}`, `--restart-delay=${delay}`];
   const options = [`--name=${name}`, `--mount=src=${name},dst=/data`, ...policy];
-  await cluster.docker('m1', 'service', 'create', '-d', ...options, 'web:1', 'sh', '-c', WRITER);
+  await cluster.docker('m1', 'service', 'create', '-d', ...options, 'web:1', 'sh', '-c', script);
   return waitFor(`${name} writes`, () => containerWithLog(cluster, name, 'start'));
 }
 
@@ -24,6 +30,12 @@ async function containerWithLog(cluster: E2eCluster, name: string, log: string):
   const [id] = await containersOf(cluster, name);
   const lines = id === undefined ? [] : await cluster.lines('m1', 'exec', id, 'cat', '/data/log');
   return lines.join(' ') === log ? id : undefined;
+}
+
+/** Like `pg_ctl stop`. The command may end with the container. */
+async function endFromInside(cluster: E2eCluster, id: string): Promise<void> {
+  await cluster.try('m1', 'exec', id, 'sh', '-c', 'kill 1');
+  await cluster.docker('m1', 'wait', id);
 }
 
 test.serial('a restart gives a task one successor, and its container does not start again', async (t) => {
@@ -59,5 +71,46 @@ test.serial('the container of a completed task starts again, and then restarts l
     await cluster.docker('m1', 'restart', id);
     t.is(await waitFor('it runs again', () => containerWithLog(cluster, 'step', 'done start end start')), id);
     t.regex(await state(), /^Complete[^\n]*$/);
+  });
+});
+
+test.serial('a server that has exited by itself with 0 does not start again', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const replaced = await createWriter(cluster, 'replaced', 'any', '1h');
+    await endFromInside(cluster, replaced);
+    t.regex((await cluster.try('m1', 'start', replaced)).err, /would run outside that task/);
+    t.deepEqual(await containersOf(cluster, 'replaced'), []);
+
+    const completed = await createWriter(cluster, 'updated', 'on-failure');
+    await endFromInside(cluster, completed);
+    await cluster.docker('m1', 'service', 'update', '-d', '--force', 'updated');
+    const next = await waitFor('it runs', () => containerWithLog(cluster, 'updated', 'start end start'));
+    for (const verb of ['start', 'restart'])
+      t.regex((await cluster.try('m1', verb, completed)).err, /would run beside updated\.1\./);
+    t.deepEqual(await containersOf(cluster, 'updated'), [next]);
+  });
+});
+
+test.serial('a restart gives a task its successor, also if the daemon is killed during it', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const held = 'echo stopping >>/data/log; until [ -e /go ]; do sleep 0.1; done';
+    const script = WRITER.replace('echo end >>/data/log', held);
+    const old = await createWriter(cluster, 'interrupted', 'on-failure', '100ms', script);
+    const restarting = cluster.try('m1', 'restart', '--time=-1', old);
+    await waitFor('it stops', () => containerWithLog(cluster, 'interrupted', 'start stopping'));
+    await cluster.kill('m1');
+    await restarting;
+    await cluster.start('m1');
+    await cluster.try('m1', 'exec', old, 'touch', '/go');
+    const next = await waitFor('it runs', () =>
+      containerWithLog(cluster, 'interrupted', 'start stopping start'),
+    );
+    await cluster.docker('m1', 'exec', next, 'touch', '/go');
+    t.regex((await cluster.try('m1', 'start', old)).err, /would run outside that task/);
+    t.deepEqual(await containersOf(cluster, 'interrupted'), [next]);
   });
 });
