@@ -3,9 +3,10 @@ import { portNameOf, publishedNameOf, watchedPortsOf } from '#proto/types/lifecy
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
+import type { PortConfig } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
-import { isJoinedWhenHealthy } from '../../orchestrator/dependencies/joins.ts';
+import { hasLateJoiner } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
 import {
   hasComposeLifecycle,
@@ -14,6 +15,7 @@ import {
   replacesHealthy,
   unhealthyMsMaxOf,
 } from '../../orchestrator/lifecycle.ts';
+import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
 import { stackOf } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -33,7 +35,7 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
   const { runsOnce, loopbackPorts } = settingsOf(service.spec);
   if (unhealthyMsMax === 0 && !runsOnce && !hasComposeLifecycle(view, service)) return {};
   const starts = task.status.state < TaskState.Running;
-  const mustListen = starts && followsCompose(service.spec) && !isJoinedWhenHealthy(view, service);
+  const mustListen = starts && followsCompose(service.spec) && !hasLateJoiner(view, service);
   const requiredPorts = mustListen
     ? [...new Set([...requiredPortsOf(view, task), ...takenPortsOf(view, service, task)])]
     : [];
@@ -56,15 +58,33 @@ export function lifecycleOf(view: StoreView, task: Task): Pick<AssignedTask, 'li
 
 /** Returns the task's ports that answered under the version before: by the container's number, or by the published one. */
 function requiredPortsOf(view: StoreView, task: Task): string[] {
-  const portsOf = ({ serviceId, specVersion }: Task) =>
-    watchedPortsOf(view.revision(serviceId, specVersion) ?? { serviceLabels: {} });
-  const ports = portsOf(task);
-  const before = ports.length === 0 ? undefined : predecessorsOf(view, task).sort(compareAge).at(-1);
+  const ports = portsOf(view, task);
+  const predecessors = ports.length === 0 ? [] : predecessorsOf(view, task).sort(compareAge);
+  const before = predecessors.at(-1);
   if (before === undefined || before.specVersion === task.specVersion) return [];
-  const open = portsOf(before).filter((port) => before.status.openPorts?.includes(portNameOf(port)));
+  const open = portsOf(view, before).filter((port) => before.status.openPorts?.includes(portNameOf(port)));
+  const closed = portsClosedEarlier(view, task, predecessors);
   return ports
     .filter((port) => open.some((old) => portNameOf(old) === portNameOf(port) || isSamePort(old, port)))
+    .filter((port) => !closed.some((old) => sameValue(old, port)))
     .map(portNameOf);
+}
+
+/** Returns the ports that the task's program left closed when it last ran. A rollback to it must not wait for them. */
+function portsClosedEarlier(view: StoreView, task: Task, oldestFirst: readonly Task[]): PortConfig[] {
+  const programOf = ({ serviceId, specVersion }: Task): unknown => {
+    const revision = view.revision(serviceId, specVersion);
+    return revision && normalTaskOf(revision.task).container;
+  };
+  const program = programOf(task);
+  const earlier = oldestFirst.findLast((each) => sameValue(programOf(each), program));
+  const open = earlier?.status.openPorts;
+  if (earlier === undefined || open === undefined) return [];
+  return portsOf(view, earlier).filter((port) => !open.includes(portNameOf(port)));
+}
+
+function portsOf(view: StoreView, { serviceId, specVersion }: Task): PortConfig[] {
+  return watchedPortsOf(view.revision(serviceId, specVersion) ?? { serviceLabels: {} });
 }
 
 /** Returns the task's ports on which another service has listened until the present deployment, as before a renaming. */
@@ -72,7 +92,7 @@ function takenPortsOf(view: StoreView, service: Service, task: Task): string[] {
   const moved = view.deployments
     .unfinishedOf(stackOf(service) ?? '')
     .flatMap(({ status }) => (status.stage === 'going-back' ? [] : (status.movedPorts ?? [])));
-  return watchedPortsOf(view.revision(service.id, task.specVersion) ?? { serviceLabels: {} })
+  return portsOf(view, task)
     .filter((port) => moved.includes(publishedNameOf(port)))
     .map(portNameOf);
 }

@@ -67,11 +67,16 @@ function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): bo
   );
 }
 
-/** Whether another service joins this one's tasks only once they run. They cannot wait for a port that it may serve. */
-export function isJoinedWhenHealthy(view: StoreView, host: Service): boolean {
-  return [...view.services.joining.all()]
-    .map(({ spec }) => settingsOf(spec))
-    .some((settings) => hostServiceOf(view, settings)?.id === host.id && needsHealth(settings, host));
+/**
+ * Whether another service joins this one's tasks only once they run, or once a user starts it. They cannot wait for a port that
+ * it may serve.
+ */
+export function hasLateJoiner(view: StoreView, host: Service): boolean {
+  return [...view.services.joining.all()].some(({ spec, stopped }) => {
+    const settings = settingsOf(spec);
+    const isOff = stopped === true || (spec.mode.kind === 'replicated' && spec.mode.replicas === 0);
+    return hostServiceOf(view, settings)?.id === host.id && (isOff || needsHealth(settings, host));
+  });
 }
 
 /** Returns the lowest slot of a replicated service. Scaling down can remove slot 1. */

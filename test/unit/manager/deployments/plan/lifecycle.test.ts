@@ -228,6 +228,35 @@ test('ports: none is required of a task whose sidecar waits for its health', (t)
   t.deepEqual(required, [undefined, ['80/tcp']]);
 });
 
+test('ports: none is required of a task whose sidecar has no replica', (t) => {
+  const sidecar = (replicas: number) =>
+    app('web:1', { after: 'vpn:started', replicas, labels: { 'shoal.join.service': 'shop_vpn' } });
+  const sim = running(app('vpn:1', { port: 80 }), sidecar(1));
+  sim.report(sim.task('vpn'), { state: TaskState.Running, openPorts: ['80/tcp'] });
+  t.is(sim.deploy([app('vpn:1', { port: 80 }), sidecar(0)]), 'succeeded');
+  sim.submit([app('vpn:stuck', { port: 80 }), sidecar(0)]);
+  sim.settle();
+  t.deepEqual(
+    [sim.task('vpn').status.state, sim.rulesOf('vpn')?.requiredPorts],
+    [TaskState.Starting, undefined],
+  );
+});
+
+test('ports: a rollback requires only those that the old version had open', (t) => {
+  const ports = [80, 9090].map(
+    (port) => ({ protocol: 'tcp', publishMode: 'ingress', publishedPort: port, targetPort: port }) as const,
+  );
+  const sim = running(app('web:1', { endpoint: { ports } }));
+  sim.report(sim.task('web'), { state: TaskState.Running, openPorts: ['80/tcp'] });
+  sim.submit([app('web:2', { endpoint: { ports } }), app('mail:stuck', { after: 'web' })]);
+  sim.advance(MINUTE_MS);
+  sim.report(sim.task('web'), { state: TaskState.Running, openPorts: ['80/tcp', '9090/tcp'] });
+  sim.actsAs.set('web:1', 'stuck');
+  sim.abort();
+  sim.advance(MINUTE_MS);
+  t.deepEqual(sim.rulesOf('web')?.requiredPorts, ['80/tcp']);
+});
+
 test('a proxy may crash until its upstream has started, and then starts at once', (t) => {
   const sim = new Stack();
   sim.actsAs.set('db:1', 'stuck').set('proxy:1', 'bad');
