@@ -3,8 +3,9 @@ import type { LazyTask } from '#proto/types/lazy-task.ts';
 import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
+import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { hasCrashedFirstStart, hasStoppedFirstStart } from '../../orchestrator/lifecycle.ts';
+import { hasCrashedFirstStart, hasStoppedFirstStart, writtenDataOf } from '../../orchestrator/lifecycle.ts';
 import { deploymentsSinceSuccess } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
@@ -77,11 +78,22 @@ function firstStartWarning(
   });
   if (first === undefined) return undefined;
   const risk = `in its first start, so its data may be incomplete. If "shoal logs ${service.spec.name}" shows`;
+  const advice = `begin again with ${freshDataOf(service.spec)}`;
+  // A task also fails if a user restarts its container, and the exit code does not tell the two apart.
   if (hasCrashedFirstStart(view, service, first.createdAtMs))
-    return `it crashed ${risk} a failed import, correct that, and begin again with "shoal volume reset"`;
+    return `it crashed or was restarted ${risk} a failed import, correct that, and ${advice}`;
   return !isStopNamed && hasStoppedFirstStart(view, service, first.createdAtMs)
-    ? `it was stopped ${risk} an unfinished import, begin again with "shoal volume reset"`
+    ? `it was stopped ${risk} an unfinished import, ${advice}`
     : undefined;
+}
+
+function freshDataOf(spec: ServiceSpec): string {
+  const data = writtenDataOf(spec);
+  const directories = data.filter((name) => name.startsWith('/'));
+  return [
+    ...(directories.length < data.length ? ['"shoal volume reset"'] : []),
+    ...(directories.length > 0 ? [`a new directory in place of ${directories.join(' or ')}`] : []),
+  ].join(' or ');
 }
 
 /** If the same program succeeds at a later attempt, it may have skipped the rest of its work. */

@@ -161,7 +161,7 @@ test.serial(
       const output = await deploy(
         `db: {${BASE}, ports: ["8080:80"], volumes: ["data:/data"], command: ${command}}`,
       );
-      t.regex(output, /crashed in its first start/);
+      t.regex(output, /crashed or was restarted in its first start/);
       t.regex(output, /nothing listens on port 80\/tcp yet.*exit 0$/s);
     });
   },

@@ -122,10 +122,21 @@ for (const when of ['during', 'after'])
     sim.report(sim.task('db'), { state: TaskState.Failed, container: { id: 'c', exitCode: 3 } });
     sim.actsAs.set('db:stuck', 'works');
     sim.advance(MINUTE_MS);
-    t.regex(warningsOf(sim), /^shop_db: it crashed in its first start/);
+    t.regex(warningsOf(sim), /^shop_db: it crashed or was restarted in its first start/);
     t.is(sim.deploy(stack), 'succeeded');
-    t.is(/crashed in its first start/.test(warningsOf(sim)), when === 'after');
+    t.is(/crashed or was restarted in its first start/.test(warningsOf(sim)), when === 'after');
   });
+
+test('the warning about a first start advises a reset only for a volume', (t) => {
+  const mounts = [{ type: 'bind', source: '/srv/db', target: '/data' }] as const;
+  const advice = [db(1), app('db:1', { task: { container: { image: 'db:1', mounts } } })].map((service) => {
+    const sim = running(service);
+    sim.crash('db');
+    sim.advance(MINUTE_MS);
+    return warningsOf(sim).split('begin again with ')[1];
+  });
+  t.deepEqual(advice, ['"shoal volume reset"', 'a new directory in place of /srv/db']);
+});
 
 test('a crash with data that an earlier version has used is not that of a first start', (t) => {
   const sim = running(db(1));
