@@ -151,7 +151,7 @@ export interface TaskExtras {
   readonly routedService?: string;
   /** See `AssignedTask.replacesHealthy`. Until its health check passes, that also runs each second. */
   readonly replacesHealthy?: boolean;
-  /** The task's restart policy starts no other after exit code 0. Absent for containers of releases before 0.6.0. */
+  /** No other task follows an exit with 0, as for a job. Absent for containers of releases before 0.6.0. */
   readonly endsWithSuccess?: boolean;
   /** Other containers go first on a busy disk. */
   readonly hasLowIoWeight?: boolean;

@@ -14,6 +14,7 @@ import type {
 } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
 import type { CreateRequest, HostConfig } from '../../core/containers/container-types.ts';
 import { PRIORITIES } from '../../core/containers/priorities.ts';
@@ -236,10 +237,11 @@ function endpointsOf({ networks, revision }: TaskContext): CreateRequest['endpoi
 
 function extrasOf({ task, networks, revision }: TaskContext): TaskExtras {
   const byId = new Map(networks.map((network) => [network.id, network]));
-  const { loopbackPorts } = settingsOf({ labels: revision.serviceLabels });
+  const { loopbackPorts, runsOnce } = settingsOf({ labels: revision.serviceLabels });
   const { condition = 'any' } = revision.task.restart ?? {};
+  const endsWithSuccess = condition !== 'any' || runsOnce || task.desired === TaskState.Complete;
   return {
-    ...(condition !== 'any' && { endsWithSuccess: true }),
+    ...(endsWithSuccess && { endsWithSuccess }),
     ...(task.replacesHealthy && { replacesHealthy: true }),
     ...(task.qosClass === 'expiring' && { hasLowIoWeight: true }),
     attachments: task.networks.flatMap((attachment) =>

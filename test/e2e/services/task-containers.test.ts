@@ -74,6 +74,32 @@ test.serial('the container of a completed task starts again, and then restarts l
   });
 });
 
+test.serial('the containers of a job and of a service that runs once start again', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const kinds = { job: '--mode=replicated-job', seed: '--label=shoal.run-once=true' };
+    for (const [name, kind] of Object.entries(kinds)) {
+      const options = [`--name=${name}`, `--mount=src=${name},dst=/data`, '--restart-condition=any', kind];
+      await cluster.docker(
+        'm1',
+        'service',
+        'create',
+        '-d',
+        ...options,
+        'web:1',
+        'sh',
+        '-c',
+        'echo ran >>/data/log; cat /data/log',
+      );
+      const state = () => cluster.docker('m1', 'service', 'ps', '--format={{.CurrentState}}', name);
+      await waitFor('the task completes', async () => (await state()).startsWith('Complete'));
+      const [id = ''] = await cluster.lines('m1', 'ps', '-aq', `--filter=name=${name}`);
+      t.deepEqual(await cluster.lines('m1', 'start', '--attach', id), ['ran', 'ran']);
+    }
+  });
+});
+
 test.serial('a server that has exited by itself with 0 does not start again', async (t) => {
   t.timeout(300_000);
   await withSharedNode(t, async (cluster) => {
