@@ -51,7 +51,17 @@ export class Remote {
     return answer.value as T;
   }
 
-  /** Ends the process with SIGKILL. */
+  /** Runs `work` while the process is stopped. */
+  whileStopped(work: () => void): void {
+    this.#child.kill('SIGSTOP');
+    try {
+      work();
+    } finally {
+      this.#child.kill('SIGCONT');
+    }
+  }
+
+  /** Ends the process with the signal. */
   async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     this.#child.kill(signal);
     await this.#ended;

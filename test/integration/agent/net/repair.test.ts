@@ -147,7 +147,8 @@ for (const [at, [what, damageOf]] of Object.entries(DAMAGES).entries()) {
     `damage: ${what}: repaired, and connections continue`,
     async (t) => {
       const [place, ...commands] = damageOf();
-      topology.run(places()[place], ...commands);
+      // A repair between two commands would make the second one fail.
+      topology.node(1).driver.whileStopped(() => topology.run(places()[place], ...commands));
       t.is(await stateOnceRepaired(), whole);
       t.is(await client.web.call('askAgain', '10.0.1.21', 80), connection);
       t.is(await client.web.call('ask', '10.0.1.12', 80), 'local 10.0.1.11');
