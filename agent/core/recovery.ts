@@ -61,7 +61,10 @@ export async function recover(core: CoreModules, modules: Modules): Promise<void
       );
   };
   await each(running, (container) => adopt(container, core, modules));
-  await each(containers, (container) => cleanUp(container, core, modules));
+  // The restart of a container that `adopt` has found ended may be under way. Its new bundle is no leftover.
+  const supervised = new Set(running.filter(({ isRunning }) => isRunning));
+  const others = containers.filter((container) => !supervised.has(container));
+  await each(others, (container) => cleanUp(container, core, modules));
   await removeLeftovers(core);
   core.volumeDrivers.resume();
   for (const { spec, hasProcess } of containers) if (!hasProcess) core.logForwarder.resume(spec);

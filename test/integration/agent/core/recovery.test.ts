@@ -88,6 +88,32 @@ test('engine restart: the health of a container is unknown again, and that of a 
   }
 });
 
+test('engine restart: containers that ended in the meantime restart at the first attempt', async (t) => {
+  const lab = await EngineLab.open('recovery');
+  try {
+    const hostConfig = { NetworkMode: 'bridge', RestartPolicy: { Name: 'always' } } as const;
+    // Enough for the first restarts to be under way while the last exits are recorded.
+    const ids = await Promise.all(
+      Array.from({ length: 120 }, () => lab.run({ Cmd: ['sleep', '1000'] }, hostConfig)),
+    );
+    const inits = ids.flatMap((id) => lab.engine.containers.find(id).run.init ?? []);
+    await lab.engine[Symbol.asyncDispose]();
+    for (const { pid } of inits) process.kill(pid, 'SIGKILL');
+    await waitFor('the end of the containers', () => !inits.some((init) => isAlive(init)));
+    const { containers } = await lab.openEngine();
+    const runs = () => ids.map((id) => containers.find(id).run);
+    await waitFor('all run again', () => runs().every(({ status }) => status === 'running'));
+    t.deepEqual(
+      runs().filter(({ restartCount, init }) => !(restartCount === 1 && init && isAlive(init))),
+      [],
+    );
+    const hasFiles = (id: string) => existsSync(join(lab.engine.modules.runtime.bundle(id), 'hosts'));
+    t.true(ids.every(hasFiles));
+  } finally {
+    await cleanedUp(t, lab);
+  }
+});
+
 test('engine restart: an exit in the meantime is recorded with its code and time', async (t) => {
   const lab = await EngineLab.open('recovery');
   try {
