@@ -55,6 +55,8 @@ export interface ContainerSummary {
   /** Warnings about requested limits that the kernel cannot set; absent without any. */
   readonly limitWarnings?: readonly string[];
   readonly oomKill?: OomKill;
+  /** Set while the container of a finished step runs again, outside its task. */
+  readonly isRepeatedStep?: boolean;
 }
 
 /** Resource usage of a running container since its start. */

@@ -428,6 +428,9 @@ export function withoutRegistryAuth<Row extends { readonly task: TaskSpec }>(row
 /** Label of a container that contains the id of its task. */
 export const TASK_LABEL = 'com.docker.swarm.task.id';
 
+/** Label of a container that contains the id of its task's service. */
+export const SERVICE_ID_LABEL = 'com.docker.swarm.service.id';
+
 /** Whether a mount is a named volume that keeps what the task writes. */
 export function isWrittenVolume({ type, source, readOnly, volume }: Mount): boolean {
   return type === 'volume' && Boolean(source) && !readOnly && volume?.driver?.options?.['type'] !== 'tmpfs';

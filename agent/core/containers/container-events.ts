@@ -1,3 +1,4 @@
+import { SERVICE_ID_LABEL } from '#proto/types/specs.ts';
 import type { EventBus } from '../events.ts';
 import type { Container } from './container.ts';
 
@@ -17,5 +18,5 @@ export function emitContainer(
 
 /** Returns the service of a task's container. The label alone proves nothing: any container or image can have it. */
 export function serviceIdOf({ spec }: Container): string | undefined {
-  return spec.extras && spec.config.Labels?.['com.docker.swarm.service.id'];
+  return spec.extras && spec.config.Labels?.[SERVICE_ID_LABEL];
 }

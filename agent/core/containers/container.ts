@@ -3,7 +3,7 @@ import { Mutex } from '#proto/base/mutex.ts';
 import type { ContainerExit, ContainerSummary, WaitCondition } from '../engine.ts';
 import type { ContainerIo } from '../execs/io.ts';
 import type { ContainerState, HealthState } from './container-types.ts';
-import type { ContainerRun, ContainerSpec } from './record.ts';
+import { type ContainerRun, type ContainerSpec, ZERO_TIME } from './record.ts';
 
 interface Waiter {
   readonly condition: WaitCondition;
@@ -231,8 +231,9 @@ export class Container {
   }
 
   summary(): ContainerSummary {
-    const { sandbox, oomKill } = this.#run;
-    const { extras: { resources } = {}, limitWarnings } = this.#spec;
+    const { sandbox, oomKill, finishedAt } = this.#run;
+    const { extras: { resources, endsWithSuccess } = {}, limitWarnings } = this.#spec;
+    const isRepeatedStep = endsWithSuccess && this.isRunning && finishedAt !== ZERO_TIME;
     return {
       id: this.id,
       name: this.name,
@@ -243,6 +244,7 @@ export class Container {
       ...(resources === undefined ? {} : { resources }),
       ...(limitWarnings && { limitWarnings }),
       ...(oomKill && { oomKill }),
+      ...(isRepeatedStep && { isRepeatedStep }),
     };
   }
 

@@ -1,5 +1,6 @@
 import { ShoalError } from '#proto/base/errors.ts';
-import type { Containers } from '../engine.ts';
+import { SERVICE_ID_LABEL } from '#proto/types/specs.ts';
+import type { ContainerSummary, Containers } from '../engine.ts';
 import type { Container } from './container.ts';
 import { ZERO_TIME } from './record.ts';
 
@@ -16,15 +17,16 @@ export function runsTask({ spec, run, isRunning }: Container): boolean {
   return spec.extras !== undefined && isRunning && run.finishedAt === ZERO_TIME;
 }
 
-/** Throws CONFLICT if a client may not start this container. That of a finished step may run again. */
+/** Throws CONFLICT if a client may not start or restart this container. That of a finished step may run again. */
 export function checkStartByClient(container: Container, containers: Pick<Containers, 'withLabel'>): void {
-  if (container.spec.extras === undefined || container.isRunning) return;
-  if (!hasFinished(container))
+  if (container.spec.extras === undefined || runsTask(container)) return;
+  if (!container.isRunning && !hasFinished(container))
     throw conflict(container, 'start', 'would run outside that task, without traffic');
-  const serviceId = container.spec.config.Labels?.['com.docker.swarm.service.id'];
-  const other = containers
-    .withLabel('com.docker.swarm.service.id', serviceId)
-    .find(({ state }) => state.Running);
+  // A task that waits for this container would start in the middle of a restart.
+  const isInTheWay = ({ id, state }: ContainerSummary): boolean =>
+    id !== container.id && (state.Running || (container.isRunning && state.Status === 'created'));
+  const serviceId = container.spec.config.Labels?.[SERVICE_ID_LABEL];
+  const other = containers.withLabel(SERVICE_ID_LABEL, serviceId).find(isInTheWay);
   if (other !== undefined) throw conflict(container, 'start', `would run beside ${other.name}`);
 }
 

@@ -34,6 +34,7 @@ import { reportOomKills } from './oom-reports.ts';
 import { OpenPorts } from './open-ports.ts';
 import { PortDelivery } from './port-delivery.ts';
 import type { PortWaits } from './port-waits.ts';
+import { awaitRepeatedSteps } from './repeated-steps.ts';
 import { isDevice, type ResourceClaims } from './resource-claims.ts';
 import { awaitsClient, containerOf, originOf } from './spec.ts';
 import type { TaskFiles } from './task-files.ts';
@@ -134,6 +135,7 @@ export class ContainerController implements TaskController {
     if (state.Status === 'created') {
       await awaitJoined(this.#context, this.#modules, signal, explain);
       if (awaitsClient(this.#context)) await containers.waitForClient(id, signal);
+      await awaitRepeatedSteps(this.#context, this.#modules, signal, explain);
       await this.#startContainer(id);
     }
     const hookFailure = await this.#hooks.postStart(id, signal, explain);

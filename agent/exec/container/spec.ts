@@ -12,7 +12,7 @@ import type {
   SelinuxContext,
   TaskSpec,
 } from '#proto/types/specs.ts';
-import { TASK_LABEL } from '#proto/types/specs.ts';
+import { SERVICE_ID_LABEL, TASK_LABEL } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { expandTemplates, type TemplateFacts, taskNameOf } from '#proto/types/task-template.ts';
@@ -104,7 +104,7 @@ function configOf(spec: ContainerSpec, context: TaskContext, name: string): Cont
 function swarmLabels({ task, revision, node }: TaskContext, name: string): Record<string, string> {
   return {
     'com.docker.swarm.node.id': node.nodeId,
-    'com.docker.swarm.service.id': task.serviceId,
+    [SERVICE_ID_LABEL]: task.serviceId,
     'com.docker.swarm.service.name': revision.serviceName,
     'com.docker.swarm.task': '',
     [TASK_LABEL]: task.id,

@@ -1,3 +1,5 @@
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
@@ -19,9 +21,10 @@ async function createWriter(
   condition: string,
   delay = '100ms',
   script = WRITER,
+  mount = `src=${name}`,
 ): Promise<string> {
   const policy = [`--restart-condition=${condition}`, `--restart-delay=${delay}`];
-  const options = [`--name=${name}`, `--mount=src=${name},dst=/data`, ...policy];
+  const options = [`--name=${name}`, `--mount=${mount},dst=/data`, ...policy];
   await cluster.docker('m1', 'service', 'create', '-d', ...options, 'web:1', 'sh', '-c', script);
   return waitFor(`${name} writes`, () => containerWithLog(cluster, name, 'start'));
 }
@@ -116,6 +119,33 @@ test.serial('a server that has exited by itself with 0 does not start again', as
     for (const verb of ['start', 'restart'])
       t.regex((await cluster.try('m1', verb, completed)).err, /would run beside updated\.1\./);
     t.deepEqual(await containersOf(cluster, 'updated'), [next]);
+  });
+});
+
+test.serial('a new task waits for a container of its service that a client has started again', async (t) => {
+  t.timeout(300_000);
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    // A named volume would have one writer anyway.
+    const mount = `type=bind,src=${mkdtempSync(join(cluster.folder, 'data-'))}`;
+    const old = await createWriter(cluster, 'awaited', 'none', '100ms', WRITER, mount);
+    await endFromInside(cluster, old);
+    const tasks = () => cluster.docker('m1', 'service', 'ps', '--no-trunc', 'awaited');
+    await waitFor('the task completes', async () => (await tasks()).includes('Complete'));
+    await cluster.docker('m1', 'start', old);
+    await waitFor('it runs again', () => containerWithLog(cluster, 'awaited', 'start end start'));
+
+    await cluster.docker('m1', 'service', 'update', '-d', '--force', 'awaited');
+    const advice = /run "docker stop (awaited\.1\.\w+)"/;
+    const waitsOrRuns = async () =>
+      advice.test(await tasks()) || (await containersOf(cluster, 'awaited')).length > 1;
+    await waitFor('the new task has come to its start', waitsOrRuns);
+    t.deepEqual(await containersOf(cluster, 'awaited'), [old]);
+    t.regex((await cluster.try('m1', 'restart', old)).err, /would run beside awaited\.1\./);
+
+    await cluster.docker('m1', 'stop', advice.exec(await tasks())?.[1] ?? '');
+    const log = 'start end start end start';
+    t.not(await waitFor('the new task runs', () => containerWithLog(cluster, 'awaited', log)), old);
   });
 });
 
