@@ -31,7 +31,7 @@ import { trafficOf } from './container-traffic.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
 import { awaitJoined } from './joined-container.ts';
 import { reportOomKills } from './oom-reports.ts';
-import { OpenPorts } from './open-ports.ts';
+import { OpenPorts, type OpenPortsModules } from './open-ports.ts';
 import { PortDelivery } from './port-delivery.ts';
 import type { PortWaits } from './port-waits.ts';
 import { awaitRepeatedSteps } from './repeated-steps.ts';
@@ -53,6 +53,7 @@ export interface ContainerControllerModules {
   readonly instances: Pick<NodeInstances, 'createOn' | 'removeUnused'>;
   readonly folders: Pick<FolderFills, 'fill'>;
   readonly portWaits: Pick<PortWaits, 'listening'>;
+  readonly sidecars: OpenPortsModules['sidecars'];
   readonly files: Pick<TaskFiles, 'of' | 'variablesOf'>;
   readonly claims: Pick<ResourceClaims, 'claim'>;
   /** Absent if no task is started, or none with the label `shoal.api`. */
@@ -116,6 +117,7 @@ export class ContainerController implements TaskController {
       await (this.#needsInstances() ? instances.createOn(this.#context.networks, create) : create());
     });
     if (this.routes.hasRoutes) await this.#checkRoutes(signal);
+    await awaitRepeatedSteps(this.#context, this.#modules, signal, explain);
   }
 
   async #checkRoutes(signal: AbortSignal): Promise<void> {
@@ -138,6 +140,7 @@ export class ContainerController implements TaskController {
       await awaitRepeatedSteps(this.#context, this.#modules, signal, explain);
       await this.#startContainer(id);
     }
+    this.#announceExit(id);
     const hookFailure = await this.#hooks.postStart(id, signal, explain);
     if (hookFailure !== undefined) throw await this.#failAfterHook(id, hookFailure, explain, signal);
     await this.#healthy(id, explain, signal);
@@ -152,6 +155,14 @@ export class ContainerController implements TaskController {
   #guardRestart(id: string): void {
     if (this.#context.revision.task.restart?.condition === 'none')
       this.#modules.containers.markNotReplaced(id);
+  }
+
+  /** Outlasts `start` and `wait`, which are aborted before the task is stopped. */
+  #announceExit(id: string): void {
+    if (this.#context.task.joinedTaskId === undefined) return;
+    const { containers, sidecars } = this.#modules;
+    const announce = (): boolean => sidecars.emit('exit');
+    containers.wait(id, 'not-running', new AbortController().signal).then(announce, announce);
   }
 
   /** Resolves when a starting container is healthy or has exited. Stops it and throws if it is unhealthy for too long. */
@@ -238,6 +249,7 @@ export class ContainerController implements TaskController {
   async wait(signal: AbortSignal, changed: () => void = () => undefined): Promise<TaskExit> {
     const { id } = this.#mustHave();
     this.#guardRestart(id);
+    this.#announceExit(id);
     const ended = new AbortController();
     const watching = AbortSignal.any([signal, ended.signal]);
     // A running task gets its rules late after an upgrade. The watch rejects only when the container or the wait has ended.

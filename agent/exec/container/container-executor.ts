@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import type { AssignedSecretOrConfig, NetworkState } from '#proto/types/assignments.ts';
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
@@ -11,7 +12,7 @@ import { ResourceClaims } from './resource-claims.ts';
 import { TaskFiles } from './task-files.ts';
 
 export interface ContainerExecutorModules
-  extends Omit<ContainerControllerModules, 'portWaits' | 'files' | 'claims'> {
+  extends Omit<ContainerControllerModules, 'portWaits' | 'sidecars' | 'files' | 'claims'> {
   readonly network: NodeNetwork;
   readonly describe: () => Promise<NodeDescription>;
 }
@@ -26,6 +27,8 @@ const SWEPT_AT_ONCE = 16;
 export class ContainerExecutor implements Executor {
   readonly #modules: ContainerExecutorModules;
   readonly #portWaits: PortWaits;
+  /** Each task with published ports listens. */
+  readonly #sidecars = new EventEmitter<{ exit: [] }>().setMaxListeners(0);
   readonly #files = new TaskFiles();
   readonly #claims: ResourceClaims;
 
@@ -43,6 +46,7 @@ export class ContainerExecutor implements Executor {
     return new ContainerController(context, {
       ...this.#modules,
       portWaits: this.#portWaits,
+      sidecars: this.#sidecars,
       files: this.#files,
       claims: this.#claims,
     });

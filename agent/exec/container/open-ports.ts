@@ -1,3 +1,4 @@
+import { type EventEmitter, once } from 'node:events';
 import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
@@ -8,13 +9,18 @@ const IDLE_MS_MAX = 60_000;
 /** Reading a namespace's sockets takes milliseconds, so the checks slow down. */
 const WATCH_MS_MAX = 60_000;
 
+export interface OpenPortsModules extends PortWaitsModules {
+  /** Tells when the container of a task that joins another has exited on this node. */
+  readonly sidecars: EventEmitter<{ exit: [] }>;
+}
+
 /** Finds on which of its published ports the container of a task listens, so that its successor can be held to that. */
 export class OpenPorts {
   readonly #revision: PortWait['revision'];
-  readonly #modules: PortWaitsModules;
+  readonly #modules: OpenPortsModules;
   #names: readonly string[] | undefined;
 
-  constructor(revision: PortWait['revision'], modules: PortWaitsModules) {
+  constructor(revision: PortWait['revision'], modules: OpenPortsModules) {
     this.#revision = revision;
     this.#modules = modules;
   }
@@ -48,8 +54,20 @@ export class OpenPorts {
     return undefined;
   }
 
-  /** Keeps `names` up to date until all ports are open. A result counts when two checks in a row have found it. */
+  /** Keeps `names` up to date. A sidecar's ports close with it, and the task's successor must not be held to them. */
   async watch(id: string, changed: () => void, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const round = new AbortController();
+      this.#follow(id, changed, AbortSignal.any([signal, round.signal])).catch(() => undefined);
+      await once(this.#modules.sidecars, 'exit', { signal }).finally(() => round.abort());
+      const before = this.#names;
+      this.#names = this.#read(id);
+      if (this.#names?.join() !== before?.join()) changed();
+    }
+  }
+
+  /** Checks until all ports are open. A result counts when two checks in a row have found it. */
+  async #follow(id: string, changed: () => void, signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     const count = new Set(watchedPortsOf(this.#revision).map(portNameOf)).size;
     const startMs = clock.monotonicMs();

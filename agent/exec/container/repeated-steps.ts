@@ -18,14 +18,14 @@ export async function awaitRepeatedSteps(
   { task }: TaskContext,
   { clock, containers }: Modules,
   signal: AbortSignal,
-  explain: (reason: string | undefined) => void,
+  explain?: (reason: string | undefined) => void,
 ): Promise<void> {
   for (let hasWaited = false; ; hasWaited = true) {
     const step = containers
       .withLabel(SERVICE_ID_LABEL, task.serviceId)
       .find(({ isRepeatedStep }) => isRepeatedStep);
-    if (step === undefined) return hasWaited ? explain(undefined) : undefined;
-    explain(
+    if (step === undefined) return hasWaited ? explain?.(undefined) : undefined;
+    explain?.(
       `waits for container ${step.name}, which was started again after its task had ended. To end it, run "docker stop ${step.name}" on its node`,
     );
     await clock.sleep(POLL_MS, signal);

@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import test from 'ava';
 import { ContainerController } from '#agent/exec/container/container-controller.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
@@ -12,12 +13,14 @@ class Lab implements Disposable {
   readonly state = { Status: 'running', Running: true, ExitCode: 0, Health: { Status: 'healthy', Log: [] } };
   readonly exit = Promise.withResolvers<object>();
   readonly controller: ContainerController;
+  readonly sidecars: EventEmitter;
   readonly #ended = new AbortController();
   listens = true;
   isBusy = false;
   outcome: unknown;
 
-  constructor(lifecycle: TaskLifecycle | undefined) {
+  constructor(lifecycle: TaskLifecycle | undefined, host?: Lab) {
+    this.sidecars = host?.sidecars ?? new EventEmitter();
     const summary = () => ({ id: 'c1', ports: [], state: this.state });
     const revision = { task: { container: {} }, ports: [{ protocol: 'tcp', targetPort: 80 }] };
     const containers = {
@@ -39,8 +42,10 @@ class Lab implements Disposable {
       containers,
       network,
       portWaits: { listening: async () => undefined },
+      sidecars: this.sidecars,
     };
-    this.controller = new ContainerController({ task: { id: 't' }, revision } as never, modules as never);
+    const task = { id: 't', ...(host && { joinedTaskId: 'host' }) };
+    this.controller = new ContainerController({ task, revision } as never, modules as never);
     this.controller.setLifecycle(lifecycle);
   }
 
@@ -120,6 +125,23 @@ test('lifecycle: a running task that gets its rules late reports a port that it 
   await lab.stay('healthy', 1);
   t.deepEqual(lab.controller.info().openPorts, ['80/tcp']);
 });
+
+for (const step of ['start', 'wait'] as const)
+  test(`lifecycle: a port that closes with a sidecar in ${step} is no longer reported, until it opens again`, async (t) => {
+    using host = new Lab(WRITER);
+    using sidecar = new Lab(WRITER, host);
+    host.begin('wait');
+    sidecar.begin(step);
+    await host.stay('healthy', 60);
+    t.deepEqual(host.controller.info().openPorts, ['80/tcp']);
+    host.listens = false;
+    sidecar.exit.resolve({ exitCode: 0 });
+    await host.stay('healthy', 0.01);
+    t.deepEqual(host.controller.info().openPorts, []);
+    host.listens = true;
+    await host.stay('healthy', 0.1);
+    t.deepEqual(host.controller.info().openPorts, ['80/tcp']);
+  });
 
 test('lifecycle: a task that runs once is not done if its container was stopped', async (t) => {
   using lab = new Lab({ runsOnce: true });
