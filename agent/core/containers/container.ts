@@ -41,6 +41,8 @@ export class Container {
   timesSuspended = 0;
   /** Whether its task has the restart policy `none`. */
   isNotReplaced = false;
+  /** Set while a restart stops the container. Not stored, so that the restart policy applies if the daemon ends meanwhile. */
+  isStoppedForRestart = false;
   readonly #waiters = new Set<Waiter>();
   readonly #changed = new Set<() => void>();
   readonly #storage: ContainerStorage;

@@ -147,7 +147,7 @@ export class ContainerEngine implements Containers {
 
   async #stop(container: Container, signal: number, graceMs: number): Promise<void> {
     if (await this.#cancelRestart(container)) return;
-    this.#recordStopByUser(container);
+    if (!container.isStoppedForRestart) this.#recordStopByUser(container);
     const { clock } = this.#core;
     const ageMs = clock.wallMs() - Date.parse(container.run.startedAt);
     if (signal !== SIGKILL && ageMs >= 0 && ageMs < HANDLER_SETUP_MS)
@@ -244,11 +244,11 @@ export class ContainerEngine implements Containers {
       const goes = container.spec.hostConfig.AutoRemove;
       // AutoRemove must not remove a container that is stopped for a restart.
       if (goes) container.updateSpec({ hostConfig: { ...container.spec.hostConfig, AutoRemove: false } });
-      await this.#stop(
-        container,
-        signalNumber(opts.signal || defaults.signal),
-        opts.graceMs ?? defaults.graceMs,
-      );
+      const signal = signalNumber(opts.signal || defaults.signal);
+      container.isStoppedForRestart = true;
+      await this.#stop(container, signal, opts.graceMs ?? defaults.graceMs).finally(() => {
+        container.isStoppedForRestart = false;
+      });
       emitContainer(this.#core.events, container, 'stop');
       if (goes) container.updateSpec({ hostConfig: { ...container.spec.hostConfig, AutoRemove: true } });
     }

@@ -105,6 +105,7 @@ export class ExitHandler implements Disposable {
     // During a shutdown, the next engine applies the restart policy.
     const again =
       before.error !== STOPPED_FOR_SHUTDOWN &&
+      !container.isStoppedForRestart &&
       shouldRestart(container.spec.hostConfig.RestartPolicy, { ...before, exitCode: exit.code });
     const after: ContainerRun = {
       ...before,

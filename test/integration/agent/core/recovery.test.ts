@@ -4,6 +4,7 @@ import { existsSync, mkdtempSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setImmediate } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { removeNamespace } from '#agent/core/linux/net/netns.ts';
 import { isAlive } from '#agent/core/linux/processes/process.ts';
@@ -263,6 +264,24 @@ test('engine killed right after a start: the next one finds the container runnin
     const engine = await lab.openEngine();
     t.true(engine.containers.summary(id).state.Running);
     t.false(existsSync(join(stateRoot, id, 'exec.fifo')));
+  } finally {
+    await cleanedUp(t, lab);
+  }
+});
+
+test('engine ended during a restart: the restart policy still applies to the next exit', async (t) => {
+  const lab = await EngineLab.open('recovery');
+  try {
+    const id = await lab.run({ Cmd: ['sleep', '1000'] }, { RestartPolicy: { Name: 'unless-stopped' } });
+    // As process 1, sleep ignores the signal.
+    lab.engine.containers.restart(id, { graceMs: -1 }).catch(() => undefined);
+    await setImmediate();
+    await lab.engine[Symbol.asyncDispose]();
+    const { containers } = await lab.openEngine();
+    const { Pid } = containers.summary(id).state;
+    process.kill(Pid, 'SIGKILL');
+    const hasNewProcess = () => ![0, Pid].includes(containers.summary(id).state.Pid);
+    t.true(await waitFor('the container runs again', hasNewProcess));
   } finally {
     await cleanedUp(t, lab);
   }
