@@ -71,9 +71,13 @@ async function resetNode(node: LocalNode): Promise<void> {
   const keeps = ({ Name, Ingress }: Row): boolean => Ingress === true || BUILT_IN_NETWORKS.includes(Name);
   await removeAll(node, '/networks', { keeps });
   await client.call('POST', '/volumes/prune', { query: { filters: '{"all":["true"]}' } });
-  const tags = (await client.call<Row[]>('GET', '/images/json')).flatMap(({ RepoTags }) => RepoTags ?? []);
-  for (const tag of tags.filter((name) => name !== KEPT_IMAGE && !name.startsWith('<none>')))
-    await client.call('DELETE', `/images/${tag}`, { query: { force: '1', noprune: '1' } });
+  // The node itself may delete the image of a removed preview in between.
+  await waitFor(`${node.name} has no images`, async () => {
+    const tags = (await client.call<Row[]>('GET', '/images/json')).flatMap(({ RepoTags }) => RepoTags ?? []);
+    for (const tag of tags.filter((name) => name !== KEPT_IMAGE && !name.startsWith('<none>')))
+      await client.call('DELETE', `/images/${tag}`, { query: { force: '1', noprune: '1' } });
+    return true;
+  });
 }
 
 /** Removes a kind of objects, and waits until they are gone. An object may still be in use at first. */
