@@ -38,11 +38,16 @@ export function planLifecycle(verb: LifecycleVerb, state: ServiceState, nowMs: n
   if (stopped) return verb === 'stop' ? { action: 'stop' } : planStart(state, nowMs);
   if (isScheduled(spec)) return verb === 'stop' ? planStop(state) : skipped('it is a cron job');
   if (isJob(spec.mode)) return skipped('it is a job');
-  if (hasFinished(state)) return skipped('it has completed');
+  if (hasFinished(state))
+    return skipped(`it has completed${verb === 'stop' ? '' : howToRunAgain(spec.name)}`);
   if (verb === 'stop') return planStop(state);
   if (state.service.asleep) return skipped('it is asleep, and the next request starts it');
   if (desiredOf(spec) === 0) return skipped(`it has 0 replicas, which "shoal scale ${spec.name}=1" changes`);
   return verb === 'start' ? planStart(state, nowMs) : planRestart(state, nowMs);
+}
+
+function howToRunAgain(name: string): string {
+  return `, and "docker service update --force ${name}" runs it again`;
 }
 
 function skipped(reason: string): LifecyclePlan {

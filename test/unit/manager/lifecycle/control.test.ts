@@ -149,6 +149,7 @@ test('a start repeats a crashed task, and no command repeats a completed one', a
   t.deepEqual(shop.running('web'), ['web:1']);
   shop.end(TaskState.Complete);
   for (const verb of ['restart', 'stop', 'start'] as const) t.is((await shop.send(verb)).Action, 'none');
+  t.regex(JSON.stringify(await shop.send('start')), /docker service update --force shop_web/);
   t.is(shop.tasksMade, 2);
 });
 
