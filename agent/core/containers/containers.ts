@@ -32,7 +32,7 @@ import type { CreateRequest } from './container-types.ts';
 import type { Creator } from './creator.ts';
 import type { ExitHandler } from './exits.ts';
 import type { Remover } from './remover.ts';
-import { STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
+import { asksToStop, STOPPED_FOR_SHUTDOWN, stopDefaults } from './restart.ts';
 import type { Starter } from './starter.ts';
 import { checkReplacement, checkStartByClient, runsTask, STOPPED_FOR_RESTART } from './task-containers.ts';
 
@@ -215,14 +215,14 @@ export class ContainerEngine implements Containers {
   async kill(idOrName: string, signal: string): Promise<void> {
     const container = this.find(idOrName);
     const number = requestedSignal(signal || 'SIGKILL');
-    if (await this.#cancelRestart(container)) return;
+    const ends = asksToStop(container.spec.config, number);
+    // Between two runs there is no process to signal, and Docker answers with success.
+    if (ends ? await this.#cancelRestart(container) : container.run.status === 'restarting') return;
     if (!container.hasProcess)
       throw new ShoalError(
         'CONFLICT',
         `cannot kill container: ${idOrName}: container ${container.id} is not running`,
       );
-    const own = container.spec.config.StopSignal;
-    const ends = number === SIGKILL || !own || signalNumber(own) === number;
     if (ends) this.#recordStopByUser(container);
     this.#send(container, number);
     if (number === SIGKILL) await this.#endsWithin(container, KILL_WAIT_MS);

@@ -1,4 +1,5 @@
 import type { ContainerConfig } from '../image/container-config.ts';
+import { signalNumber } from '../linux/processes/signals.ts';
 import type { HostConfig } from './container-types.ts';
 
 const FIRST_DELAY_MS = 100;
@@ -58,4 +59,13 @@ export function stopDefaults(config: ContainerConfig): { signal: string; graceMs
     signal: config.StopSignal || 'SIGTERM',
     graceMs: (config.StopTimeout ?? 10) * 1000,
   };
+}
+
+/**
+ * Whether `docker kill` with this signal counts as a stop by the user. Without a stop signal Docker counts every one, so a
+ * reload by SIGHUP disables the restart policy there: https://github.com/moby/moby/issues/11065
+ */
+export function asksToStop({ StopSignal }: ContainerConfig, signal: number): boolean {
+  const names = StopSignal ? [StopSignal] : ['SIGTERM', 'SIGINT'];
+  return [...names, 'SIGKILL'].some((name) => signalNumber(name) === signal);
 }

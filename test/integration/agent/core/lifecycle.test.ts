@@ -59,6 +59,25 @@ test('kill: a signal other than the stop signal leaves the container running', a
   await t.throwsAsync(containers.kill(id, 'NOSIG'), { message: 'invalid signal: NOSIG' });
 });
 
+test('kill: a signal for a reload leaves the restart policy in force, and SIGTERM does not', async (t) => {
+  const { containers } = lab.engine;
+  const script = 'trap "exit 1" HUP TERM; echo up; while :; do sleep 0.05; done';
+  const [reloaded, stopped] = await Promise.all(
+    ['HUP', 'TERM'].map(async (signal) => {
+      const id = await lab.run({ Cmd: ['sh', '-c', script] }, { RestartPolicy: { Name: 'always' } });
+      await lab.untilSaid(id, 'up');
+      await containers.kill(id, signal);
+      const container = containers.find(id);
+      await container.waitUntil(
+        () => container.run.restartCount > 0 || container.run.status === 'exited',
+        timeLimit(),
+      );
+      return container.run.restartCount;
+    }),
+  );
+  t.deepEqual({ reloaded, stopped }, { reloaded: 1, stopped: 0 });
+});
+
 test('restart: starts a new process in the same container', async (t) => {
   const { containers } = lab.engine;
   const id = await lab.run({ Cmd: TRAP });
