@@ -1,7 +1,8 @@
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
-import { settingsOf } from '#proto/types/settings/read.ts';
+import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
+import { compareAge, slotKeyOf } from '#scheduler/slots.ts';
 import type { ServiceState } from '../service-state.ts';
 import { hasSucceeded, isDone } from '../slots.ts';
 import { isBeingDeployed, stackOf } from '../stacks.ts';
@@ -33,5 +34,14 @@ function mayEndIn({ view }: ServiceState, { stack, spec, status }: Deployment): 
 /** For a deployment, as for Compose, a task that exits with 0 and is not restarted has succeeded. For Swarm it has failed. */
 export function isMeantToEnd(state: ServiceState, task: Task): boolean {
   const { view, service } = state;
-  return endsDone(state, task) || (hasSucceeded(service, task) && isBeingDeployed(view, service));
+  if (endsDone(state, task)) return true;
+  return hasSucceeded(service, task) && (isBeingDeployed(view, service) || repeatsStep(state, task));
+}
+
+/** Whether a task of a Compose service follows one that has completed, as after `service update --force` of a finished step. */
+function repeatsStep({ service, slots }: ServiceState, task: Task): boolean {
+  if (!followsCompose(service.spec)) return false;
+  const tasks = slots.find(({ key }) => key === slotKeyOf(task))?.tasks ?? [];
+  const before = tasks.filter((each) => compareAge(each, task) < 0).sort(compareAge);
+  return before.at(-1)?.status.state === TaskState.Complete;
 }

@@ -2,6 +2,7 @@ import test from 'ava';
 import { balancedAs } from '#manager/dispatcher/plan/rows.ts';
 import { findProblems } from '#manager/observe/status/problems/find.ts';
 import { randomInt, seededRandom } from '#proto/base/random.ts';
+import type { Task } from '#proto/types/objects.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isActive } from '#scheduler/slots.ts';
 import { testSeeds } from '#test/support/seeds.ts';
@@ -281,6 +282,20 @@ test('a service that runs once is not started again if it exits with 0 after its
   for (const name of ['seed', 'worker']) sim.report(sim.task(name), { state: TaskState.Complete });
   sim.advance(MINUTE_MS);
   t.is(sim.images(), 'worker:1');
+});
+
+test('an update whose task exits with 0 is paused, unless the task before had completed too', (t) => {
+  const stateAfterUpdate = (hadCompleted: boolean) => {
+    const sim = running(app('seed:1', ONCE));
+    if (hadCompleted) sim.report(sim.task('seed'), { state: TaskState.Complete });
+    const { serviceId: id } = sim.tasksOf('seed')[0] as Task;
+    sim.commit([{ kind: 'putService', service: { id, spec: app('seed:2', ONCE) } }]);
+    sim.advance(1_000);
+    sim.report(sim.task('seed'), { state: TaskState.Complete });
+    sim.advance(MINUTE_MS);
+    return sim.view.services.get(id)?.update?.state;
+  };
+  t.deepEqual([true, false].map(stateAfterUpdate), ['completed', 'paused']);
 });
 
 test('first start: random failures, aborts, drains, absent nodes and new leaders never stop it, and all deployments end', (t) => {
