@@ -16,6 +16,12 @@ function missesFolderOf(result: string, files: CaseFiles = {}): boolean {
   return folder !== undefined && Object.keys(files).some((path) => `${path}/`.startsWith(`${folder}/`));
 }
 
+/** True if a build was refused because it could not follow one of these links. */
+function missesLink(result: string, files: CaseFiles = {}): boolean {
+  const missing = files[/"\/(.*)": not found$/.exec(result)?.[1] ?? ''];
+  return typeof missing === 'object' && 'link' in missing;
+}
+
 /** True if two stages start from the same earlier stage. */
 function hasStagesOfOneStage(dockerfile: string): boolean {
   const joined = dockerfile.replace(/[\\`][ \t\r]*\n/g, '');
@@ -36,15 +42,10 @@ const WITH_BUILDKIT: Rules = {
     shoal === 'built' &&
     /--exclude|--parents/.test(dockerfile) &&
     /failed to stat .*not a directory/.test(peer),
-  'A link without a target, with `--exclude`': ({ shoal, peer }, { dockerfile, files = {} }) => {
-    const missing = files[/"\/(.*)": not found$/.exec(peer)?.[1] ?? ''];
-    return (
-      shoal === 'built' &&
-      dockerfile.includes('--exclude') &&
-      typeof missing === 'object' &&
-      'link' in missing
-    );
-  },
+  'A link without a target, with `--exclude`': ({ shoal, peer }, { dockerfile, files }) =>
+    shoal === 'built' && dockerfile.includes('--exclude') && missesLink(peer, files),
+  "A link below a wildcard in a directory's name": ({ shoal, peer }, { dockerfile, files }) =>
+    shoal === 'built' && dockerfile.includes('$') && /[*?]\w*\//.test(dockerfile) && missesLink(peer, files),
   '`COPY --parents` of `.`, or of a missing file': ({ shoal, peer }, { dockerfile }) => {
     const missing = /"\/(.*)": not found$/.exec(shoal)?.[1];
     return (
