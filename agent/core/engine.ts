@@ -57,6 +57,8 @@ export interface ContainerSummary {
   readonly oomKill?: OomKill;
   /** Set while the container of a finished step runs again, outside its task. */
   readonly isRepeatedStep?: boolean;
+  /** The network mode, if it is `container:ID`. */
+  readonly joinedNetwork?: string;
 }
 
 /** Resource usage of a running container since its start. */

@@ -99,7 +99,10 @@ export interface DeploymentStatus {
   readonly failure?: DeploymentFailure;
   /** The wanted services that existed when the deployment began, so that it does not create one that a user removes. */
   readonly existing?: readonly string[];
-  /** The open ports that pass to another service, by `publishedNameOf`. Dropped when the deployment has ended. */
+  /**
+   * The open ports that pass to another service, or that a changed sidecar may serve, by `publishedNameOf`. Dropped when the
+   * deployment has ended.
+   */
   readonly movedPorts?: readonly string[];
   /** Why the stack is not as it was before. With it, the result is `failed`. */
   readonly goingBackError?: string;

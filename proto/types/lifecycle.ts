@@ -1,6 +1,6 @@
 import type { Revision } from './objects.ts';
 import { servedPortsOf } from './settings/read.ts';
-import type { PortConfig } from './specs.ts';
+import type { PortConfig, ServiceSpec } from './specs.ts';
 
 /** Where a task's node departs from Swarm's rules. The managers derive it from the service's present labels. */
 export interface TaskLifecycle {
@@ -8,7 +8,10 @@ export interface TaskLifecycle {
   readonly unhealthyMsMax?: number;
   /** No task has been healthy with this task's data. Until it is, its node does not stop it. */
   readonly isFirstStart?: boolean;
-  /** The ports on which the version before has listened, by `portNameOf`. The task is not ready without them. */
+  /**
+   * The ports on which the version before has listened, by `portNameOf`. The task is not ready without them. In another task's
+   * network namespace, they are ports of that task.
+   */
   readonly requiredPorts?: readonly string[];
   /** An exit with 0 is final, so a stop from outside must not look like one. */
   readonly runsOnce?: boolean;
@@ -24,6 +27,12 @@ export function portNameOf({ targetPort, protocol }: PortConfig): string {
   return `${targetPort}/${protocol}`;
 }
 
+/** The inverse of `portNameOf`. */
+export function portOfName(name: string): PortConfig {
+  const [number, protocol] = name.split('/');
+  return { targetPort: Number(number), protocol: protocol as PortConfig['protocol'], publishMode: 'ingress' };
+}
+
 /** Returns the node's side of a port, such as `8080/tcp`. */
 export function publishedNameOf({ publishedPort = 0, protocol }: PortConfig): string {
   return `${publishedPort}/${protocol}`;
@@ -32,4 +41,14 @@ export function publishedNameOf({ publishedPort = 0, protocol }: PortConfig): st
 /** Returns the ports of which `TaskStatus.openPorts` tells. */
 export function watchedPortsOf(revision: Pick<Revision, 'ports' | 'serviceLabels'>): PortConfig[] {
   return servedPortsOf(revision).slice(0, WATCHED_PORTS_MAX);
+}
+
+/** Like `watchedPortsOf`, for a spec. Ports without a fixed number are left out. */
+export function publishedPortsOf(spec: ServiceSpec | undefined): PortConfig[] {
+  const ports = watchedPortsOf({ ports: spec?.endpoint?.ports ?? [], serviceLabels: spec?.labels ?? {} });
+  return ports.filter(({ publishedPort }) => publishedPort);
+}
+
+export function publishedNamesOf(spec: ServiceSpec | undefined): string[] {
+  return publishedPortsOf(spec).map(publishedNameOf);
 }

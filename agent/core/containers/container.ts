@@ -235,6 +235,7 @@ export class Container {
   summary(): ContainerSummary {
     const { sandbox, oomKill, finishedAt } = this.#run;
     const { extras: { resources, endsWithSuccess } = {}, limitWarnings } = this.#spec;
+    const { NetworkMode } = this.#spec.hostConfig;
     const isRepeatedStep = endsWithSuccess && this.isRunning && finishedAt !== ZERO_TIME;
     return {
       id: this.id,
@@ -247,6 +248,7 @@ export class Container {
       ...(limitWarnings && { limitWarnings }),
       ...(oomKill && { oomKill }),
       ...(isRepeatedStep && { isRepeatedStep }),
+      ...(NetworkMode?.startsWith('container:') && { joinedNetwork: NetworkMode }),
     };
   }
 

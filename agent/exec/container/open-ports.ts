@@ -1,7 +1,8 @@
 import { type EventEmitter, once } from 'node:events';
-import { portNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import { portNameOf, portOfName, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
+import { TASK_LABEL } from '#proto/types/specs.ts';
 import { BUSY_NS, EXPLAIN_MS, type PortWait, type PortWaitsModules } from './port-waits.ts';
 
 /** A program that has neither listened nor used the CPU for this long waits for something that does not come. */
@@ -37,14 +38,18 @@ export class OpenPorts {
     explain: (reason: string) => void,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    const { clock, containers } = this.#modules;
+    const { clock, containers, network } = this.#modules;
     let busy = { atMs: clock.monotonicMs(), usedNs: 0 };
     while (containers.summary(id).state.Running) {
       this.#names = this.#read(id);
-      const missing = new Set(required).difference(new Set(this.#names));
-      if (missing.size === 0) break;
-      const reason = `nothing listens on port ${[...missing].join(', ')}, where the version before did`;
-      const usedNs = containers.counters(id)?.cpuNs ?? 0;
+      const { Pid } = containers.summary(id).state;
+      // A sidecar publishes no port, so it has no names.
+      const missing = required.filter(
+        (name) => !(this.#names?.includes(name) ?? network.listens(Pid, [portOfName(name)])),
+      );
+      if (missing.length === 0) break;
+      const reason = `nothing listens on port ${missing.join(', ')}, where the version before did`;
+      const usedNs = this.#usedNs(id);
       busy = { atMs: usedNs - busy.usedNs > BUSY_NS ? clock.monotonicMs() : busy.atMs, usedNs };
       if (clock.monotonicMs() - busy.atMs >= this.#idleMsMax())
         return `${reason}. The program must listen on 0.0.0.0, not only on 127.0.0.1. If it needs longer, set the label ${SERVICE_SETTINGS.updateDeadlineMs.label}; if it no longer has the port, remove it from "ports"`;
@@ -84,6 +89,16 @@ export class OpenPorts {
       last = names;
       await clock.sleep(Math.min(EXPLAIN_MS + (clock.monotonicMs() - startMs) / 20, WATCH_MS_MAX), signal);
     }
+  }
+
+  /** Sidecars of one task count together, because any of them may be about to open the port. */
+  #usedNs(id: string): number {
+    const { containers } = this.#modules;
+    const { joinedNetwork } = containers.summary(id);
+    const all = joinedNetwork
+      ? containers.withLabel(TASK_LABEL).filter((each) => each.joinedNetwork === joinedNetwork)
+      : [{ id }];
+    return all.reduce((sum, each) => sum + (containers.counters(each.id)?.cpuNs ?? 0), 0);
   }
 
   #idleMsMax(): number {

@@ -5,8 +5,9 @@ import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasCrashedFirstStart, hasStoppedFirstStart, writtenDataOf } from '../../orchestrator/lifecycle.ts';
-import { deploymentsSinceSuccess } from '../../orchestrator/stacks.ts';
+import { deploymentsSinceSuccess, servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
 
 /* The warnings with which a deployment ends. */
@@ -15,7 +16,7 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
   const { stack, number, status } = deployment;
   // What failed deployments have done to data shows only when a later one succeeds with it.
   const attempts = [...deploymentsSinceSuccess(view, stack, number), deployment];
-  return status.changed.flatMap((entry) => {
+  const ofChanged = status.changed.flatMap((entry) => {
     const service = view.services.get(entry.serviceId);
     const cut = cutWarning(deployment, entry, attempts);
     const warnings = [
@@ -31,13 +32,32 @@ export function taskWarningsOf(view: StoreView, deployment: Deployment): string[
     ];
     return warnings.flatMap((warning) => (warning ? `${entry.name}: ${warning}` : []));
   });
+  return [...ofChanged, ...portsLeftClosed(view, deployment)];
 }
 
-/** A task that runs or has succeeded has only warnings in its `error`. One task stands for each service. */
-function remarksOn(view: StoreView, service: Service): (string | undefined)[] {
+/** A removed sidecar may have served a port of an unchanged service. A changed sidecar has been held to the ports. */
+function portsLeftClosed(view: StoreView, { stack, status }: Deployment): string[] {
+  if (status.result !== 'succeeded' || !status.changed.some(({ action }) => action === 'remove')) return [];
+  const isChanged = ({ id }: Service): boolean => status.changed.some(({ serviceId }) => serviceId === id);
+  return servicesOfStack(view, stack)
+    .filter((service) => ![service, ...joinersOf(view, service)].some(isChanged))
+    .flatMap((service) => {
+      const task = wellTaskOf(view, service);
+      const warning = task && closedPortsWarning(view, task);
+      return warning ? `${service.spec.name}: ${warning}` : [];
+    });
+}
+
+/** Returns a current task that runs or has succeeded. It stands for its service. */
+function wellTaskOf(view: StoreView, service: Service): Task | undefined {
   const isWell = ({ state, specVersion }: LazyTask): boolean =>
     specVersion === service.specVersion && (state === TaskState.Running || state === TaskState.Complete);
-  const task = view.tasks.lazyByService(service.id).find(isWell)?.task;
+  return view.tasks.lazyByService(service.id).find(isWell)?.task;
+}
+
+/** Such a task has only warnings in its `error`. */
+function remarksOn(view: StoreView, service: Service): (string | undefined)[] {
+  const task = wellTaskOf(view, service);
   return task ? [task.status.error?.replace(/^WARNING: /, ''), closedPortsWarning(view, task)] : [];
 }
 

@@ -23,6 +23,7 @@ import {
 import { removalsOfLaterRuns } from './finished-steps.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { peerAheadOf } from './peers.ts';
+import { replacesSidecar } from './sidecars.ts';
 import { busyUntilMs, markedIfCutShort, mayFillData, newService } from './spared.ts';
 import { enter, removal, type Step, type StepInput, withStatus } from './step.ts';
 import { earlyStopOf } from './stopped.ts';
@@ -64,7 +65,9 @@ export function restore(given: StepInput): Step {
   const specs = outcomes.flatMap(({ entry }) => (entry.isLeft ? [] : (entry.before ?? [])));
   const inTheWay = outcomes
     .flatMap(({ entry }) => newService(input, entry) ?? [])
-    .filter((service) => specs.some((spec) => mustMakeWay(view, service, spec)));
+    .filter((service) =>
+      specs.some((spec) => mustMakeWay(view, service, spec) || replacesSidecar(view, service, spec)),
+    );
   const logsUntilMs = logsDueAtMs(input);
   const removesFailedTask =
     inTheWay.some(({ spec }) => spec.name === status.failure?.service) ||

@@ -82,10 +82,11 @@ export function update(given: StepInput): Step {
       checks.flatMap(({ changes = [] }) => changes),
       removeOthers(input),
     );
+  const stoppedAtMs = [stoppingUntilMs(input)].filter((atMs) => atMs > input.nowMs);
   return {
     status,
     changes: isUp ? [] : written.flatMap((member) => restartsOfMember(input, members, member)),
-    requeueAtMs: Math.min(...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
+    requeueAtMs: Math.min(...stoppedAtMs, ...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
   };
 }
 

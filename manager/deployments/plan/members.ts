@@ -16,6 +16,7 @@ import { keeperOf } from '../../orchestrator/stacks.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isServing } from './peers.ts';
+import { mayAwaitSidecar } from './sidecars.ts';
 import { changesTasks, isUnchanged } from './wanted-spec.ts';
 
 /** A service that a deployment wants the stack to have. */
@@ -151,6 +152,7 @@ export class Members {
       return readiness.isUp || (condition !== 'completed' && readiness.started > 0);
     if (condition === 'completed')
       return readiness.isUp && !state.tasks.some((task) => task.state === TaskState.Running);
+    if (condition === 'started' && mayAwaitSidecar(state, member.entry.before, dependent.wanted)) return true;
     // The first failed task ends an update, so a service that runs already waits for healthy tasks in any case.
     const mayStartEarly = condition === 'started' && !dependent.readiness?.ready;
     return readiness.isUp || (mayStartEarly && readiness.started === readiness.desired);

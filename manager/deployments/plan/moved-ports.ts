@@ -1,32 +1,31 @@
-import { portNameOf, publishedNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import { portNameOf, publishedNameOf, publishedNamesOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service } from '#proto/types/objects.ts';
 import type { ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import type { StoreView } from '../../store/view.ts';
+import { hostsOfChangedSidecars, networkServiceOf } from './sidecars.ts';
 import type { StepInput } from './step.ts';
 
 /** Returns `DeploymentStatus.movedPorts`. They are stored, because the old tasks may be deleted before the new ones start. */
-export function movedPortsOf({ view, deployment }: StepInput): string[] {
+export function movedPortsOf(input: StepInput): string[] {
+  const { view, deployment } = input;
   const added = deployment.spec.services.flatMap((spec) => {
-    const present = publishedBy(view.services.byName(spec.name)?.spec);
-    return publishedBy(spec).filter((port) => !present.includes(port));
+    const present = publishedNamesOf(view.services.byName(spec.name)?.spec);
+    return publishedNamesOf(spec).filter((port) => !present.includes(port));
   });
   const isAdded = (port: string): boolean => added.includes(port);
   const moved = servicesOfStack(view, deployment.stack)
-    .filter(({ spec }) => publishedBy(spec).some(isAdded))
+    .filter(({ spec }) => publishedNamesOf(spec).some(isAdded))
     .flatMap((service) => openPortsOf(view, service).filter(isAdded));
-  return [...new Set([...(deployment.status.movedPorts ?? []), ...moved])];
+  const shared = hostsOfChangedSidecars(input).flatMap((host) => openPortsOf(view, host));
+  return [...new Set([...(deployment.status.movedPorts ?? []), ...moved, ...shared])];
 }
 
-export function takesOverPort({ deployment }: StepInput, spec: ServiceSpec): boolean {
-  return publishedBy(spec).some((port) => deployment.status.movedPorts?.includes(port));
-}
-
-function publishedBy(spec: ServiceSpec | undefined): string[] {
-  return watchedPortsOf({ ports: spec?.endpoint?.ports ?? [], serviceLabels: spec?.labels ?? {} })
-    .filter(({ publishedPort }) => publishedPort)
-    .map(publishedNameOf);
+export function takesOverPort({ view, deployment }: StepInput, spec: ServiceSpec): boolean {
+  return publishedNamesOf(networkServiceOf(view, spec)?.spec ?? spec).some((port) =>
+    deployment.status.movedPorts?.includes(port),
+  );
 }
 
 function openPortsOf(view: StoreView, { id }: Service): string[] {

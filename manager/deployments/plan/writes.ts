@@ -24,6 +24,7 @@ import {
   whyUnwritable,
 } from './conflicts.ts';
 import type { Member, Members } from './members.ts';
+import { awaitsRemoval, replacesSidecar } from './sidecars.ts';
 import { removal, type Step, type StepInput } from './step.ts';
 import type { Cause } from './verdicts.ts';
 import { specToWrite } from './wanted-spec.ts';
@@ -41,13 +42,15 @@ interface Write {
 /** Writes every member whose prerequisites are met. Returns undefined if there is none, or the cause if one is impossible. */
 export function planWrites(input: StepInput, members: Members): Step | Cause | undefined {
   const { view, deployment } = input;
-  const due = members.all.filter((member) => members.isUnwritten(member) && !members.awaitedBy(member));
-  if (due.length === 0) return undefined;
+  const next = members.all.filter((member) => members.isUnwritten(member) && !members.awaitedBy(member));
+  const removals = earlyRemovals(input, next);
+  const due = next.filter(({ wanted }) => !awaitsRemoval(input, wanted));
+  if (due.length === 0 && removals.length === 0) return undefined;
   const refusal = whyImpossible(input, members);
   if (refusal !== undefined) return refusal;
   const specs = due.map(({ wanted }) => wanted);
   const writes = [
-    ...earlyRemovals(input, specs),
+    ...removals,
     ...members.all
       .filter((member) => !due.includes(member))
       .flatMap((member) => maybeGiveUpPorts(input, member, specs)),
@@ -155,11 +158,15 @@ function lastGoodSpec(state: ServiceState): ServiceSpec {
   return stable === undefined || missingObjectOf(state.view, stable) ? spec : { ...stable, mode: spec.mode };
 }
 
-/** Removes the services that have left the stack and hold a port or volume of these specs. Others are removed at the end. */
-function earlyRemovals(input: StepInput, specs: readonly ServiceSpec[]): Write[] {
+/** Removes the services that have left the stack and hold a port or volume of these members. Others are removed at the end. */
+function earlyRemovals(input: StepInput, members: readonly Member[]): Write[] {
   const { view, deployment } = input;
+  const isInTheWay = (service: Service): boolean =>
+    members.some(
+      ({ wanted }) => mustMakeWay(view, service, wanted) || replacesSidecar(view, service, wanted),
+    );
   return leavingServices(view, deployment)
-    .filter((service) => !isJob(service.spec.mode) && specs.some((spec) => mustMakeWay(view, service, spec)))
+    .filter((service) => !isJob(service.spec.mode) && isInTheWay(service))
     .map((service) => ({ entry: entryOf(input, service, 'remove'), changes: [removal(service.id)] }));
 }
 

@@ -1,12 +1,12 @@
 import type { AssignedTask } from '#proto/types/assignments.ts';
-import { portNameOf, publishedNameOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
+import { portNameOf, publishedNameOf, publishedNamesOf, watchedPortsOf } from '#proto/types/lifecycle.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
-import type { PortConfig } from '#proto/types/specs.ts';
+import { isJob, type PortConfig } from '#proto/types/specs.ts';
 import { isTerminal, TaskState } from '#proto/types/states.ts';
 import { compareAge } from '#scheduler/slots.ts';
-import { hasLateJoiner } from '../../orchestrator/dependencies/joins.ts';
+import { hasLateJoiner, hasStoppedJoiner, networkHostOf } from '../../orchestrator/dependencies/joins.ts';
 import { isSamePort } from '../../orchestrator/endpoints.ts';
 import {
   hasComposeLifecycle,
@@ -87,14 +87,24 @@ function portsOf(view: StoreView, { serviceId, specVersion }: Task): PortConfig[
   return watchedPortsOf(view.revision(serviceId, specVersion) ?? { serviceLabels: {} });
 }
 
-/** Returns the task's ports on which another service has listened until the present deployment, as before a renaming. */
+/** Returns the ports on which another program has listened until the present deployment, as before a renaming. */
 function takenPortsOf(view: StoreView, service: Service, task: Task): string[] {
-  const moved = view.deployments
-    .unfinishedOf(stackOf(service) ?? '')
-    .flatMap(({ status }) => (status.stage === 'going-back' ? [] : (status.movedPorts ?? [])));
-  return portsOf(view, task)
-    .filter((port) => moved.includes(publishedNameOf(port)))
-    .map(portNameOf);
+  return view.deployments.unfinishedOf(stackOf(service) ?? '').flatMap(({ status }) => {
+    const entry = status.changed.find(({ serviceId }) => serviceId === service.id);
+    if (entry === undefined || status.stage === 'going-back') return [];
+    const had = publishedNamesOf(entry.before);
+    const added = portsOf(view, task).filter((port) => !had.includes(publishedNameOf(port)));
+    return [...added, ...(isJob(service.spec.mode) ? [] : hostPortsOf(view, task))]
+      .filter((port) => status.movedPorts?.includes(publishedNameOf(port)))
+      .map(portNameOf);
+  });
+}
+
+/** Returns the ports of the task whose network a sidecar shares. A host that is still starting waits for them itself. */
+function hostPortsOf(view: StoreView, sidecar: Task): PortConfig[] {
+  const host = networkHostOf(view, sidecar);
+  if (host?.status.state !== TaskState.Running || hasStoppedJoiner(view, host.serviceId)) return [];
+  return portsOf(view, host);
 }
 
 /** Whether the running tasks of a service get other rules. */

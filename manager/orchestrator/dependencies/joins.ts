@@ -1,5 +1,5 @@
 import { memoize } from '#proto/base/memoize.ts';
-import type { NodeId } from '#proto/types/ids.ts';
+import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Service, Task } from '#proto/types/objects.ts';
 import { type ServiceSettings, settingsOf } from '#proto/types/settings/read.ts';
@@ -61,6 +61,13 @@ export function hostsOf(view: StoreView, { joinedTaskId }: Task): Task[] {
   return host ? [host, ...hostsOf(view, host)] : [];
 }
 
+/** Returns the task that owns the network namespace which a task has joined; undefined if the task has its own. */
+export function networkHostOf(view: StoreView, task: Task): Task | undefined {
+  const host = task.joinedTaskId && view.tasks.get(task.joinedTaskId);
+  if (!host || !settingsOfTask(view, task).joinedNamespaces.includes('network')) return undefined;
+  return networkHostOf(view, host) ?? host;
+}
+
 function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): boolean {
   return dependsOn.some(
     ({ fullNames, condition }) => condition === 'healthy' && fullNames.includes(spec.name),
@@ -72,11 +79,24 @@ function needsHealth({ dependsOn = [] }: ServiceSettings, { spec }: Service): bo
  * it may serve.
  */
 export function hasLateJoiner(view: StoreView, host: Service): boolean {
-  return [...view.services.joining.all()].some(({ spec, stopped }) => {
-    const settings = settingsOf(spec);
-    const isOff = stopped === true || (spec.mode.kind === 'replicated' && spec.mode.replicas === 0);
-    return hostServiceOf(view, settings)?.id === host.id && (isOff || needsHealth(settings, host));
-  });
+  return directJoinersOf(view, host.id).some(
+    (each) => isOff(each) || needsHealth(settingsOf(each.spec), host),
+  );
+}
+
+/** Whether a service that joins this one is stopped or has no replica. */
+export function hasStoppedJoiner(view: StoreView, hostId: ServiceId): boolean {
+  return directJoinersOf(view, hostId).some(isOff);
+}
+
+function directJoinersOf(view: StoreView, hostId: ServiceId): Service[] {
+  return [...view.services.joining.all()].filter(
+    ({ spec }) => hostServiceOf(view, settingsOf(spec))?.id === hostId,
+  );
+}
+
+function isOff({ spec: { mode }, stopped }: Service): boolean {
+  return stopped === true || (mode.kind === 'replicated' && mode.replicas === 0);
 }
 
 /** Returns the lowest slot of a replicated service. Scaling down can remove slot 1. */

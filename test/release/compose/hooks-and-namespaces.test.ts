@@ -156,3 +156,38 @@ test.serial(
       await eventually(t, () => cluster.ask('m1', 8080), 'version 1');
     }),
 );
+
+test.serial(
+  'namespaces: a published port answers after its sidecar is changed, renamed, broken or added',
+  (t) =>
+    withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      const project = new Project(cluster, 'served');
+      const deploy = { labels: { 'shoal.update.deadline': '20s' } };
+      // Without an init process, httpd ignores SIGTERM and holds its port for the grace period.
+      const server = (text: string, port: number) => ({
+        image: 'web:1',
+        stop_grace_period: '2s',
+        command: sh(`mkdir /w; echo ${text} > /w/index.html; exec httpd -f -p ${port} -h /w`),
+        deploy,
+      });
+      const host = (port: number, target: number) => ({ ...server('host', port), ports: [`8080:${target}`] });
+      const sidecar = (text: string, port: number) => ({
+        ...server(text, port),
+        network_mode: 'service:vpn',
+      });
+      const answers = (text: string) => eventually(t, () => cluster.ask('m1', 8080), text);
+      await project.deploy({ vpn: host(80, 80) });
+      await answers('host');
+      await project.deploy({ vpn: host(79, 80), app: sidecar('added', 80) });
+      await answers('added');
+      await project.deploy({ vpn: host(79, 81), app: sidecar('moved', 81) });
+      await answers('moved');
+      const broken = await project.tryDeploy({ vpn: host(79, 81), app: sidecar('broken', 82) });
+      t.is(broken.code, 1);
+      t.regex(broken.err, /served_app\.1 .*nothing listens on port 81\/tcp/);
+      await answers('moved');
+      await project.deploy({ vpn: host(79, 81), other: { ...sidecar('renamed', 81), restart: 'no' } });
+      await answers('renamed');
+    }),
+);

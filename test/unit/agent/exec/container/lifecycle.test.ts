@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
 import { ContainerController } from '#agent/exec/container/container-controller.ts';
+import { OpenPorts } from '#agent/exec/container/open-ports.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
 
@@ -113,6 +114,26 @@ test('lifecycle: a task without a required port fails after an idle minute, and 
   await lab.stay('healthy', 1.1);
   t.regex(String(lab.outcome), /^nothing listens on port 80\/tcp, where the version before did/);
   t.false(lab.state.Running);
+});
+
+test("lifecycle: a sidecar waits for its host's port while another sidecar of that host is busy", async (t) => {
+  const outcomeBeside = async (joinedNetwork: string) => {
+    const clock = new VirtualClock();
+    const own = { id: 'own', joinedNetwork: 'container:host', state: { Running: true } };
+    const containers = {
+      summary: () => own,
+      withLabel: () => [own, { id: 'busy', joinedNetwork }],
+      counters: (id: string) => ({ cpuNs: id === 'busy' ? clock.monotonicMs() * 1e5 : 0 }),
+    };
+    const network = { listens: () => clock.monotonicMs() > startMs + 3 * MINUTE_MS };
+    const startMs = clock.monotonicMs();
+    const ports = new OpenPorts({} as never, { clock, containers, network } as never);
+    const outcome = ports.require('own', ['81/tcp'], () => undefined, new AbortController().signal);
+    await clock.advance(4 * MINUTE_MS);
+    return await outcome;
+  };
+  t.is(await outcomeBeside('container:host'), undefined);
+  t.regex(String(await outcomeBeside('container:other')), /^nothing listens on port 81\/tcp/);
 });
 
 test('lifecycle: a running task that gets its rules late reports a port that it opens late', async (t) => {

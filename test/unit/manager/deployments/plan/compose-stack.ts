@@ -32,7 +32,11 @@ export class Stack extends SimulatedStack {
   }
 
   rulesOf(name: string) {
-    return lifecycleOf(this.view, this.task(name)).lifecycle;
+    return this.rulesOfTask(this.task(name));
+  }
+
+  rulesOfTask(task: Task) {
+    return lifecycleOf(this.view, task).lifecycle;
   }
 }
 
