@@ -131,15 +131,27 @@ function replaceSlots(
   return joinPlans(plans);
 }
 
-/** Creates the slot's first task with the new spec at once. If such a task has failed, the restart policy decides. */
+/**
+ * Creates the slot's first task with the new spec at once. If such a task has failed, the restart policy decides, unless that
+ * was in an earlier update or move.
+ */
 function replaceSlot({ state, nowMs }: Progress, slot: Slot, isUpdate: boolean): Plan {
   const startFirst = slotOrderOf(state, slot) === 'start-first';
   const newest = newestOf(slot);
-  if (!endedByItself(newest) || state.isOutdated(newest))
+  const sinceMs = isUpdate ? (state.service.update?.startedAtMs ?? 0) : nodeChangedAtMs(state, slot);
+  // A time in the future comes from a leader with another clock, and would make every task an earlier one.
+  const isEarlier = newest.createdAtMs < sinceMs && sinceMs <= nowMs;
+  if (!endedByItself(newest) || state.isOutdated(newest) || isEarlier)
     return { changes: [successorTask(state, slot, { startFirst, isUpdate })] };
   const again = decideRestart(state, slot, nowMs);
   if (again.kind === 'never') return EMPTY_PLAN;
   if (again.kind === 'wait') return waitUntil(again.untilMs);
   const { kind: _, ...when } = again;
   return { changes: [successorTask(state, slot, { startFirst, isUpdate, ...when })] };
+}
+
+/** Returns the last change of the node that a slot's task must leave, such as the start of its drain. */
+function nodeChangedAtMs({ view }: ServiceState, slot: Slot): number {
+  const nodes = activeOf(slot).flatMap(({ nodeId }) => (nodeId && view.nodes.get(nodeId)) || []);
+  return Math.max(0, ...nodes.map(({ updatedAtMs }) => updatedAtMs));
 }

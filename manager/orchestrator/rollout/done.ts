@@ -2,9 +2,9 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import type { Task } from '#proto/types/objects.ts';
 import { followsCompose, settingsOf } from '#proto/types/settings/read.ts';
 import { isAskedToStop, TaskState } from '#proto/types/states.ts';
-import { compareAge, slotKeyOf } from '#scheduler/slots.ts';
+import { compareAge, isActive, slotKeyOf } from '#scheduler/slots.ts';
 import type { ServiceState } from '../service-state.ts';
-import { hasSucceeded, isDone } from '../slots.ts';
+import { activeOf, endedByItself, hasSucceeded, isDone } from '../slots.ts';
 import { isBeingDeployed, stackOf } from '../stacks.ts';
 
 /**
@@ -38,10 +38,16 @@ export function isMeantToEnd(state: ServiceState, task: Task): boolean {
   return hasSucceeded(service, task) && (isBeingDeployed(view, service) || repeatsStep(state, task));
 }
 
-/** Whether a task of a Compose service follows one that has completed, as after `service update --force` of a finished step. */
-function repeatsStep({ service, slots }: ServiceState, task: Task): boolean {
+/**
+ * Whether a task of a Compose service follows one that has ended, as after `service update --force` of a step. A failed one may
+ * as well be a crashed replica of a server, so it counts only if no task is left to be replaced.
+ */
+function repeatsStep(state: ServiceState, task: Task): boolean {
+  const { service, slots } = state;
   if (!followsCompose(service.spec)) return false;
   const tasks = slots.find(({ key }) => key === slotKeyOf(task))?.tasks ?? [];
-  const before = tasks.filter((each) => compareAge(each, task) < 0).sort(compareAge);
-  return before.at(-1)?.status.state === TaskState.Complete;
+  const before = tasks.findLast((each) => compareAge(each, task) < 0);
+  if (before === undefined || !endedByItself(before)) return false;
+  if (before.status.state === TaskState.Complete) return true;
+  return !tasks.some(isActive) && !slots.flatMap(activeOf).some((each) => state.isOutdated(each));
 }
