@@ -89,10 +89,17 @@ export function hasStoppedJoiner(view: StoreView, hostId: ServiceId): boolean {
   return directJoinersOf(view, hostId).some(isOff);
 }
 
-function directJoinersOf(view: StoreView, hostId: ServiceId): Service[] {
-  return [...view.services.joining.all()].filter(
-    ({ spec }) => hostServiceOf(view, settingsOf(spec))?.id === hostId,
-  );
+type JoinersByHost = ReadonlyMap<ServiceId | undefined, readonly Service[]>;
+
+function newJoinersCache(): WeakMap<StoreView['services'], JoinersByHost> {
+  return new WeakMap();
+}
+
+/** Returns the services that name a service as their host. */
+export function directJoinersOf(view: StoreView, hostId: ServiceId): readonly Service[] {
+  const group = ({ joining }: StoreView['services']): JoinersByHost =>
+    Map.groupBy(joining.all(), ({ spec }) => hostServiceOf(view, settingsOf(spec))?.id);
+  return memoize(view.cached(newJoinersCache), group)(view.services).get(hostId) ?? [];
 }
 
 function isOff({ spec: { mode }, stopped }: Service): boolean {

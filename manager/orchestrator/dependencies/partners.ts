@@ -1,4 +1,3 @@
-import { memoize } from '#proto/base/memoize.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { taskVersionOf } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -7,7 +6,7 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isActive } from '#scheduler/slots.ts';
 import type { StoreView } from '../../store/view.ts';
 import { boundVolumesOf, type MountingTask } from '../volumes/bindings.ts';
-import { firstSlotOf, hostServiceOf } from './joins.ts';
+import { directJoinersOf, firstSlotOf, hostServiceOf } from './joins.ts';
 
 /* Tasks that share namespaces run on one node, so the volumes of each of them bind the others. */
 
@@ -15,19 +14,7 @@ import { firstSlotOf, hostServiceOf } from './joins.ts';
 export function neighboursOf(view: StoreView, id: ServiceId): Service[] {
   if (view.services.joining.size === 0) return [];
   const host = hostServiceOf(view, settingsOf(view.services.joining.get(id)?.spec));
-  return [...(host ? [host] : []), ...(joinersByHost(view).get(id) ?? [])];
-}
-
-type Joiners = ReadonlyMap<ServiceId | undefined, readonly Service[]>;
-
-function newCache(): WeakMap<StoreView['services'], Joiners> {
-  return new WeakMap();
-}
-
-function joinersByHost(view: StoreView): Joiners {
-  const group = ({ joining }: StoreView['services']): Joiners =>
-    Map.groupBy(joining.all(), ({ spec }) => hostServiceOf(view, settingsOf(spec))?.id);
-  return memoize(view.cached(newCache), group)(view.services);
+  return [...(host ? [host] : []), ...directJoinersOf(view, id)];
 }
 
 /** Returns the services whose tasks end with those of `host`, because they run in its namespaces, also through others. */
@@ -40,8 +27,7 @@ export function allJoinersOf(view: StoreView, host: Service): Service[] {
   if (view.services.joining.size === 0) return [];
   const group = new Map([[host.id, host]]);
   // The loop also visits the entries that it adds.
-  for (const id of group.keys())
-    for (const each of joinersByHost(view).get(id) ?? []) group.set(each.id, each);
+  for (const id of group.keys()) for (const each of directJoinersOf(view, id)) group.set(each.id, each);
   return [...group.values()].slice(1);
 }
 
