@@ -48,7 +48,7 @@ export class OpenPorts {
         (name) => !(this.#names?.includes(name) ?? network.listens(Pid, [portOfName(name)])),
       );
       if (missing.length === 0) break;
-      const reason = `nothing listens on port ${missing.join(', ')}, where the version before did`;
+      const reason = `nothing listens on port ${missing.join(', ')}, although the version before accepted connections`;
       const usedNs = this.#usedNs(id);
       busy = { atMs: usedNs - busy.usedNs > BUSY_NS ? clock.monotonicMs() : busy.atMs, usedNs };
       if (clock.monotonicMs() - busy.atMs >= this.#idleMsMax())

@@ -125,7 +125,13 @@ export function nameLabelOf(context: ServiceContext): LabelMap {
 }
 
 function attachmentsOfMode(context: ServiceContext, mode: string): AttachmentJson[] {
-  return sharesNamespace(mode) ? [] : [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
+  if (sharesNamespace(mode)) return [];
+  if (!mode.includes(':')) return [attachmentTo(context, mode === 'default' ? 'bridge' : mode, [])];
+  context.refuse(
+    'network_mode',
+    `${mode} is no known mode: write service:NAME, container:NAME, host, none, bridge or the name of a network`,
+  );
+  return [];
 }
 
 function attachmentTo(context: ServiceContext, Target: string, aliases: readonly string[]): AttachmentJson {

@@ -112,7 +112,10 @@ test('lifecycle: a task without a required port fails after an idle minute, and 
   t.is(lab.outcome, undefined);
   lab.isBusy = false;
   await lab.stay('healthy', 1.1);
-  t.regex(String(lab.outcome), /^nothing listens on port 80\/tcp, where the version before did/);
+  t.regex(
+    String(lab.outcome),
+    /^nothing listens on port 80\/tcp, although the version before accepted connections/,
+  );
   t.false(lab.state.Running);
 });
 

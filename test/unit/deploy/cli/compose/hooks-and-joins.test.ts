@@ -50,6 +50,7 @@ test('namespaces: a service or its container name is joined and waited for', (t)
 test('namespaces: what cannot be shared is refused at its key, and replicas of the host are warned of', (t) => {
   const network = { network_mode: 'service:web' };
   t.deepEqual(placesOf(withSide({ network_mode: 'container:other' }).problems), ['side network_mode']);
+  t.deepEqual(placesOf(withSide({ network_mode: 'services:web' }).problems), ['side network_mode']);
   t.deepEqual(placesOf(withSide({ ...network, pid: 'service:db' }).problems), ['side pid']);
   t.deepEqual(placesOf(withSide({ ipc: 'service:web' }).problems), ['side ipc']);
   t.deepEqual(placesOf(withSide(network, { deploy: { mode: 'global' } }).problems), ['side network_mode']);
