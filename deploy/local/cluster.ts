@@ -8,6 +8,7 @@ import { removeIfEmpty } from '../node/config/own-files.ts';
 import { instanceOf, takeDataRoot } from '../node/data-root/instance.ts';
 import { type ExitListener, type LocalNode, startDaemon, stopDaemon } from './daemon.ts';
 import { addNode, closeLan, type Lan, nodeAddress, openLan, removeNode } from './lan.ts';
+import { noteNamespaceMount, removeNamespaceMount } from './namespace-mount.ts';
 import { whyNoContainers } from './requirements.ts';
 
 /** A cluster on one machine: each node is a daemon in its own network namespace, connected by a bridge. */
@@ -95,6 +96,7 @@ async function build(opts: UpOpts): Promise<LocalCluster> {
     nodes: plannedNodes(opts, lan, await takenInstances()),
   };
   await save(cluster);
+  await noteNamespaceMount(RUN_ROOT);
   await opts.prepare?.(cluster.nodes);
   for (const [index, node] of cluster.nodes.entries()) await addNode(lan, opts.name, node.name, index + 1);
   await Promise.all(cluster.nodes.map((node) => startDaemon(node, opts.program, opts.onExit)));
@@ -201,11 +203,14 @@ export async function localClusters(): Promise<string[]> {
 export async function removeLocalCluster(name: string): Promise<void> {
   const cluster = await findLocalCluster(name);
   if (cluster === undefined) return;
+  // After a reboot, stopDaemon() creates the namespaces again.
+  await noteNamespaceMount(RUN_ROOT);
   await Promise.all(cluster.nodes.map((node) => stopDaemon(node)));
   for (const [index, node] of cluster.nodes.entries())
     await removeNode(cluster.lan, name, node.name, index + 1);
   await closeLan(cluster.lan);
   await rm(join(RUN_ROOT, name), { recursive: true, force: true });
   await rm(join(STATE_ROOT, name), { recursive: true, force: true });
+  if ((await localClusters()).length === 0) await removeNamespaceMount(RUN_ROOT);
   for (const root of [RUN_ROOT, STATE_ROOT]) for (const path of [root, dirname(root)]) removeIfEmpty(path);
 }
