@@ -11,6 +11,7 @@ import { noProgress } from '#agent/core/image/progress.ts';
 import { removeImage } from '#agent/core/image/remove.ts';
 import { push } from '#agent/core/registry/push.ts';
 import { parseReference } from '#proto/image/reference.ts';
+import { buildkitCodec } from '#proto/rpc/h2/buildkit-codec.ts';
 import {
   openSession,
   openSessionByCall,
@@ -48,12 +49,21 @@ async function build(server: BuildServer, files: readonly PeerFile[]): Promise<M
   return await post(server, 'remote=client-session&session=session-1&t=example/x');
 }
 
+/** Returns the names of the steps that the status reports as completed. A fast build sends it in one message. */
+function completedSteps(answer: Messages): string[] {
+  return answer
+    .filter(({ id }) => id === 'moby.buildkit.trace')
+    .flatMap(({ aux }) => buildkitCodec.decode('Status', Buffer.from(String(aux), 'base64')).vertexes)
+    .filter(({ completed }) => completed)
+    .map(({ name }) => name);
+}
+
 test('build: answers with the status and the id of the image', async (t) => {
   const server = await openBuildServer(t);
   const files = [DOCKERFILE, { path: 'src', mode: FOLDER }, { path: 'src/one', mode: 0o600, content: 'one' }];
   const answer = await build(server, files);
   const image = server.store.find('example/x');
-  t.true(answer.filter(({ id }) => id === 'moby.buildkit.trace').length > 1);
+  t.regex(completedSteps(answer).join('\n'), /COPY \. \/app$/m);
   t.deepEqual(answer.at(-1), { id: 'moby.image.id', aux: { ID: image.id } });
   t.is(fileIn(server, image, 'app/src/one'), 'one');
 });
