@@ -8,7 +8,7 @@ import type { Log } from '#proto/base/log.ts';
 import { maybeReadText } from '../../core/linux/files/maybe-read.ts';
 import { runProgram } from '../../core/linux/net/net-program.ts';
 import { removeDetachedGroup, spawnDetached } from '../../core/linux/processes/detached.ts';
-import { type DeviceState, parseDump } from '../plan/wireguard/peers.ts';
+import { type DeviceState, parseDump, removalOf } from '../plan/wireguard/peers.ts';
 
 export interface DeviceOpts {
   readonly name: string;
@@ -76,20 +76,25 @@ export class WireguardDevice {
     return parseDump(await this.#wg(['show', this.#opts.name, 'dump']));
   }
 
-  /** Sets key and port unless `found` has them. Returns the public key. */
-  async listen(port: number, found: DeviceState): Promise<string> {
+  /** Sets key and port unless `found` has them. Returns the state afterwards. */
+  async listen(port: number, found: DeviceState): Promise<DeviceState> {
     const key = keyIn(join(this.#opts.directory, 'wireguard.key'));
     const publicKey = publicKeyOf(key);
     if (found.publicKey !== publicKey)
       await this.#wg(['set', this.#opts.name, 'private-key', '/dev/stdin'], key.toString('base64'));
-    if (found.port !== port)
-      await this.set(['listen-port', String(port)]).catch((cause: unknown) => {
-        throw refused(
-          `cannot listen on UDP port ${port} (${messageOf(cause)}): stop the program that has it, or choose another port for the cluster`,
-          { cause },
-        );
-      });
-    return publicKey;
+    if (found.port === port) return { ...found, publicKey };
+    await this.#changePort(port, found);
+    return { publicKey, port, peers: new Map() };
+  }
+
+  /** Removes the peers too. All nodes change their port, and a session would keep sending to the old one until it expires. */
+  async #changePort(port: number, { peers }: DeviceState): Promise<void> {
+    await this.set(['listen-port', String(port), ...removalOf([...peers.keys()])]).catch((cause: unknown) => {
+      throw refused(
+        `cannot listen on UDP port ${port} (${messageOf(cause)}): stop the program that has it, or choose another port for the cluster`,
+        { cause },
+      );
+    });
   }
 
   async set(args: readonly string[]): Promise<void> {

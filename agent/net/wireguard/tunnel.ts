@@ -128,9 +128,9 @@ export class WireguardTunnel implements Disposable {
     const wanted = this.#wanted;
     if (wanted === undefined) return;
     const { clock } = this.#modules;
-    const device = await this.#device.read();
-    const publicKey = await this.#device.listen(wanted.port, device);
-    this.#followContacts(wanted, publicKey !== device.publicKey || wanted.port !== device.port);
+    const found = await this.#device.read();
+    const device = await this.#device.listen(wanted.port, found);
+    this.#followContacts(wanted, device.publicKey !== found.publicKey || device.port !== found.port);
     const old = [...this.#contacts.values()].filter(
       ({ sinceMs }) => clock.monotonicMs() - sinceMs > HANDSHAKE_MS_MAX,
     );
@@ -138,7 +138,7 @@ export class WireguardTunnel implements Disposable {
     const { args, relayed } = planPeers({ ...wanted, device, tried, nowMs: clock.wallMs() });
     await this.#device.set(args);
     await this.#sendEchoes(wanted);
-    this.#set = { publicKey, relayed, stage: wanted.stage };
+    this.#set = { publicKey: device.publicKey, relayed, stage: wanted.stage };
     this.#isCurrent = true;
     this.#clearFailure();
   }

@@ -257,6 +257,13 @@ releaseTest(
   },
 );
 
+function blockDefaultPort(cluster: E2eCluster, node: string): Promise<string> {
+  const rules = `table ip provider {
+    chain in { type filter hook prerouting priority -300; udp dport 51820 drop; }
+  }`;
+  return inNode(cluster, node, [NFT, '-f', '-'], rules);
+}
+
 releaseTest(
   'WireGuard: a blocked port stops the switch before it does harm, and the way back loses no request',
   async (t) => {
@@ -269,18 +276,15 @@ releaseTest(
         2,
         5,
       );
-      await inNode(
-        cluster,
-        'w1',
-        [NFT, '-f', '-'],
-        'table ip provider { chain in { type filter hook prerouting priority -300; udp dport 51820 drop; }; }',
-      );
+      await blockDefaultPort(cluster, 'w1');
       const blocked = await cluster.tryShoal('m1', ['cluster', 'encrypt']);
       t.is(blocked.code, 1);
       t.regex(
         blocked.err,
         /^w1: no packet of full size comes back from (m1, w2|w2, m1): allow UDP port 51820/m,
       );
+      // These two have a session. Now neither can learn the other's new port from a packet to the old one.
+      for (const node of ['m1', 'w2']) await blockDefaultPort(cluster, node);
       t.regex(
         await cluster.shoal('m1', ['cluster', 'encrypt', '--port', '51821']),
         /^WireGuard is on, on UDP port 51821/,

@@ -83,9 +83,13 @@ export function planPeers(facts: PeerFacts): { readonly args: string[]; readonly
   });
   const gone = [...device.peers.keys()].filter((key) => !byKey.has(key));
   return {
-    args: [...gone.flatMap((key) => ['peer', key, 'remove']), ...changes],
+    args: [...removalOf(gone), ...changes],
     relayed: [...byKey].filter(([key]) => isRelayed(key)).map(([, { nodeId }]) => nodeId),
   };
+}
+
+export function removalOf(keys: readonly string[]): string[] {
+  return keys.flatMap((key) => ['peer', key, 'remove']);
 }
 
 /** Without a better one, the current relay stays: its kernel passes packets on while its daemon restarts. */
