@@ -82,7 +82,8 @@ export class ContainerIo {
   }
 
   /**
-   * Disconnects clients that are too far behind and resumes the container's output. Call this before killing the container.
+   * For the rest of this run, disconnects clients that are too far behind instead of pausing the output. Call this before
+   * killing the container: conmon reports the exit only after it has passed on the last output.
    */
   dropSlowClients(): void {
     this.#session.stopWaiting();
@@ -94,6 +95,7 @@ class Session {
   readonly #stdinOnce: boolean;
   readonly #clients = new Set<Client>();
   #connection: PacketSocket | undefined;
+  #waitsForClients = true;
   /** Resolves with the next connection, or with undefined if the run ends without one. */
   #next = Promise.withResolvers<PacketSocket | undefined>();
 
@@ -142,8 +144,13 @@ class Session {
   }
 
   stopWaiting(): void {
-    for (const client of this.#clients) if (client.bytesBehind > BEHIND_BYTES_MAX) this.#leave(client);
+    this.#waitsForClients = false;
+    this.#dropSlowClients();
     this.#connection?.socket.resume();
+  }
+
+  #dropSlowClients(): void {
+    for (const client of this.#clients) if (client.bytesBehind > BEHIND_BYTES_MAX) this.#leave(client);
   }
 
   #ended(connection: PacketSocket): void {
@@ -162,7 +169,8 @@ class Session {
   #spread(packet: Buffer): void {
     const chunk: OutputChunk = { stream: packet[0] === 3 ? 'stderr' : 'stdout', data: packet.subarray(1) };
     for (const client of this.#clients) client.push(chunk);
-    if (!this.#allKeepUp()) this.#connection?.socket.pause();
+    if (!this.#waitsForClients) this.#dropSlowClients();
+    else if (!this.#allKeepUp()) this.#connection?.socket.pause();
   }
 
   #allKeepUp(): boolean {

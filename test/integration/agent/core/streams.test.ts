@@ -78,6 +78,19 @@ test('attach: a client that does not read cannot prevent a kill', async (t) => {
   t.is(containers.summary(id).state.Status, 'exited');
 });
 
+test('attach: a client that falls behind only after the kill cannot hold back the exit', async (t) => {
+  const { containers } = lab.engine;
+  const id = await lab.create({ Cmd: ['sh', '-c', 'read line; head -c 5000000 /dev/zero'], OpenStdin: true });
+  const attachment = containers.attach(id);
+  await containers.start(id);
+  // Without the signal, so that the output stands for what is still in the pipes at a kill.
+  containers.find(id).io.dropSlowClients();
+  const exited = containers.wait(id, 'not-running', timeLimit());
+  await attachment.write(Buffer.from('go\n'));
+  await exited;
+  t.is(containers.summary(id).state.Status, 'exited');
+});
+
 test('terminal: has the requested size and echoes input', async (t) => {
   const { containers } = lab.engine;
   // Size and input use different channels without a common order, so the script waits for the size.
