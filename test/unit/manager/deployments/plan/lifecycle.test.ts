@@ -298,8 +298,10 @@ test('an update whose task exits with 0 is paused, unless the task before had co
   t.deepEqual([true, false].map(stateAfterUpdate), ['completed', 'paused']);
 });
 
+const FAILED_SEEDS = [7598745];
+
 test('first start: random failures, aborts, drains, absent nodes and new leaders never stop it, and all deployments end', (t) => {
-  for (const seed of testSeeds(sized({ short: 4, full: 30 }))) {
+  for (const seed of [...FAILED_SEEDS, ...testSeeds(sized({ short: 4, full: 30 }))]) {
     const random = seededRandom(seed);
     const sim = seed % 2 ? new Stack() : running(db(0, { volume: 'old' }), app('web:1'));
     const other = (name: string, parts?: Parts) =>
@@ -324,7 +326,8 @@ test('first start: random failures, aborts, drains, absent nodes and new leaders
     const { id, nodeId = '' } = sim.task('db');
     for (let count = 0; count < 15; count++) {
       pick(random, events)();
-      sim.settle();
+      // The tasks of a slot are ordered by their time of creation, and a real write takes time.
+      sim.advance(1);
       t.is(sim.view.tasks.get(id)?.desired, TaskState.Running, `seed ${seed}, event ${count}`);
     }
     sim.nodeState(nodeId, 'ready');
