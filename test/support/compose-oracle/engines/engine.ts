@@ -31,7 +31,7 @@ export interface Report {
   readonly started: readonly string[];
   /** What it does with the tasks of each service. */
   readonly actions: ReadonlyMap<string, readonly string[]>;
-  /** The services that Shoal has rolled back, or removed again. */
+  /** The services that Shoal has rolled back or removed again, and those that it has kept after a failed rollback. */
   readonly rolledBack: readonly string[];
 }
 

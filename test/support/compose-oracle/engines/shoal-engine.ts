@@ -62,6 +62,8 @@ export function machinesOf({ nodes }: Pick<LocalCluster, 'nodes'>): Machine[] {
 function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
   const plan = JSON.parse(out || '{}') as Partial<StackPlanView & { Status: DeploymentStatusView }>;
   const { Services = [], Jobs = [], Warnings = [], Dangers = [] } = plan;
+  const { WentBack = [], Kept = [], RollbackError } = plan.Status ?? {};
+  const rolledBack = RollbackError === undefined ? WentBack : [...WentBack, ...Kept];
   const starting = Services.filter(({ Tasks }) => Tasks.some(({ Action }) => Action !== 'remove'));
   return {
     succeeded: code === 0,
@@ -69,7 +71,7 @@ function reportOf(stack: string, { code, out, err }: DockerAnswer): Report {
     // Nodes find conflicts of files during the deployment, so the plan lacks these warnings.
     warnings: [...Warnings, ...Dangers.map(formatProblem), ...(err.match(/^Warning: .*/gm) ?? [])],
     started: [...starting.map(({ Name }) => Name), ...Jobs].map((name) => shortName(stack, name)),
-    rolledBack: (plan.Status?.WentBack ?? []).map((name) => shortName(stack, name)),
+    rolledBack: rolledBack.map((name) => shortName(stack, name)),
     actions: new Map(
       Services.map(({ Name, Tasks }) => [shortName(stack, Name), Tasks.map(({ Action }) => Action)]),
     ),
