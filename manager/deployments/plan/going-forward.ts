@@ -82,11 +82,12 @@ export function update(given: StepInput): Step {
       checks.flatMap(({ changes = [] }) => changes),
       removeOthers(input),
     );
-  const stoppedAtMs = [stoppingUntilMs(input)].filter((atMs) => atMs > input.nowMs);
+  const restartsAtMs = written.map((member) => neighboursUpAtMs(members, member));
+  const laterMs = [stoppingUntilMs(input), ...restartsAtMs].filter((atMs) => atMs > input.nowMs);
   return {
     status,
     changes: isUp ? [] : written.flatMap((member) => restartsOfMember(input, members, member)),
-    requeueAtMs: Math.min(...stoppedAtMs, ...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
+    requeueAtMs: Math.min(...laterMs, ...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
   };
 }
 

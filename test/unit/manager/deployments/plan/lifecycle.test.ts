@@ -298,7 +298,7 @@ test('an update whose task exits with 0 is paused, unless the task before had co
   t.deepEqual([true, false].map(stateAfterUpdate), ['completed', 'paused']);
 });
 
-const FAILED_SEEDS = [7598745];
+const FAILED_SEEDS = [7598745, 5264539];
 
 test('first start: random failures, aborts, drains, absent nodes and new leaders never stop it, and all deployments end', (t) => {
   for (const seed of [...FAILED_SEEDS, ...testSeeds(sized({ short: 4, full: 30 }))]) {
