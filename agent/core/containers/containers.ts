@@ -207,7 +207,7 @@ export class ContainerEngine implements Containers {
     const { init, status } = container.run;
     if (init === undefined) return;
     emitContainer(this.#core.events, container, 'kill', { signal: String(signal) });
-    if (signal === SIGKILL) container.io.dropSlowClients();
+    if (signal === SIGKILL) container.io.stopWaitingForClients();
     signalProcess(init, signal);
     if (status === 'paused') this.#modules.starter.cgroup(container.spec).thaw();
   }

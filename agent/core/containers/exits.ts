@@ -37,7 +37,7 @@ export class ExitHandler implements Disposable {
     this.#modules = modules;
   }
 
-  /** Periodically checks for containers whose conmon was killed, because no exit file will report their end. */
+  /** Periodically checks for ends that no exit file reports, because conmon was killed or waits for an attached client. */
   watchSupervisors(): void {
     this.#cancelCheck = this.#core.clock.timer(CHECK_EVERY_MS, () => {
       for (const container of this.#core.containers.all()) this.#checkSupervisor(container);
@@ -52,7 +52,9 @@ export class ExitHandler implements Disposable {
 
   #checkSupervisor(container: Container): void {
     const { init, conmon } = container.run;
-    if (!container.hasProcess || conmon === undefined || isAlive(conmon)) return;
+    if (!container.hasProcess || conmon === undefined) return;
+    if (container.io.hasClients && init && !isAlive(init)) container.io.stopWaitingForClients();
+    if (isAlive(conmon)) return;
     const ending = container.lock.run(async () => {
       if (!container.hasProcess || this.#exitOf(container.id)) return;
       this.#core.log.warn('conmon of a container was killed, ending the container', {

@@ -5,6 +5,11 @@ import { PacketSocket } from '../linux/processes/seqpacket.ts';
 
 /** The container's output is paused while any client has this many unread bytes. */
 const BEHIND_BYTES_MAX = 1024 * 1024;
+/**
+ * Once the output is no longer paused, a client with more unread bytes is disconnected. This leaves room for all that an
+ * ended process can have left in its two pipes, of at most 1 MiB each, and in conmon's socket.
+ */
+const LAST_BYTES_MAX = 4 * BEHIND_BYTES_MAX;
 
 interface OutputChunk {
   readonly stream: 'stdout' | 'stderr';
@@ -82,10 +87,10 @@ export class ContainerIo {
   }
 
   /**
-   * For the rest of this run, disconnects clients that are too far behind instead of pausing the output. Call this before
-   * killing the container: conmon reports the exit only after it has passed on the last output.
+   * For the rest of this run, slow clients do not pause the output. Call this when the process is killed or has ended:
+   * conmon reports the exit only after it has passed on the last output.
    */
-  dropSlowClients(): void {
+  stopWaitingForClients(): void {
     this.#session.stopWaiting();
   }
 }
@@ -145,12 +150,11 @@ class Session {
 
   stopWaiting(): void {
     this.#waitsForClients = false;
-    this.#dropSlowClients();
     this.#connection?.socket.resume();
   }
 
   #dropSlowClients(): void {
-    for (const client of this.#clients) if (client.bytesBehind > BEHIND_BYTES_MAX) this.#leave(client);
+    for (const client of this.#clients) if (client.bytesBehind > LAST_BYTES_MAX) this.#leave(client);
   }
 
   #ended(connection: PacketSocket): void {

@@ -73,7 +73,7 @@ export class StepRuns implements StepRunner {
     const starter = this.#starter(step);
     const attachment = container.io.attach(undefined);
     const kill = (): void => {
-      container.io.dropSlowClients();
+      container.io.stopWaitingForClients();
       if (container.run.init) signalProcess(container.run.init, SIGKILL);
     };
     for (const socket of step.sockets) setAttributes(socket.path, socket, this.#core.userNamespace);

@@ -1,8 +1,10 @@
 import { once } from 'node:events';
 import test from 'ava';
 import type { Attachment } from '#agent/core/execs/io.ts';
+import { ioBytesOf, signalProcess } from '#agent/core/linux/processes/process.ts';
 import { EngineLab, leftoversOf } from '#test/support/engine/engine-lab.ts';
-import { timeLimit } from '#test/support/wait-for.ts';
+import { releaseTest } from '#test/support/suite.ts';
+import { timeLimit, waitFor } from '#test/support/wait-for.ts';
 
 let lab: EngineLab;
 
@@ -19,6 +21,23 @@ async function outputOf(attachment: Attachment): Promise<{ stdout: string; stder
   const text = { stdout: '', stderr: '' };
   for await (const { stream, data } of attachment.output) text[stream] += data.toString();
   return text;
+}
+
+/** Starts a container and returns once it is blocked, because its client reads nothing. */
+async function blockedByClient() {
+  const { containers } = lab.engine;
+  const id = await lab.create({ Cmd: ['yes'] });
+  const attachment = containers.attach(id);
+  await containers.start(id);
+  const init = containers.find(id).run.init!;
+  let writtenBytes = 0;
+  await waitFor('the output to stand still', () => {
+    const before = writtenBytes;
+    writtenBytes = ioBytesOf(init.pid)?.written ?? 0;
+    return writtenBytes > 1024 * 1024 && writtenBytes === before;
+  });
+  // The count includes a few bytes that the runtime wrote before it started the command.
+  return { id, init, attachment, writtenBytes: writtenBytes - 1024 };
 }
 
 test('attach: a client that attaches before the start receives all output', async (t) => {
@@ -69,13 +88,21 @@ test('attach: several clients receive the same output; one that disconnects does
   );
 });
 
-test('attach: a client that does not read cannot prevent a kill', async (t) => {
+test('attach: a client that does not read cannot prevent a kill, and still gets all output', async (t) => {
   const { containers } = lab.engine;
-  const id = await lab.create({ Cmd: ['yes'] });
-  containers.attach(id);
-  await containers.start(id);
+  const { id, attachment, writtenBytes } = await blockedByClient();
   await containers.stop(id, { graceMs: 0 });
   t.is(containers.summary(id).state.Status, 'exited');
+  t.true((await outputOf(attachment)).stdout.length >= writtenBytes);
+});
+
+releaseTest('attach: a client that does not read cannot hide that the process has ended', async (t) => {
+  const { containers } = lab.engine;
+  const { id, init, attachment, writtenBytes } = await blockedByClient();
+  signalProcess(init, 'SIGKILL');
+  await containers.wait(id, 'not-running', timeLimit());
+  t.like(containers.summary(id).state, { Status: 'exited', ExitCode: 137 });
+  t.true((await outputOf(attachment)).stdout.length >= writtenBytes);
 });
 
 test('attach: a client that falls behind only after the kill cannot hold back the exit', async (t) => {
@@ -84,7 +111,7 @@ test('attach: a client that falls behind only after the kill cannot hold back th
   const attachment = containers.attach(id);
   await containers.start(id);
   // Without the signal, so that the output stands for what is still in the pipes at a kill.
-  containers.find(id).io.dropSlowClients();
+  containers.find(id).io.stopWaitingForClients();
   const exited = containers.wait(id, 'not-running', timeLimit());
   await attachment.write(Buffer.from('go\n'));
   await exited;
