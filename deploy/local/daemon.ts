@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestOf } from '#proto/api/client.ts';
 import { EngineClient } from '../cli/engine-client.ts';
-import { namespaceOf, runCommand } from './lan.ts';
+import { NAMESPACES, namespaceOf, runCommand } from './lan.ts';
 
 /** A node of a local cluster. Paths are absolute. */
 export interface LocalNode {
@@ -63,7 +63,7 @@ export async function startDaemon(node: LocalNode, program = SHOALD, onExit?: Ex
 
 /** Returns the nsenter command that runs a command in the node's network namespace. */
 function inside(node: LocalNode, ...command: string[]): string[] {
-  return [`--net=/run/netns/${namespaceOf(node.cluster, node.name)}`, ...command];
+  return [`--net=${NAMESPACES}/${namespaceOf(node.cluster, node.name)}`, ...command];
 }
 
 function flagsOf(node: LocalNode): string[] {
@@ -143,7 +143,7 @@ export async function stopDaemon(node: LocalNode): Promise<void> {
   const namespace = namespaceOf(node.cluster, node.name);
   // After a reboot the namespace is missing, but the stored container state remains. A new namespace keeps the cleanup
   // away from the host's own network.
-  if (!existsSync(`/run/netns/${namespace}`)) await runCommand(['ip', 'netns', 'add', namespace]);
+  if (!existsSync(join(NAMESPACES, namespace))) await runCommand(['ip', 'netns', 'add', namespace]);
   const flags = [...flagsOf(node), ...pluginFlagsOf(node)];
   await runCommand(['nsenter', ...inside(node, SHOALD, '--remove-everything', '--yes', ...flags)]);
 }

@@ -10,6 +10,9 @@ export interface Lan {
   readonly prefix: string;
 }
 
+/** Where `ip netns` keeps its namespaces. */
+export const NAMESPACES = '/run/netns';
+
 const HOST_PART = 254;
 const MTU = 1500;
 

@@ -2,9 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runIgnoringErrors } from './lan.ts';
-
-const NAMESPACES = '/run/netns';
+import { NAMESPACES, runIgnoringErrors } from './lan.ts';
 
 /** The file exists if a local cluster has caused the mount. No cluster has this name. */
 function markerIn(runRoot: string): string {
