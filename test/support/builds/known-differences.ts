@@ -73,6 +73,8 @@ const WITH_BUILDKIT: Rules = {
     const withoutNames = (text: string): string => text.replace(/\$(\w+|\{\w+\})/g, '');
     return /\$\{\w+\/\/[^}]*\$/.test(dockerfile) && withoutNames(shoal) === withoutNames(peer);
   },
+  '`RUN` after an `ENV` with an empty name': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' && peer.endsWith('exit code: 1') && /\s(""|\$NONE)=x\s/.test(dockerfile),
   'Labels, ports and volumes of two stages': ({ subject, shoal, peer }, { dockerfile }) =>
     ['Labels', 'ExposedPorts', 'Volumes'].includes(subject) &&
     hasStagesOfOneStage(dockerfile) &&
@@ -143,11 +145,17 @@ const WITH_CLASSIC_BUILDER: Rules = {
     /[\s"]\.("\s*\])?\s*$/m.test(dockerfile),
   'A `VOLUME` at the path of a file': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('cannot mount volume over existing file'),
+  '`RUN` after `VOLUME /`': ({ shoal, peer }, { dockerfile }) =>
+    shoal === 'built' &&
+    peer.includes('error during container init') &&
+    /VOLUME([\s\\`]|# comment)+\/\s/i.test(dockerfile),
   // https://github.com/moby/moby/issues/40591
   'A copy after one that changed nothing': ({ shoal, peer }) =>
     shoal === 'built' && /failed to get layer \S+ layer does not exist$/.test(peer),
   '`RUN` without a command': ({ shoal, peer }) =>
     shoal === 'built' && /The command '\S+ -e?c' returned a non-zero code: 2$/.test(peer),
+  '`RUN []`': ({ shoal, peer }) => peer === 'built' && shoal.endsWith('RUN requires at least one argument'),
+  'A negative id': ({ shoal, peer }) => peer === 'built' && shoal.endsWith('no such user: -1'),
   '`ENV` with an empty name': ({ shoal, peer }) =>
     shoal === 'built' && peer.includes('invalid environment variable: ='),
   '`CMD` or `ENTRYPOINT` without arguments': ({ subject, shoal, peer }) =>
