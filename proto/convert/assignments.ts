@@ -93,6 +93,7 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   replacesHealthy: optional(flag),
   hostname: optional(text),
   qosClass: optional(word<QosClass>('class of a task', { stateless: true, expiring: true })),
+  newerFiles: optional(textMap),
   released: flag,
   lifecycle: optional(
     messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {

@@ -58,6 +58,8 @@ export interface AssignedTask {
   readonly hostname?: string;
   /** Absent for Docker's priority. Counts only when the task's container is created. */
   readonly qosClass?: QosClass;
+  /** By a mount's target: the image of a project's files that replaces the revision's. Counts only when the task's container is created. */
+  readonly newerFiles?: Readonly<Record<string, string>>;
   /** No node balances to the task any more: it may stop. */
   readonly released: boolean;
   /** Absent for Swarm's rules. */

@@ -103,7 +103,8 @@ export class ContainerController implements TaskController {
     const ensure = (source: string): Promise<void> =>
       imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
     for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
-    if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure);
+    const { newerFiles } = this.#context.task;
+    if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure, newerFiles);
     const joined = await awaitJoined(this.#context, this.#modules, signal, explain);
     await claims.claim(this.#context, async (resources) => {
       const { name, request, extras } = containerOf(this.#context, {

@@ -82,6 +82,8 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   Stop a local database before you deploy. Previews do not get this data. Read-only mounts are sent whole, also to a preview.
 - **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
   since the last deployment. A rollback writes the earlier versions.
+- **Services that share a directory see its new files at once**, when the first of them starts a new task. This includes services that \`--only\` leaves out.
+  A restart of such a service does not bring its older files back.
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
   So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.

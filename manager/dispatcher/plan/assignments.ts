@@ -20,6 +20,7 @@ import { preStopOf } from './hooks.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
 import { routePortsOf } from './ingress/task-routes.ts';
 import { lifecycleOf, predecessorOf } from './lifecycle.ts';
+import { newerFilesOf } from './newer-files.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import { qosClassOf } from './qos.ts';
 import {
@@ -161,6 +162,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...predecessorOf(view, task),
         ...assignedHostnameOf(view, task),
         ...qosClassOf(view, task),
+        ...newerFilesOf(view, task),
       }
     : undefined;
 }

@@ -46,20 +46,21 @@ class Project {
     this.write({ 'compose.yaml': JSON.stringify({ services: Object.fromEntries(services) }) });
   }
 
-  tryDeploy(): Promise<DockerAnswer> {
+  tryDeploy(...flags: string[]): Promise<DockerAnswer> {
     return this.#cluster.tryShoal('m1', [
       'deploy',
       '-f',
       join(this.folder, 'compose.yaml'),
       '--observe',
       '0s',
+      ...flags,
       this.#name,
     ]);
   }
 
   /** Returns all that the command has printed. */
-  async deploy(): Promise<string> {
-    const { code, out, err } = await this.tryDeploy();
+  async deploy(...flags: string[]): Promise<string> {
+    const { code, out, err } = await this.tryDeploy(...flags);
     if (code !== 0) throw new Error(`the deployment has failed: ${out}\n${err}`);
     return `${err}\n${out}`;
   }
@@ -210,6 +211,19 @@ test.serial('folders: nested paths are shared, also with a mount that is added a
       await project.run('view', 'cat /p/data/db/wal/1 /p/data/new; wc -c </p/site/index; touch /p/x'),
       'row\nnew\n2000000\ntouch: /p/x: Read-only file system',
     );
+  }),
+);
+
+test.serial('folders: a task of a service that is behind does not bring its older files back', (t) =>
+  withProject(t, 'behind', async (project, cluster) => {
+    project.write({ 'app/code': '1' });
+    project.mount({ web: ['./app:/app'], worker: ['./app:/app'] });
+    await project.deploy();
+    project.write({ 'app/code': '2' });
+    await project.deploy('--only', 'web');
+    await cluster.docker('m1', 'service', 'update', '--force', 'behind_worker');
+    t.is(await project.run('web', 'cat /app/code'), '2');
+    t.is((await cluster.shoal('m1', ['run', 'behind_worker', '--', 'cat', '/app/code'])).trim(), '2');
   }),
 );
 

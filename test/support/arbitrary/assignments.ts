@@ -64,6 +64,7 @@ const assignedTask = object<AssignedTask>(
     hostname: text,
     qosClass: fc.constantFrom('stateless', 'expiring'),
     replacesHealthy: fc.boolean(),
+    newerFiles: fc.constant({ '/app': 'files:2' }),
     drainMs: uint32,
     lifecycle: fc.constantFrom(
       {},

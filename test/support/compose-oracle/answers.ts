@@ -21,9 +21,9 @@ export const RECORDED_COUNT = 100;
  * These have recorded answers, too. 3715114: the last writer of a shared folder is removed. 4555831: a service reads a missing
  * folder, below which another writes. 3262210: a new database restarts once before its deployment fails.
  * 7804530: two services start at once, and a third mounts the volumes of both. 6718250: a rollback reaches a
- * version that crashes, so the new one returns.
+ * version that crashes, so the new one returns. 2770967: a sidecar restarts with its old spec while a job reads the new files.
  */
-export const FAILED_SEEDS = [3_715_114, 4_555_831, 3_262_210, 7_804_530, 6_718_250];
+export const FAILED_SEEDS = [3_715_114, 4_555_831, 3_262_210, 7_804_530, 6_718_250, 2_770_967];
 
 /** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */
 export class ComposeAnswers implements AsyncDisposable {

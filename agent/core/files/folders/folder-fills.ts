@@ -27,8 +27,15 @@ export class FolderFills {
     this.#modules = modules;
   }
 
-  /** Fills the volumes of a task before its container is created. Returns warnings of files that differ from the project's. */
-  async fill(container: ContainerSpec, ensure: Ensure): Promise<string[]> {
+  /**
+   * Fills the volumes of a task before its container is created. Returns warnings of files that differ from the project's.
+   * See `AssignedTask.newerFiles`.
+   */
+  async fill(
+    container: ContainerSpec,
+    ensure: Ensure,
+    newerFiles: Readonly<Record<string, string>> = {},
+  ): Promise<string[]> {
     const warnings: string[] = [];
     let user: Promise<OciUser | undefined> | undefined;
     for (const mount of (container.mounts ?? []).filter(isNamedFolder)) {
@@ -37,7 +44,8 @@ export class FolderFills {
       if (!mount.readOnly) user ??= this.#userOf(container);
       const writer = mount.readOnly ? undefined : await user;
       const isNew = !existsSync(join(this.#modules.volumes.path(mount.source), FILES));
-      const { conflicts, left, closedBy } = await this.#inUse(mount, () => this.#fill(mount, ensure, writer));
+      const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, writer, newerFiles[mount.target]);
+      const { conflicts, left, closedBy } = await this.#inUse(mount, fill);
       if (isNew && writer && closedBy !== undefined) warnings.push(closedText(folder, closedBy, writer));
       if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
       if (left.count > 0) warnings.push(leftText(folder, left));
@@ -77,7 +85,12 @@ export class FolderFills {
     }
   }
 
-  async #fill(mount: NamedMount, ensure: Ensure, writer: OciUser | undefined): Promise<SyncResult> {
+  async #fill(
+    mount: NamedMount,
+    ensure: Ensure,
+    writer: OciUser | undefined,
+    newerImage: string | undefined,
+  ): Promise<SyncResult> {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
     const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
@@ -87,7 +100,7 @@ export class FolderFills {
         volumes.fill(mount.source, () => helpers.run(subject, 'fill', { from: root, volume })),
       );
     if (filesImage === undefined) return await helpers.run(subject, 'syncFolder', args);
-    return await this.#withImage(filesImage, ensure, (image) =>
+    return await this.#withImage(newerImage ?? filesImage, ensure, (image) =>
       helpers.run(subject, 'syncFolder', { ...args, image }),
     );
   }
