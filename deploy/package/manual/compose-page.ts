@@ -84,6 +84,8 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   since the last deployment. A rollback writes the earlier versions.
 - **Services that share a directory see its new files at once**, when the first of them starts a new task. This includes services that \`--only\` leaves out.
   A restart of such a service does not bring its older files back.
+- **A rollback restarts a service if no other task would write the earlier files**, as after a failed migration. It takes one service that the deployment
+  was going to update, and that mounts the same directory as the changed one. Without such a service, the new files stay until one of its users starts a task.
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
   So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.

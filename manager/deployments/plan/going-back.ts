@@ -195,7 +195,7 @@ export function changesToRestore(
 }
 
 /** A rollback stops old tasks first by default. That would lose requests of a service whose updates do not. */
-function rollbackStatus(
+export function rollbackStatus(
   { deployment, nowMs }: StepInput,
   service: Service,
   before: ServiceSpec,

@@ -13,6 +13,7 @@ import { isPaused, type ServiceState } from '../../orchestrator/service-state.ts
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { isUp } from '../../orchestrator/update-progress.ts';
 import { surroundingsOf, whyUnwritable } from './conflicts.ts';
+import { restartForEarlierFiles } from './earlier-files.ts';
 import {
   changesToRestore,
   kept,
@@ -55,7 +56,7 @@ export function awaitOldVersions(given: StepInput): Step {
   if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return step;
   const result = step.status.goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
   const settled = withStatus(input, step.status);
-  return stopBefore(finish(settled, result), settled, staying);
+  return restartForEarlierFiles(settled) ?? stopBefore(finish(settled, result), settled, staying);
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */

@@ -227,6 +227,20 @@ test.serial('folders: a task of a service that is behind does not bring its olde
   }),
 );
 
+test.serial('folders: after a failed migration the application has its earlier files again', (t) =>
+  withProject(t, 'undone', async (project) => {
+    const volumes = ['./app:/app'];
+    const migrate = { image: 'web:1', command: 'grep -q 1 /app/code', volumes };
+    const depends_on = { migrate: { condition: 'service_completed_successfully' } };
+    const services = { migrate, web: { ...IDLE, deploy: QUICK, volumes, depends_on } };
+    project.write({ 'app/code': '1', 'compose.yaml': JSON.stringify({ services }) });
+    await project.deploy();
+    project.write({ 'app/code': '2' });
+    t.regex((await project.tryDeploy()).err, /The services of undone are as they were before/);
+    t.is(await project.run('web', 'cat /app/code'), '1');
+  }),
+);
+
 test.serial('folders: a small read-only folder cannot be written, and a writable empty file is kept', (t) =>
   withProject(t, 'small', async (project) => {
     project.write({ 'conf/sub/a': 'a', 'acme.json': '' });

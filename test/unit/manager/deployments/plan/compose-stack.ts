@@ -14,6 +14,25 @@ export const app = (image: string, parts: Parts = {}) =>
   spec(image, { ...parts, labels: { 'shoal.names': 'compose', ...parts.labels } });
 export const db = (tag: string | number, parts: Parts = {}) => app(`db:${tag}`, { volume: 'data', ...parts });
 
+/** Returns a service that mounts a version of the project's directory `./app`. */
+export function withFiles(
+  image: string,
+  version: number,
+  {
+    subpath = 'files',
+    volumeLabels = {},
+    ...parts
+  }: Parts & { subpath?: string; volumeLabels?: object } = {},
+) {
+  const labels = {
+    'shoal.volume.folder': './app',
+    'shoal.volume.folder.files': `files:${version}`,
+    ...volumeLabels,
+  };
+  const mounts = [{ type: 'volume', source: 'app', target: '/app', volume: { subpath, labels } } as const];
+  return app(image, { ...parts, task: { container: { image, mounts } } });
+}
+
 export class Stack extends SimulatedStack {
   override agentsStep(): boolean {
     const reports = volumeReports(this.view);

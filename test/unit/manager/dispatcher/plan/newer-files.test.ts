@@ -1,21 +1,9 @@
 import test from 'ava';
 import { newerFilesOf } from '#manager/dispatcher/plan/newer-files.ts';
 import { TaskState } from '#proto/types/states.ts';
-import { app, MINUTE_MS, running, type Stack } from '../../deployments/plan/compose-stack.ts';
-import type { Parts } from '../../deployments/plan/simulated-stack.ts';
+import { MINUTE_MS, running, type Stack, withFiles } from '../../deployments/plan/compose-stack.ts';
 
 const ONLY = { keepsOthers: true };
-
-/** Returns a service that mounts a version of the project's directory `./app`. */
-function withFiles(
-  image: string,
-  version: number,
-  { subpath = 'files', ...parts }: Parts & { subpath?: string } = {},
-) {
-  const labels = { 'shoal.volume.folder': './app', 'shoal.volume.folder.files': `files:${version}` };
-  const mounts = [{ type: 'volume', source: 'app', target: '/app', volume: { subpath, labels } } as const];
-  return app(image, { ...parts, task: { container: { image, mounts } } });
-}
 
 /** Returns the files that a new task of a service gets in place of its own. */
 function newerOf(sim: Stack, name: string): string | undefined {
