@@ -156,7 +156,7 @@ export function connectClient(
   const show = async ({ stream: from, data }: Pick<LogRecord, 'stream' | 'data'>): Promise<void> => {
     if (wants[from]) await writeTo(client, wants.framed ? streamFrame(from, data) : data);
   };
-  client.once('close', () => attachment?.close());
+  for (const event of ['finish', 'close']) client.once(event, () => attachment?.close());
   if (attachment && hasStdin && wants.stdin)
     void feed(engine, container, attachment, client, tty ? wants.detachKeys : undefined);
   else void pumpInput(client, { write: async () => undefined, end: () => undefined }, undefined);

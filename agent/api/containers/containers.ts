@@ -1,4 +1,6 @@
+import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
+import { unlessLate } from '#proto/base/wake.ts';
 import { pruneFilter } from '#proto/http/filters.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiRequest, boolQuery, emptyReply, json, type Reply, streamReply } from '#proto/http/types.ts';
@@ -126,13 +128,29 @@ const CONDITIONS: Readonly<Record<string, WaitCondition>> = {
 };
 
 /** Sends the response header at once, because clients start the container only after they have received it. */
-function wait({ containers }: Engine, { ref, query, signal }: ApiRequest): Reply {
+function wait({ containers, modules }: Engine, { ref, query, signal }: ApiRequest): Reply {
   const awaitedCondition = query.get('condition') ?? '';
   const condition = CONDITIONS[awaitedCondition];
   if (condition === undefined) throw invalid(`invalid condition: "${awaitedCondition}"`);
-  const waiting = containers.find(ref).wait(condition, signal);
+  const container = containers.find(ref);
+  const exit = container.wait(condition, signal);
+  const waiting = condition === 'not-running' ? exit : afterOutput(exit, container, modules.clock);
   waiting.catch(() => undefined);
   return streamReply('application/json', waitBody(waiting, condition === 'not-running'));
+}
+
+/** Frees a program that waits for the exit before it reads the output. */
+const OUTPUT_WAIT_MS_MAX = 10 * 60_000;
+
+/**
+ * Holds an exit back until the clients that attached before the wait have been sent all output. `docker run` takes a broken
+ * stream for its end, so with the exit code in hand it would report success if the daemon stopped before that.
+ */
+async function afterOutput<T>(exit: Promise<T>, { io }: Container, clock: Pick<Clock, 'timer'>): Promise<T> {
+  const sent = io.clientsClosed();
+  await exit;
+  await unlessLate(sent, OUTPUT_WAIT_MS_MAX, clock);
+  return await exit;
 }
 
 /**

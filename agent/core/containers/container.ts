@@ -184,8 +184,9 @@ export class Container {
     this.#notify(({ condition }) => condition !== 'removed');
   }
 
-  /** Resolves all waits, because the container is removed. */
+  /** Resolves all waits and ends the output of attached clients, because the container is removed. */
   notifyRemoved(): void {
+    this.io.finish();
     this.#notify(() => true);
     for (const listener of [...this.#changed]) listener();
   }

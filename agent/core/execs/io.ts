@@ -68,6 +68,11 @@ export class ContainerIo {
     return this.#session.isWanted;
   }
 
+  /** Resolves when the clients that are attached now have closed their attachments. */
+  clientsClosed(): Promise<unknown> {
+    return this.#session.clientsClosed();
+  }
+
   connect(path: string): void {
     this.#session.connect(path);
   }
@@ -122,8 +127,15 @@ class Session {
       endInput: async () => {
         if (this.#stdinOnce) (await connection())?.socket.end();
       },
-      close: () => this.#leave(client),
+      close: () => {
+        client.closed.resolve();
+        this.#leave(client);
+      },
     };
+  }
+
+  clientsClosed(): Promise<unknown> {
+    return Promise.all([...this.#clients].map(({ closed }) => closed.promise));
   }
 
   connect(path: string): void {
@@ -200,6 +212,7 @@ class Session {
 /** The queue of output that one client has not read yet. */
 class Client implements AsyncIterable<OutputChunk> {
   bytesBehind = 0;
+  readonly closed = Promise.withResolvers<void>();
   readonly #chunks: OutputChunk[] = [];
   readonly #onRead: () => void;
   #ended = false;
