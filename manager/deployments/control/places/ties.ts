@@ -104,17 +104,18 @@ class Ties {
 
   choose(): ReadonlyMap<ServiceSpec, NodeId> {
     if (this.#written.length === 0) return this.#ties;
-    const keysOf = (spec: ServiceSpec): string[] => [
-      ...this.#foldersOf(spec),
-      ...gatheringVolumesOf(this.#view, spec),
-      ...joinKeysOf(spec),
-    ];
+    const keysOf = (spec: ServiceSpec): string[] => [...this.#foldersOf(spec), ...this.#bondsOf(spec)];
     for (const group of groupsOf(this.#specs, keysOf)) {
       this.#tieGroup(group);
       this.#maybeGather(group);
       if (group.every((spec) => this.#runsUntied(spec))) for (const spec of group) this.#ties.delete(spec);
     }
     return this.#ties;
+  }
+
+  /** Returns the volumes and namespaces whose users cannot run on different nodes, as those of a folder can. */
+  #bondsOf(spec: ServiceSpec): string[] {
+    return [...gatheringVolumesOf(this.#view, spec), ...joinKeysOf(spec)];
   }
 
   /** Whether a service is as 0.5.0 has left it, which tied none to a volume. A new constraint would run a job again. */
@@ -211,7 +212,11 @@ class Ties {
     const suitable = this.#suitable(all);
     const folders = specs.flatMap((spec) => this.#foldersOf(spec));
     const withFiles = this.#nodesWith(folders, 'files');
+    const bound = groupsOf(group, (spec) => this.#bondsOf(spec))
+      .filter((each) => specs.some((spec) => each.includes(spec)))
+      .flat();
     const [candidates] = [
+      bound.flatMap((spec) => this.#ties.get(spec) ?? []),
       group.flatMap((spec) => this.#ties.get(spec) ?? []),
       this.#others.flatMap(
         (other) => (this.#foldersOf(other).some((path) => folders.includes(path)) && tiedNodeOf(other)) || [],

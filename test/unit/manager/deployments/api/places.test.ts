@@ -453,3 +453,20 @@ test('ports: the listener may be a task on the host network that the deployment 
     [0, 1, 1],
   );
 });
+
+for (const [first, second] of [
+  ['w1', 'w2'],
+  ['w2', 'w1'],
+] as const)
+  test(`places: a new service joins the user of its volume on ${second}, although it reads a folder on ${first}`, async (t) => {
+    await using lab = await openLab();
+    const mounts = (...Mounts: object[]) => ({ container: { Mounts } });
+    const on = (name: string) => ({ task: { Placement: { Constraints: [`node.hostname==${name}`] } } });
+    const Services = [
+      service('db', { ...mounts(bind('/srv/db')), ...on(first) }),
+      service('mail', { ...mounts({ ...bind('/srv/mail'), Target: '/mail' }, UPLOADS), ...on(second) }),
+    ];
+    await lab.deploy({ Services });
+    const search = service('search', mounts({ ...bind('/srv/db', true), Target: '/db' }, UPLOADS));
+    t.deepEqual(tiesOf(surveyed(lab, { Services: [...Services, search] }, {})), [first, second, second]);
+  });
