@@ -1,4 +1,5 @@
 /* The only differences from `docker compose up` that pass. Each needs a sentence of the reference, or evidence in Shoal's plan. */
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Report } from './engines/engine.ts';
 import { type Difference, valuesOf } from './facts.ts';
@@ -67,6 +68,23 @@ export const NAMED_BY_REFERENCE: Readonly<Record<string, Rule>> = {
 
   'Its changes are not shared, and end with the task': ({ kind, subject }, service) =>
     kind === 'file' && projectPathOf(service, subject) === 'app.conf',
+
+  "the container's user becomes the owner": ({ kind, subject, found }, service) =>
+    kind === 'writable' &&
+    found === 'yes' &&
+    projectPathOf(service, subject) === 'app.conf' &&
+    service.user !== undefined,
+
+  'An incomplete checkout deletes nothing': ({ kind, subject, expected }, service, past) => {
+    const path = projectPathOf(service, subject) ?? '';
+    const wasSent = past.steps.some(({ files }) => path in files);
+    return (
+      kind === 'file' &&
+      expected === undefined &&
+      wasSent &&
+      warnsOf(`${dirname(path)} has no files here`, past)
+    );
+  },
 };
 
 const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
@@ -93,7 +111,7 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
     return (
       kind === 'count' &&
       warning !== undefined &&
-      Number(found) === replicas * (warning.includes('once more') ? 2 : 1)
+      (Number(found) === replicas || (Number(found) === 2 * replicas && warning.includes('once more')))
     );
   },
 
@@ -115,6 +133,16 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
         kind === 'name' &&
         actionsOf(subject.split(':')[0] ?? '', past).includes('move'),
 
+  'a changed service stops again if its own volume then moves, and the plan lists the change and the move': (
+    { kind, found },
+    service,
+    past,
+  ) =>
+    kind === 'count' &&
+    found === String(2 * service.replicas) &&
+    plansWith(service, past) > 0 &&
+    past.reports.some(({ text }) => new RegExp(`volume \\w+_${service.name}-.*: move from`).test(text)),
+
   'the readers of a folder are replaced when it gets a writer, and the plan lists their new mount': (
     { kind, expected, found },
     service,
@@ -124,12 +152,27 @@ const NAMED_BY_PLAN: Readonly<Record<string, Rule>> = {
     expected === undefined &&
     found === String(service.replicas) &&
     plansWith(service, past) > 0 &&
-    service.mounts.some(
-      ({ source, target }) =>
-        !isWritten(source, past.steps.at(-2)) &&
-        isWritten(source, past.steps.at(-1)) &&
-        past.reports.some(({ text }) => text.includes(`+ volumes: ./${source}:${target}:ro`)),
+    service.mounts.some(({ source, target }) =>
+      [source, ...writtenBelow(source, past.steps.at(-1))].some((folder) => {
+        const line = `+ volumes: ./${folder}:${target}${folder.slice(source.length)}:ro`;
+        const isNew = !isWritten(folder, past.steps.at(-2)) && isWritten(folder, past.steps.at(-1));
+        return isNew && past.reports.some(({ text }) => text.includes(line));
+      }),
     ),
+
+  'users of a host folder that their data keeps on different nodes do not share it, and the plan says so': (
+    { kind, subject },
+    { name, mounts },
+    { earlier, reports },
+  ) =>
+    kind === 'file' &&
+    mounts.some(({ kind: mountKind, source, target }) => {
+      const line = new RegExp(
+        `bind mount \\S+/${source.split('/')[0]}\\S*: ties .*\\b${name}\\b.* do not share its files`,
+      );
+      const isNamed = [...earlier, ...reports].some(({ text }) => line.test(text));
+      return mountKind === 'host' && isWithin(subject, target) && isNamed;
+    }),
 
   'the readers of a folder leave its volume with the last writer, and the plan calls that a danger': (
     { kind, subject, found },
@@ -205,6 +248,11 @@ function plannedRunsOf(service: Service, past: Past): number {
 function isWritten(folder: string, step: Step | undefined): boolean {
   const mounts = step?.services.flatMap((service) => service.mounts) ?? [];
   return mounts.some(({ source, isReadOnly }) => !isReadOnly && isWithin(folder, source));
+}
+
+function writtenBelow(folder: string, step: Step | undefined): string[] {
+  const mounts = step?.services.flatMap((service) => service.mounts) ?? [];
+  return mounts.flatMap(({ source, isReadOnly }) => (!isReadOnly && isWithin(source, folder) ? source : []));
 }
 
 function actionsOf(service: string, { reports }: Past): readonly string[] {
