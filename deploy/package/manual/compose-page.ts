@@ -60,6 +60,7 @@ such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
 
 **Files outside volumes end with their task, also in a crash.** Compose restarts the same container, and keeps its files until it recreates it. Shoal
 starts a new container each time. To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
+A tmpfs stays writable after a crash. In a container that Docker has restarted, it can be writable only for root.
 
 ### Single files
 

@@ -24,11 +24,12 @@ export const RECORDED_COUNT = 100;
  * version that crashes, so the new one returns. 2770967: a sidecar restarts with its old spec while a job reads the new files.
  * 8891761: a folder loses its last file. 5200024: a folder below a read-only one gets a writer. 5300010: a new service needs a
  * volume on one node and a host folder on another. 5300020: a user other than root mounts a single file.
- * 5200045: a changed service then moves to a new one. 5300050: a sidecar and its host change at once.
+ * 5200045: a changed service then moves to a new one. 5300050: a sidecar and its host change at once. 5200098: a
+ * user other than root has a tmpfs, and crashes.
  */
 export const FAILED_SEEDS = [
   3_715_114, 4_555_831, 3_262_210, 7_804_530, 6_718_250, 2_770_967, 8_891_761, 5_200_024, 5_300_010,
-  5_300_020, 5_200_045, 5_300_050,
+  5_300_020, 5_200_045, 5_300_050, 5_200_098,
 ];
 
 /** What the programs of projects see under `docker compose up`. An answer is kept under a hash of the files and the program. */

@@ -75,6 +75,16 @@ export const NAMED_BY_REFERENCE: Readonly<Record<string, Rule>> = {
     projectPathOf(service, subject) === 'app.conf' &&
     service.user !== undefined,
 
+  'A tmpfs stays writable after a crash': (
+    { kind, subject, expected },
+    { name, mounts, user, failsFirst },
+    { steps },
+  ) =>
+    user !== undefined &&
+    (failsFirst === true || steps.some(({ crashed }) => crashed?.name === name)) &&
+    mounts.some((mount) => mount.kind === 'tmpfs' && isWithin(subject, mount.target)) &&
+    ((kind === 'writable' && expected === 'no') || (kind === 'file' && expected === undefined)),
+
   'An incomplete checkout deletes nothing': ({ kind, subject, expected }, service, past) => {
     const path = projectPathOf(service, subject) ?? '';
     const wasSent = past.steps.some(({ files }) => path in files);
