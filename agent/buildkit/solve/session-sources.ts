@@ -69,7 +69,7 @@ export class SessionSources implements BuildSources, Disposable {
   async context(paths: readonly string[] | undefined): Promise<string> {
     if (this.#opts.remote !== undefined) return this.#opts.remote;
     const wanted = paths?.map((path) => path.replace(/^(\.?\/)+/, ''));
-    const follow = wanted?.some((path) => path === '' || path === '.') ? undefined : wanted;
+    const follow = wanted?.some(needsWholeContext) ? undefined : wanted;
     return await this.#fetch('load build context', 'context', this.#opts.exclude, follow);
   }
 
@@ -215,4 +215,12 @@ async function fetchLayout(
   }
   const host = platforms.findIndex((platform) => samePlatform(platform, HOST_PLATFORM));
   return { image: variants[Math.max(0, host)] as Digest, variants };
+}
+
+/**
+ * Docker's client reads the wanted paths as patterns of .dockerignore, and so misses the files of some sources of COPY.
+ * It takes a first `!` for an exception, drops outer blanks, and misreads `^`, `[*]`, `[?]` and `**` within a name.
+ */
+function needsWholeContext(path: string): boolean {
+  return path === '' || path === '.' || /^[!\s]|\s$|(?<!\[)\^|\[[^\]]*[*?]|[^/]\*\*|\*\*[^/]/.test(path);
 }

@@ -45,3 +45,24 @@ test('context: a .dockerignore with thousands of lines applies', async (t) => {
   t.is(code, 0, err);
   t.deepEqual(readdirSync(output), ['file-3000']);
 });
+
+for (const [source, name] of [
+  ['q[?]', 'q?'],
+  ['st[*]r', 'st*r'],
+  ['!bang', '!bang'],
+  ['a^b*', 'a^bc'],
+  ['a**c', 'a-c'],
+  [' first', ' first'],
+  ['last ', 'last '],
+] as const)
+  test(`context: the source "${source}" is copied, although .dockerignore would read it differently`, async (t) => {
+    const server = await openBuildServer(t);
+    const context = folderWith(t, {
+      Dockerfile: `FROM scratch\nCOPY ${JSON.stringify([source, '/'])}\n`,
+      ...Object.fromEntries([name, 'qx', 'star', 'bang'].map((file) => [file, ''])),
+    });
+    const output = temporaryFolder(t);
+    const { code, err } = await server.docker(['buildx', 'build', '-o', output, context]);
+    t.is(code, 0, err);
+    t.deepEqual(readdirSync(output), [name]);
+  });

@@ -73,9 +73,12 @@ function source(draft: Draft, { files, folders }: Paths): string {
   return choose.chance(0.75) ? path : choose.word(draft.isClassic ? './ /' : './ / / ../ x/../') + path;
 }
 
-/** Escapes the characters of a name that mean something in patterns or in a Dockerfile. */
+/**
+ * Escapes the characters of a name that mean something in patterns or in a Dockerfile. Docker misses the files of `[*]`,
+ * `[?]` and of a first `!`, so it gets wildcards that match them; buildkit/context-files.test.ts has the other forms.
+ */
 function literal({ escape: mark }: Draft, path: string): string {
-  return path.replace(/[[*?]/g, '[$&]').replace(/[$'"]/g, `${mark}$&`).replace(/^-/, './-');
+  return path.replace(/\[|^!/g, '[$&]').replace(/[$'"]/g, `${mark}$&`).replace(/^-/, './-');
 }
 
 function pathList({ choose }: Draft, paths: readonly string[]): string {
