@@ -12,8 +12,8 @@ export interface ClusterFacts extends DemandFacts {
   readonly nodes: { all(): Iterable<Node> };
   readonly tasks: {
     lazyByService(serviceId: ServiceId): readonly LazyTask[];
-    /** The tasks that a draft has changed; may include others. */
-    drafted(): readonly Task[];
+    /** The tasks that a draft has assigned to a node. */
+    assignedInDraft(): readonly Task[];
     /** The revisions of all stored tasks. */
     revisions(): Iterable<{ readonly serviceId: ServiceId; readonly specVersion: number }>;
   };

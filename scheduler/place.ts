@@ -15,7 +15,6 @@ import type { NodeLoads } from './node-loads.ts';
 import type { SlotKey } from './slots.ts';
 import { compareAge, isActive, slotKeyOf } from './slots.ts';
 import { Spreader } from './spread.ts';
-import { uncounted } from './uncounted.ts';
 
 export interface Placement {
   readonly placed: readonly { readonly task: Task; readonly nodeId: NodeId }[];
@@ -68,7 +67,7 @@ class PlacementPass {
     this.#spreader = new Spreader(loads);
     this.#hasAvoidedNodes = loads.all.some(({ node }) => avoidedConditions(node).length > 0);
     for (const demand of loads.usage.nodes.antiAffinities) this.#noteAntiAffinity(demand);
-    for (const task of uncounted(facts, loads.usage.version, TaskState.Assigned)) this.#addUncounted(task);
+    for (const task of facts.tasks.assignedInDraft()) this.#addUncounted(task);
   }
 
   run(pending: readonly Task[], nowMs: number): Placement {

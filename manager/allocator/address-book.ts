@@ -4,7 +4,6 @@ import type { Network, Task } from '#proto/types/objects.ts';
 import type { IpamConfig, LabelMap } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isDead } from '#scheduler/slots.ts';
-import { uncounted } from '#scheduler/uncounted.ts';
 import type { AddressUsage, Usage } from '../orchestrator/controller.ts';
 import type { StoreView } from '../store/view.ts';
 import { allocatedSubnet, isIpv4 } from './networks.ts';
@@ -71,7 +70,9 @@ function holdUncounted(
  * assigned.
  */
 function tasksAllocatedSince(view: StoreView, version: number): Task[] {
-  return [...uncounted(view, version, TaskState.Pending), ...uncounted(view, version, TaskState.Assigned)];
+  const isUnstarted = ({ status: { state } }: Task): boolean =>
+    state === TaskState.Pending || state === TaskState.Assigned;
+  return view.tasks.drafted().filter((task) => task.version > version && isUnstarted(task));
 }
 
 /**

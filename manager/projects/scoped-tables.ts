@@ -91,6 +91,7 @@ export function tasksOf(tasks: TaskTable, sees: (id: ServiceId) => boolean): Tas
     },
     byIdPrefix: (prefix) => tasks.byIdPrefix(prefix).filter(isSeen),
     drafted: () => tasks.drafted().filter(isSeen),
+    assignedInDraft: () => tasks.assignedInDraft().filter(isSeen),
     countByState: () => countByState(tasks, new Set(revisions().map(({ serviceId }) => serviceId))),
     revisions,
     servicesOn,

@@ -15,8 +15,9 @@ const FAILED_SEEDS = {
   // 71, 92, 98: a node's clock is behind while a crashing version is observed. 93: a stop coincides with a rollback.
   // 6444262: the next leader's clock is ahead by more than the time of observation.
   deployments: [71, 92, 93, 98, 6_444_262],
-  // A power cut ends five tasks of a rebalanced service on one node.
-  memory: [8_229_960],
+  // 3670419: an update replaces a task that has just got its node.
+  // 8229960: a power cut ends five tasks of a rebalanced service on one node.
+  memory: [3_670_419, 8_229_960],
 };
 
 function seedsTo(last: number): number[] {

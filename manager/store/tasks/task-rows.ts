@@ -4,7 +4,7 @@ import { revisionKey } from '#proto/types/assignments.ts';
 import type { NodeId, ServiceId, TaskId } from '#proto/types/ids.ts';
 import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
-import type { TaskState } from '#proto/types/states.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { compareTexts } from '../tree.ts';
 import type { BeforeImages } from './before-images.ts';
 import { LiveRow, withOverlay } from './lazy-tasks.ts';
@@ -27,6 +27,8 @@ export class TaskRows implements TaskTable {
   readonly #overlay: Overlay | undefined;
   /** Only in copies: the first segment of before-images that is not in the overlay yet. */
   #beforeImages: BeforeImages | undefined;
+  /** Only in copies: the tasks that were assigned in the copy itself. */
+  readonly #assigned = new Set<TaskId>();
   #size: number | undefined;
   #isConsumed = false;
   /** Only in drafts: caches each service's tasks as in the live table (`stored`) and with the draft's changes (`shown`). */
@@ -139,6 +141,10 @@ export class TaskRows implements TaskTable {
     return this.#currentOverlay()?.tasks() ?? [];
   }
 
+  assignedInDraft(): readonly Task[] {
+    return [...this.#assigned].flatMap((id) => this.get(id) ?? []).filter(isAssigned);
+  }
+
   countByState(): ReadonlyMap<TaskState, number> {
     const counts = new Map(this.#live.countByState);
     const count = (task: OverlayRow | undefined, by: number): void => {
@@ -221,7 +227,9 @@ export class TaskRows implements TaskTable {
   put(id: TaskId, task: Task): void {
     const overlay = this.#currentOverlay();
     if (overlay === undefined) return this.#live.put(id, task);
-    if (this.get(id) === undefined) this.#addToCount(overlay, task, 1);
+    const before = this.get(id);
+    if (before === undefined) this.#addToCount(overlay, task, 1);
+    if (isAssigned(task) && !isAssigned(before)) this.#assigned.add(id);
     this.#set(overlay, id, task, task.serviceId);
   }
 
@@ -264,6 +272,10 @@ export class TaskRows implements TaskTable {
     this.#beforeImages = now;
     return this.#overlay;
   }
+}
+
+function isAssigned(task: Task | undefined): boolean {
+  return task?.status.state === TaskState.Assigned;
 }
 
 function revisionOf(key: string): Pick<RevisionTaskCount, 'serviceId' | 'specVersion'> {

@@ -35,6 +35,8 @@ export interface TaskTable extends TableView<TaskId, Task> {
   byIdPrefix(prefix: string): readonly Task[];
   /** Returns the tasks that a draft has changed, in order of id. May also include tasks that the draft has not changed. */
   drafted(): readonly Task[];
+  /** Returns the tasks that a draft has assigned to a node. The usage counters lack exactly these. */
+  assignedInDraft(): readonly Task[];
   /** Returns the number of tasks by observed state, without states that have no task. */
   countByState(): ReadonlyMap<TaskState, number>;
   /** Returns the revisions that have tasks, in no particular order. */

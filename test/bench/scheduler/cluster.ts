@@ -45,7 +45,7 @@ export function clusterOf({ nodes, services, replicas, specs, labels }: Shape): 
     services: { get: () => undefined, byName: () => undefined },
     tasks: {
       lazyByService: (id) => lazy.get(id) ?? [],
-      drafted: () => [],
+      assignedInDraft: () => [],
       revisions: () => revisions,
     },
     networks: { get: () => undefined },

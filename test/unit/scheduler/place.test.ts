@@ -79,7 +79,7 @@ class ChangingCluster {
       tasks: {
         lazyByService: (id) =>
           [...this.tasks, ...pending].filter((task) => task.serviceId === id).map(lazyTaskOf),
-        drafted: () => [],
+        assignedInDraft: () => [],
         revisions: () => [],
       },
       networks: { get: () => undefined },

@@ -148,7 +148,7 @@ export class Script {
       services: { get: serviceOf, byName: (name) => serviceOf(name as ServiceId) },
       tasks: {
         lazyByService: (id) => this.#tasks.filter(({ serviceId }) => serviceId === id).map(lazyTaskOf),
-        drafted: () => this.#tasks,
+        assignedInDraft: () => [],
         revisions: () => this.#tasks,
       },
       networks: { get: networkOf },

@@ -33,8 +33,9 @@ export function usageWithArrivals(
 }
 
 /** Returns the tasks whose volumes are moving, or have arrived while the usage lacks their tasks. */
-export function movingTasksOf(view: StoreView, usage: CountedNodes): Arrival[] {
+export function movingTasksOf(view: StoreView): Arrival[] {
   if (view.memoryEstimates.size === 0) return [];
+  const assigned = new Set(view.tasks.assignedInDraft().map(({ id }) => id));
   return [...view.volumes.all()].flatMap((volume) => {
     const { operation, data } = volume;
     if (operation?.kind === 'move') return at(operation.nodeId, nextTasksOf(view, [volume]));
@@ -42,7 +43,7 @@ export function movingTasksOf(view: StoreView, usage: CountedNodes): Arrival[] {
       (task) =>
         !isAskedToStop(task) &&
         (task.state < TaskState.Assigned ||
-          (task.state === TaskState.Assigned && task.task.version > usage.version)),
+          (task.state === TaskState.Assigned && assigned.has(task.task.id))),
     );
     return at(data?.nodeId, uncounted);
   });

@@ -62,7 +62,7 @@ function targetToLeave(
 ): Target {
   const avoided = failedNodesOf(group, 'move');
   const opts = { avoided, preferred: standbyNodeOf(group) };
-  const expected = usageWithArrivals(view, usage, movingTasksOf(view, usage));
+  const expected = usageWithArrivals(view, usage, movingTasksOf(view));
   const possible = chooseTarget(view, expected, group, { ...opts, excluded: [source] });
   if ('reason' in possible) return possible;
   if (transfers.isBusySource(source)) return undefined;

@@ -55,6 +55,19 @@ for (const [order, node] of [
     t.is(cluster.nodesOf(search), node);
   });
 
+test('memory: a task that is asked to stop right after it got its node counts once', (t) => {
+  const cluster = new MeasuredCluster();
+  cluster.sized('a', 700);
+  for (const on of ['b', 'c']) cluster.app(on, 1, { on, mode: { kind: 'replicated', replicas: 2 } });
+  const task = { container: { image: 'app' }, resources: { reservations: { memoryBytes: 300 * MIB } } };
+  const first = cluster.service('first', { task });
+  cluster.reconcile();
+  cluster.scale(first, 0);
+  const second = cluster.service('second', { task });
+  cluster.reconcile();
+  t.like(cluster.tasks(second), [{ nodeId: 'a' }]);
+});
+
 test('memory: a standby copy and a moved volume go to the node with room for their task', async (t) => {
   const cluster = new MeasuredCluster();
   for (const name of ['a', 'b', 'c']) cluster.sized(name, 700);
