@@ -7,6 +7,7 @@ import { removeExpiredCredentials } from '../access/login/expiry.ts';
 import type { Consensus, Leadership, Membership } from '../consensus/consensus.ts';
 import { RECONCILE_OPTS } from '../deployments/controllers.ts';
 import { ImageFetches } from '../deployments/images/fetches.ts';
+import { FileWrites } from '../deployments/images/file-writes.ts';
 import { ImageKeeper } from '../deployments/images/keeper.ts';
 import { deploymentResultRecorder } from '../deployments/results-metric.ts';
 import type { RunningDispatcher } from '../dispatcher/open.ts';
@@ -83,6 +84,7 @@ function dutiesOfTerm(
   const { dialer } = modules;
   const keeper = dialer && new ImageKeeper({ ...modules, store, dialer });
   const fetches = dialer ? [new ImageFetches({ ...modules, store, dialer, usage: () => loop.usage })] : [];
+  const fileWrites = dialer ? [new FileWrites({ ...modules, store, dialer })] : [];
   const logs = dialer && new LogBroker({ ...modules, store, dialer });
   const failureLogs = logs ? [new FailureLogs({ ...modules, store, logs })] : [];
   const loop: LeaderLoop = new LeaderLoop(RECONCILE_OPTS, {
@@ -94,6 +96,7 @@ function dutiesOfTerm(
       machines,
       scaling,
       ...fetches,
+      ...fileWrites,
       ...failureLogs,
     ],
     clockSteps: new ClockSteps({ ...modules, store }),

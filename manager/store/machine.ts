@@ -280,8 +280,9 @@ function hashed(table: TableName, row: object): object {
       isDeferred: undefined,
       isCutShort: undefined,
       wasStopped: undefined,
+      holdsFiles: undefined,
     }));
-    return { ...row, status: { ...status, changed, movedPorts: undefined } };
+    return { ...row, status: { ...status, changed, movedPorts: undefined, writesFiles: undefined } };
   }
   return table === 'revision' ? { ...row, author: undefined, verdict: undefined } : row;
 }

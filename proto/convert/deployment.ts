@@ -82,6 +82,7 @@ const changedService = messageConverter<types.ChangedService, wire.ChangedServic
   isDeferred: optional(flag),
   isCutShort: optional(flag),
   wasStopped: optional(flag),
+  holdsFiles: optional(flag),
   requestsBefore: optional(messageConverter('requests', { requests: uint64, serverErrors: uint64 })),
 });
 
@@ -105,6 +106,7 @@ export const deploymentStatus = messageConverter<types.DeploymentStatus, wire.De
     abortRequested: optional(flag),
     failure: optional(failure),
     movedPorts: optional(optionalTextList),
+    writesFiles: optional(flag),
     existing: optional(optionalTextList),
     goingBackError: optional(text),
   },

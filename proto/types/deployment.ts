@@ -104,6 +104,8 @@ export interface DeploymentStatus {
    * deployment has ended.
    */
   readonly movedPorts?: readonly string[];
+  /** It waits for nodes to write the files of the project's directories. Dropped when the stage ends. */
+  readonly writesFiles?: boolean;
   /** Why the stack is not as it was before. With it, the result is `failed`. */
   readonly goingBackError?: string;
 }
@@ -125,8 +127,10 @@ export interface ChangedService {
   readonly hasRun?: boolean;
   /** The service keeps its new spec on purpose, for the sake of data. Implies `isLeft`, which release 0.5.0 obeys. */
   readonly isKept?: boolean;
-  /** The service gets its old spec when its tasks have finished their work on data, or after its peers. */
+  /** The service gets its old spec when its tasks have finished their work on data, or after its peers or a holder of its files. */
   readonly isDeferred?: boolean;
+  /** Its tasks finish their work on data with the new files of a directory, so that no task gets the earlier ones yet. */
+  readonly holdsFiles?: boolean;
   /** A task was stopped that may not have finished its work on data. */
   readonly isCutShort?: boolean;
   /** The service was stopped before the deployment. A rollback stops it again. */

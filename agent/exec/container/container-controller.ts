@@ -1,13 +1,12 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
-import { tryParseReference } from '#proto/image/reference.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
-import type { ContainerSpec, RegistryAuth } from '#proto/types/specs.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
+import { authForMounted } from '#proto/types/volumes/mounted-images.ts';
 import type { CreateRequest } from '../../core/containers/container-types.ts';
 import type { ContainerSummary, Containers, Images, MemoryInputs } from '../../core/engine.ts';
 import type { FolderFills } from '../../core/files/folders/folder-fills.ts';
@@ -101,7 +100,10 @@ export class ContainerController implements TaskController {
     const { image, registryAuth } = container;
     await imageThere(image, images.ensure(image, registryAuth, signal, undefined, explain));
     const ensure = (source: string): Promise<void> =>
-      imageThere(source, images.ensure(source, authFor(source, container), signal, undefined, explain));
+      imageThere(
+        source,
+        images.ensure(source, authForMounted(source, container), signal, undefined, explain),
+      );
     for (const source of mountedImages(containerOf(this.#context).request)) await ensure(source);
     const { newerFiles } = this.#context.task;
     if (container.mounts) this.#folderWarnings = await folders.fill(container, ensure, newerFiles);
@@ -408,15 +410,6 @@ export class ContainerController implements TaskController {
 
 function mountedImages({ hostConfig: { Mounts = [] } }: CreateRequest): string[] {
   return Mounts.flatMap(({ Type, Source }) => (Type === 'image' && Source ? [Source] : []));
-}
-
-/** Returns the service's credentials if the image `other` is in the same registry as the service's image, else none. */
-function authFor(
-  other: string,
-  { image, registryAuth }: Pick<ContainerSpec, 'image' | 'registryAuth'>,
-): RegistryAuth | undefined {
-  const isSameRegistry = tryParseReference(other)?.domain === tryParseReference(image)?.domain;
-  return isSameRegistry ? registryAuth : undefined;
 }
 
 /** Returns the failure of a task whose container exited before it was ready. */

@@ -299,12 +299,13 @@ function offerAttachments(
 function offerImages(
   { executor }: AgentOpts,
   manager: VolumesModules['manager'],
-  { machine: { images }, dialer, peerServer }: AgentModules,
+  { machine: { images, engine }, dialer, peerServer }: AgentModules,
   stack: AsyncDisposableStack,
 ): void {
   const previews = stack.use(new PreviewImages(images, imageUsesFromManagers({ dialer, manager })));
   stack.use(images.kept.connect(previews.findUses));
-  peerServer.add('NodeImages', 'manager', nodeImagesService({ runsContainers: executor !== 'mock' }, images));
+  const opts = { runsContainers: executor !== 'mock' };
+  peerServer.add('NodeImages', 'manager', nodeImagesService(opts, images, new FolderFills(engine.modules)));
   stack.defer(() => peerServer.remove('NodeImages'));
 }
 

@@ -84,9 +84,11 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
 - **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
   since the last deployment. A rollback writes the earlier versions.
 - **Services that share a directory see its new files at once**, when the first of them starts a new task. This includes services that \`--only\` leaves out.
-  A restart of such a service does not bring its older files back.
-- **A rollback restarts a service if no other task would write the earlier files**, as after a failed migration. It takes one service that the deployment
-  was going to update, and that mounts the same directory as the changed one. Without such a service, the new files stay until one of its users starts a task.
+  Neither a restart of such a service nor a deployment of it with its older files brings those back. The plan warns of the latter.
+- **A failed deployment restores the files that the directory had before it**, also those of an earlier \`--only\`. So does \`shoal rollback\` for its target.
+  Services that the deployment has not changed keep running meanwhile. If a node cannot write the files for a minute, the deployment says so and exits with 2.
+- **A running migration keeps its files.** If another service fails, the services that share the directory roll back only when the migration
+  [has finished](../concepts/lifecycle.md#migrations-and-seed-scripts). To end that wait, and the migration, run \`shoal stack abort\`.
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
   So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.

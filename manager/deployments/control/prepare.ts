@@ -21,6 +21,7 @@ import { withBackups } from './backups.ts';
 import { prepareExpiry } from './expiry.ts';
 import { withFirstStartSpared } from './lifecycle.ts';
 import { prepareNetworks } from './networks.ts';
+import { warnOfNewerFiles } from './newer-files.ts';
 import { checkNodePorts } from './node-ports.ts';
 import { withPlaces } from './places/prepare.ts';
 import { asPreview } from './preview.ts';
@@ -69,6 +70,7 @@ export function prepareStack(view: Draft, request: StackRequest, context: Creati
   checkUnsetVariables(draft, request, services);
   checkDependencies(draft, request, staying);
   warnOfJoiners(draft, services);
+  warnOfNewerFiles(draft, services, staying);
   checkPorts(draft, request.services, staying);
   checkNodePorts(draft, request);
   checkAddresses(draft, services, staying);

@@ -10,7 +10,7 @@ import type { LeaderInput } from '../../leader/loop.ts';
 import type { ImageFetch, ImageOnNode, Observations } from '../../orchestrator/controller.ts';
 import type { Store } from '../../store/view.ts';
 import { type FetchTarget, fetchTargets } from '../plan/images/fetch-targets.ts';
-import { NodeCalls, type NodeCallsModules } from './node-calls.ts';
+import { NodeCalls, type NodeCallsModules, shownCause } from './node-calls.ts';
 
 /** Time limit of the stage `fetching`: enough for 10 GB at 50 Mbit/s. */
 const FETCH_MS_MAX = 30 * 60_000;
@@ -21,7 +21,6 @@ const CALLS_MAX = 128;
 /** Attempts after failures that may pass, such as a registry that does not answer. */
 const ATTEMPTS_MAX = 3;
 const BACKOFF = { firstMs: 1_000, maxMs: 4_000 };
-const CAUSE_CHARS_MAX = 1_000;
 
 export interface ImageFetchesModules extends NodeCallsModules {
   readonly store: Pick<Store, 'view' | 'subscribe'>;
@@ -175,15 +174,10 @@ class DeploymentFetch {
 
   #fail(target: FetchTarget, cause: string): void {
     const { service, image, node } = describe(target);
-    // The cause comes from a worker, and is shown in users' terminals.
-    const text = cause
-      .slice(0, CAUSE_CHARS_MAX)
-      .toWellFormed()
-      .replaceAll(/\p{Cc}+/gu, ' ');
     this.#failure = {
       state: 'failed',
       service,
-      message: `node ${node} cannot fetch image ${image}: ${text}`,
+      message: `node ${node} cannot fetch image ${image}: ${shownCause(cause)}`,
     };
     this.stop();
     this.#modules.onEnd();

@@ -20,7 +20,7 @@ export class NodeCalls {
   }
 
   async call<T>(
-    { id }: Node,
+    { id }: Pick<Node, 'id'>,
     signal: AbortSignal,
     send: (client: Client<'NodeImages'>, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
@@ -50,4 +50,14 @@ export class NodeCalls {
 
 function isDown(id: NodeId): ShoalError {
   return new ShoalError('UNAVAILABLE', `node ${id} is down or was removed`);
+}
+
+const CAUSE_CHARS_MAX = 1_000;
+
+/** The cause of a failure comes from a worker, and is shown in users' terminals. */
+export function shownCause(cause: string): string {
+  return cause
+    .slice(0, CAUSE_CHARS_MAX)
+    .toWellFormed()
+    .replaceAll(/\p{Cc}+/gu, ' ');
 }

@@ -14,6 +14,7 @@ import type { Draft, StoreView } from '../../store/view.ts';
 import { awaitBackups } from './backups.ts';
 import { restore } from './going-back.ts';
 import { awaitImages, awaitRemoval, begin, update } from './going-forward.ts';
+import { withFileHolders } from './held-files.ts';
 import { awaitOldVersions } from './old-versions.ts';
 import { awaitedSteps } from './spared.ts';
 import { endedStatus, finish, type Step, type StepInput, withStatus } from './step.ts';
@@ -87,7 +88,7 @@ function nextStep(input: StepInput): Step {
   const { stage, abortRequested, failure } = input.deployment.status;
   const mustGoBack =
     (abortRequested === true || failure !== undefined) && stage !== 'going-back' && stage !== 'removing';
-  const step = mustGoBack ? restore(input) : STAGES[stage](input);
+  const step = withFileHolders(input, mustGoBack ? restore(input) : STAGES[stage](input));
   const { status, changes = [] } = step;
   return status.stage === stage || changes.length > 0 ? step : nextStep(withStatus(input, status));
 }

@@ -21,6 +21,7 @@ import {
   whyUnwritable,
 } from './conflicts.ts';
 import { removalsOfLaterRuns } from './finished-steps.ts';
+import { filesHeldUntilMs } from './held-files.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { peerAheadOf } from './peers.ts';
 import { replacesSidecar } from './sidecars.ts';
@@ -129,7 +130,7 @@ function restorePresent(
 ): Outcome {
   const state = stateOf(input.view, service);
   const { failure } = input.deployment.status;
-  const dueAtMs = busyUntilMs(input, entry);
+  const dueAtMs = Math.max(busyUntilMs(input, entry), filesHeldUntilMs(input, entry));
   // Services that exchange ports must change in one transaction.
   const holdsPort = input.deployment.status.changed.some(
     (other) => other.before && other.name !== entry.name && mustMakeWay(input.view, service, other.before),
@@ -195,7 +196,7 @@ export function changesToRestore(
 }
 
 /** A rollback stops old tasks first by default. That would lose requests of a service whose updates do not. */
-export function rollbackStatus(
+function rollbackStatus(
   { deployment, nowMs }: StepInput,
   service: Service,
   before: ServiceSpec,

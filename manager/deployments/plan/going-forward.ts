@@ -9,6 +9,7 @@ import { verdictChange } from '../../orchestrator/rollout/verdicts.ts';
 import { isPaused } from '../../orchestrator/service-state.ts';
 import { leavingServices } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
+import { awaitFileWrites } from './file-writes.ts';
 import { fail } from './going-back.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { causeOfLostRun, repeatLostRuns } from './lost-runs.ts';
@@ -77,11 +78,7 @@ export function update(given: StepInput): Step {
   const isOpen = status.stage === 'updating' && members.all.some((member) => members.isUnwritten(member));
   const isUp = !isOpen && written.every(({ readiness }) => readiness?.isUp);
   if (isUp && status.stage === 'updating') return { status: enter(input, 'observing') };
-  if (isUp && checks.every(({ changes }) => changes))
-    return after(
-      checks.flatMap(({ changes = [] }) => changes),
-      removeOthers(input),
-    );
+  if (isUp && checks.every(({ changes }) => changes)) return endObserving(input, checks);
   const restartsAtMs = written.map((member) => neighboursUpAtMs(members, member));
   const laterMs = [stoppingUntilMs(input), ...restartsAtMs].filter((atMs) => atMs > input.nowMs);
   return {
@@ -89,6 +86,16 @@ export function update(given: StepInput): Step {
     changes: isUp ? [] : written.flatMap((member) => restartsOfMember(input, members, member)),
     requeueAtMs: Math.min(...laterMs, ...checks.flatMap(({ dueAtMs }) => dueAtMs ?? [])),
   };
+}
+
+function endObserving(input: StepInput, checks: readonly Check[]): Step {
+  const files = awaitFileWrites(input);
+  if ('status' in files) return files;
+  if (files.error !== undefined) return fail(input, { message: files.error });
+  return after(
+    checks.flatMap(({ changes = [] }) => changes),
+    removeOthers(input),
+  );
 }
 
 /** A service that has crashed for want of a neighbour does not sit out its restart delay once that one runs. */

@@ -13,7 +13,7 @@ import { isPaused, type ServiceState } from '../../orchestrator/service-state.ts
 import { withPrerequisites } from '../../orchestrator/steps.ts';
 import { isUp } from '../../orchestrator/update-progress.ts';
 import { surroundingsOf, whyUnwritable } from './conflicts.ts';
-import { restartForEarlierFiles } from './earlier-files.ts';
+import { awaitFileWrites } from './file-writes.ts';
 import {
   changesToRestore,
   kept,
@@ -54,9 +54,17 @@ export function awaitOldVersions(given: StepInput): Step {
   const untilMs = [logsDueAtMs(input), isBack ? stoppingUntilMs(input) : 0].find((ms) => ms > input.nowMs);
   if (untilMs !== undefined) return { ...step, requeueAtMs: Math.min(untilMs, step.requeueAtMs ?? untilMs) };
   if (outcomes.some(({ dueAtMs }) => dueAtMs !== undefined)) return step;
-  const result = step.status.goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
-  const settled = withStatus(input, step.status);
-  return restartForEarlierFiles(settled) ?? stopBefore(finish(settled, result), settled, staying);
+  return finishGoingBack(withStatus(input, step.status), staying);
+}
+
+function finishGoingBack(input: StepInput, staying: ReadonlySet<string>): Step {
+  const files = awaitFileWrites(input);
+  if ('status' in files) return files;
+  const { status } = input.deployment;
+  const goingBackError = status.goingBackError ?? files.error;
+  const settled = withStatus(input, { ...status, ...(goingBackError && { goingBackError }) });
+  const result = goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
+  return stopBefore(finish(settled, result), settled, staying);
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */

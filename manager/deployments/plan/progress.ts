@@ -7,6 +7,7 @@ import { desiredOf, readinessOf } from '../../orchestrator/rollout/readiness.ts'
 import { whatIsAwaited } from '../../orchestrator/rollout/waits.ts';
 import type { StoreView } from '../../store/view.ts';
 import { backupSummaryOf } from './backups.ts';
+import { fileHolderOf } from './held-files.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { peerAheadOf } from './peers.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
@@ -148,6 +149,13 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
   const isDeferred = entry.isDeferred && status.result === undefined;
   const peer = isDeferred && peerAheadOf(view, deployment, entry);
   if (peer) return { ...counts, step: 'waiting', detail: `waits for ${peer.service.spec.name} to roll back` };
+  const holder = isDeferred && !entry.holdsFiles && fileHolderOf(view, deployment, entry);
+  if (holder)
+    return {
+      ...counts,
+      step: 'waiting',
+      detail: `waits for ${holder.name}, which still uses the new files of their directory; "shoal stack abort ${stack}" stops it now`,
+    };
   if (isDeferred)
     return {
       ...counts,
@@ -169,6 +177,7 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
 function summaryOf(view: StoreView, deployment: Deployment, services: readonly ServiceProgress[]): string {
   const { stack, number, status } = deployment;
   if (status.result !== undefined) return summaryOfResult(deployment);
+  if (status.writesFiles) return "waits for the nodes to write the project's files";
   const detailed = services.filter(({ detail }) => detail !== undefined);
   const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
   const awaited = busy && `${busy.name}: ${busy.detail}`;

@@ -20,7 +20,13 @@ const STOP_WAIT_MS_MAX = 120_000;
 export interface StepInput
   extends Pick<
     ReconcileContext,
-    'imageFetches' | 'failureLogs' | 'requests' | 'appliedVersions' | 'silentMachines' | 'leadsSinceMs'
+    | 'imageFetches'
+    | 'fileWrites'
+    | 'failureLogs'
+    | 'requests'
+    | 'appliedVersions'
+    | 'silentMachines'
+    | 'leadsSinceMs'
   > {
   readonly view: StoreView;
   readonly deployment: Deployment;
@@ -39,16 +45,19 @@ export function withStatus(input: StepInput, status: DeploymentStatus): StepInpu
 }
 
 export function enter({ deployment, nowMs }: StepInput, stage: DeploymentStage): DeploymentStatus {
-  return { ...deployment.status, stage, stageSinceMs: nowMs };
+  const { writesFiles: _, ...status } = deployment.status;
+  return { ...status, stage, stageSinceMs: nowMs };
 }
 
 /** Returns the status of a deployment that has ended, without what was stored only to go back. */
 export function endedStatus(
-  { existing: _, movedPorts: _ports, ...status }: DeploymentStatus,
+  { existing: _, movedPorts: _ports, writesFiles: _files, ...status }: DeploymentStatus,
   result: DeploymentResult,
   nowMs: number,
 ): DeploymentStatus {
-  const changed = status.changed.map(({ before: _before, requestsBefore: _requests, ...entry }) => entry);
+  const changed = status.changed.map(
+    ({ before: _before, requestsBefore: _requests, holdsFiles: _holds, ...entry }) => entry,
+  );
   return { ...status, changed, result, endedAtMs: nowMs };
 }
 

@@ -1,5 +1,6 @@
+import { registryOf } from '../image-name.ts';
 import { volumeSettingsOf } from '../settings/read.ts';
-import type { Mount, TaskSpec } from '../specs.ts';
+import type { ContainerSpec, Mount, RegistryAuth, TaskSpec } from '../specs.ts';
 
 /** Returns the images from which a node takes the files of these mounts. */
 export function mountedImagesOf(mounts: readonly Mount[] = []): string[] {
@@ -10,10 +11,24 @@ export function mountedImagesOf(mounts: readonly Mount[] = []): string[] {
   });
 }
 
+/** Returns the login for an image that a container mounts. Its own login goes to no other registry. */
+export function authForMounted(
+  mounted: string,
+  { image, registryAuth }: Pick<ContainerSpec, 'image' | 'registryAuth'>,
+): RegistryAuth | undefined {
+  return registryOf(mounted) === registryOf(image) ? registryAuth : undefined;
+}
+
+/** Returns the mounts of a spec that get the files of a project. */
+export function filesMountsOf({ container: { mounts = [] } }: TaskSpec): Mount[] {
+  return mounts.filter(({ volume }) => volumeSettingsOf(volume).filesImage !== undefined);
+}
+
+export function isSamePath(a: Mount, b: Mount): boolean {
+  return a.source === b.source && a.volume?.subpath === b.volume?.subpath;
+}
+
 /** Returns the image of a project's files that a spec has for the same path of the same volume as `mount`. */
-export function filesImageAt({ container }: TaskSpec, { source, volume }: Mount): string | undefined {
-  const same = container.mounts?.find(
-    (each) => each.source === source && each.volume?.subpath === volume?.subpath,
-  );
-  return volumeSettingsOf(same?.volume).filesImage;
+export function filesImageAt({ container }: TaskSpec, mount: Mount): string | undefined {
+  return volumeSettingsOf(container.mounts?.find((each) => isSamePath(each, mount))?.volume).filesImage;
 }

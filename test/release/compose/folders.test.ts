@@ -58,6 +58,10 @@ class Project {
     ]);
   }
 
+  rollBack(): Promise<string> {
+    return this.#cluster.shoal('m1', ['rollback', '--observe', '0s', this.#name]);
+  }
+
   /** Returns all that the command has printed. */
   async deploy(...flags: string[]): Promise<string> {
     const { code, out, err } = await this.tryDeploy(...flags);
@@ -240,6 +244,30 @@ test.serial('folders: after a failed migration the application has its earlier f
     t.is(await project.run('web', 'cat /app/code'), '1');
   }),
 );
+
+for (const [name, part] of [
+  ['whole', './app:/app'],
+  ['part', './app/sql:/app/sql'],
+] as const)
+  test.serial(`folders: a job alone with the ${name} of a directory is undone without a restart`, (t) =>
+    withProject(t, name, async (project) => {
+      const migrate = { image: 'web:1', command: 'grep -qv bad /app/sql/code', volumes: [part] };
+      const depends_on = { migrate: { condition: 'service_completed_successfully' } };
+      const web = { ...IDLE, deploy: QUICK, volumes: ['./app:/app'], depends_on };
+      project.write({ 'app/sql/code': '1', 'compose.yaml': JSON.stringify({ services: { migrate, web } }) });
+      await project.deploy();
+      await project.run('web', 'echo same > /dev/shm/task');
+      const seen = () => project.run('web', 'cat /dev/shm/task /app/sql/code');
+      project.write({ 'app/sql/code': 'bad' });
+      t.is((await project.tryDeploy('--only', 'migrate')).code, 1);
+      t.is(await seen(), 'same\n1');
+      project.write({ 'app/sql/code': '2' });
+      await project.deploy('--only', 'migrate');
+      t.is(await seen(), 'same\n2');
+      await project.rollBack();
+      t.is(await seen(), 'same\n1');
+    }),
+  );
 
 test.serial('folders: a small read-only folder cannot be written, and a writable empty file is kept', (t) =>
   withProject(t, 'small', async (project) => {

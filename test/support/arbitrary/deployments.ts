@@ -54,6 +54,7 @@ const changedService = object<types.ChangedService>(
     isDeferred: flag,
     isCutShort: flag,
     wasStopped: flag,
+    holdsFiles: flag,
     requestsBefore: object({ requests: count, serverErrors: count }, {}),
   },
 );
@@ -76,6 +77,7 @@ export const anyDeploymentStatus = object<types.DeploymentStatus>(
     ),
     existing: texts,
     movedPorts: texts,
+    writesFiles: flag,
     goingBackError: text,
   },
 );

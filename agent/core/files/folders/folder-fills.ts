@@ -12,7 +12,7 @@ import type { OciUser } from '../../oci/types.ts';
 import { resolveUser } from '../../oci/user.ts';
 import { accountsIn } from '../accounts.ts';
 import { volumeMount } from '../mount-config.ts';
-import type { Paths, SyncResult } from './sync-job.ts';
+import type { Paths, SyncArgs, SyncResult } from './sync-job.ts';
 
 type Modules = Pick<CoreModules, 'opts' | 'random' | 'images' | 'rootfs' | 'volumes' | 'helpers'>;
 
@@ -43,14 +43,29 @@ export class FolderFills {
       if (folder === undefined) continue;
       if (!mount.readOnly) user ??= this.#userOf(container);
       const writer = mount.readOnly ? undefined : await user;
-      const isNew = !existsSync(join(this.#modules.volumes.path(mount.source), FILES));
-      const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, writer, newerFiles[mount.target]);
+      const isNew = !this.#isFilled(mount);
+      const newerImage = newerFiles[mount.target];
+      const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, { writer, newerImage });
       const { conflicts, left, closedBy } = await this.#inUse(mount, fill);
       if (isNew && writer && closedBy !== undefined) warnings.push(closedText(folder, closedBy, writer));
       if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
       if (left.count > 0) warnings.push(leftText(folder, left));
     }
     return warnings;
+  }
+
+  /** Writes the files of a container's mounts without starting it. A volume that no task has filled here is left to its first task. */
+  async rewrite(container: ContainerSpec, ensure: Ensure): Promise<void> {
+    for (const mount of (container.mounts ?? []).filter(isNamedFolder)) {
+      if (!this.#modules.volumes.has(mount.source) || !this.#isFilled(mount)) continue;
+      if (!mount.readOnly) await ensure(container.image);
+      const writer = mount.readOnly ? undefined : await this.#userOf(container);
+      await this.#inUse(mount, () => this.#fill(mount, ensure, { writer, isForced: true }));
+    }
+  }
+
+  #isFilled({ source }: NamedMount): boolean {
+    return existsSync(join(this.#modules.volumes.path(source), FILES));
   }
 
   /** Returns undefined for root, and for a user that the image lacks: a mount may provide it, or the start reports it. */
@@ -88,13 +103,12 @@ export class FolderFills {
   async #fill(
     mount: NamedMount,
     ensure: Ensure,
-    writer: OciUser | undefined,
-    newerImage: string | undefined,
+    { newerImage, ...opts }: Pick<SyncArgs, 'writer' | 'isForced'> & { newerImage?: string | undefined },
   ): Promise<SyncResult> {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
     const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
-    const args = { volume, subpath: subpathOf(mount), owner, writer };
+    const args = { volume, subpath: subpathOf(mount), owner, ...opts };
     if (dataImage !== undefined && (await volumes.inspect(mount.source))?.content === 'empty')
       await this.#withImage(dataImage, ensure, ({ root }) =>
         volumes.fill(mount.source, () => helpers.run(subject, 'fill', { from: root, volume })),

@@ -32,6 +32,8 @@ export interface SyncArgs {
   readonly subpath: string;
   /** The project's files for that path, mounted at `root`. */
   readonly image?: { readonly id: string; readonly root: string } | undefined;
+  /** Also applies the image that this path has had last: the mount of a path above or below it may have written other files since. */
+  readonly isForced?: boolean;
   readonly owner?: FolderOwner | undefined;
   /** The task's user, if it is not root and the mount is writable. */
   readonly writer?: OciUser | undefined;
@@ -60,13 +62,13 @@ const INCOMING = 'incoming';
 
 /** Writes what the project has changed to a path of a volume, and creates that path if it is missing. */
 export function syncFolder(
-  { volume, image, owner, writer, ...args }: SyncArgs,
+  { volume, image, owner, writer, isForced, ...args }: SyncArgs,
   { progress }: JobContext,
 ): SyncResult {
   const subpath = nameOf(args.subpath);
   using tree = new FolderTree(volume, progress);
   const record = readRecord(volume);
-  const isDue = image !== undefined && record.images.get(subpath) !== image.id;
+  const isDue = image !== undefined && (isForced || record.images.get(subpath) !== image.id);
   using source = isDue ? new FolderTree(image.root, progress) : undefined;
   const [mounted, sent] = [tree.at(subpath, (_, stats) => stats), source?.at(FILES, (_, stats) => stats)];
   const ownerOf = (stats: Stats): FolderOwner => ownerOfNew(stats, { mounted, sent, writer });

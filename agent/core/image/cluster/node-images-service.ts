@@ -1,6 +1,9 @@
-import { codeOf, FAILURES, messageOf } from '#proto/base/errors.ts';
-import { registryAuth } from '#proto/convert/container-spec.ts';
+import { codeOf, FAILURES, invalid, messageOf } from '#proto/base/errors.ts';
+import { containerSpec, registryAuth } from '#proto/convert/container-spec.ts';
+import type { FetchImageReply } from '#proto/gen/shoal.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
+import type { ContainerSpec } from '#proto/types/specs.ts';
+import { authForMounted } from '#proto/types/volumes/mounted-images.ts';
 import type { Images } from '../images.ts';
 
 export interface NodeImagesOpts {
@@ -8,20 +11,43 @@ export interface NodeImagesOpts {
   readonly runsContainers: boolean;
 }
 
+interface Folders {
+  rewrite(container: ContainerSpec, ensure: (image: string) => Promise<void>): Promise<void>;
+}
+
 /** Lets managers put images on this node (proto/images.proto). */
-export function nodeImagesService(opts: NodeImagesOpts, images: Images): Implementation<'NodeImages'> {
+export function nodeImagesService(
+  opts: NodeImagesOpts,
+  images: Images,
+  folders: Folders,
+): Implementation<'NodeImages'> {
+  const attempt = async (
+    signal: AbortSignal,
+    work: () => Promise<void>,
+  ): Promise<Partial<FetchImageReply>> => {
+    try {
+      if (opts.runsContainers) await work();
+      return {};
+    } catch (error) {
+      signal.throwIfAborted();
+      return { error: messageOf(error), maySucceedLater: FAILURES[codeOf(error)].retry };
+    }
+  };
   return {
-    async fetch({ image, auth }, { signal }) {
-      if (!opts.runsContainers) return {};
-      try {
+    fetch: ({ image, auth }, { signal }) =>
+      attempt(signal, async () => {
         await images.ensure(image, auth ? registryAuth.fromWire(auth) : undefined, signal);
         await images.store.unpacked(images.store.find(image));
-        return {};
-      } catch (error) {
-        signal.throwIfAborted();
-        return { error: messageOf(error), maySucceedLater: FAILURES[codeOf(error)].retry };
-      }
-    },
+      }),
+
+    writeFiles: (request, { signal }) =>
+      attempt(signal, async () => {
+        if (!request.container) throw invalid('expected the container whose files to write');
+        const container = containerSpec.fromWire(request.container);
+        await folders.rewrite(container, (image) =>
+          images.ensure(image, authForMounted(image, container), signal),
+        );
+      }),
 
     async keep({ copy, auth }, { signal }) {
       const login = auth ? registryAuth.fromWire(auth) : undefined;

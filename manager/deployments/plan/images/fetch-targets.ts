@@ -1,9 +1,9 @@
 import { projectOffManagers } from '#proto/types/access/confinement.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
-import { registryOf } from '#proto/types/image-name.ts';
 import type { Node, Revision, Service } from '#proto/types/objects.ts';
 import type { RegistryAuth, ServiceMode, ServiceSpec } from '#proto/types/specs.ts';
+import { authForMounted } from '#proto/types/volumes/mounted-images.ts';
 import { isNamedFolder } from '#proto/types/volumes/rules.ts';
 import { placedTasks } from '#scheduler/cluster-facts.ts';
 import { type Demand, demandOf } from '#scheduler/demand.ts';
@@ -39,7 +39,7 @@ export function fetchTargets(view: StoreView, { spec }: Deployment, usage: Count
     const { container } = wanted.task;
     const nodes = likelyNodes(view, service, wanted, { loads, spreader, isConfined }).filter(takesImageCalls);
     for (const image of imagesOf(wanted.task)) {
-      const auth = registryOf(image) === registryOf(container.image) ? container.registryAuth : undefined;
+      const auth = authForMounted(image, container);
       for (const node of nodes) {
         const key = `${node.id} ${image}`;
         if (!targets.has(key)) targets.set(key, { service: wanted.name, image, auth, node });

@@ -29,7 +29,7 @@ export type DecideOutcome = (
   step: 'prepare' | 'start' | 'run' | 'stop',
 ) => Outcome;
 
-type OfDeployments = Pick<ReconcileContext, 'imageFetches' | 'failureLogs'>;
+type OfDeployments = Pick<ReconcileContext, 'imageFetches' | 'fileWrites' | 'failureLogs'>;
 
 const INGRESS = { ingress: true, ipam: { configs: [{ subnet: '10.0.0.0/24' }] } };
 /** More passes or steps than any test needs to reach a stable state. */

@@ -154,3 +154,21 @@ test("plan lines: a project's folder has its path and the version of its files",
     '+ files in ./app/conf: 2 (cd)',
   ]);
 });
+
+test('plan: --only warns if a directory keeps the files that another service got later', async (t) => {
+  await using lab = await StackLab.open();
+  const sharer = (name: string, tag: string) => {
+    const Labels = { 'shoal.volume.folder': './app', 'shoal.volume.folder.files': `app:${tag}` };
+    const Mounts = [
+      { Type: 'volume', Source: 'shop_app-1', Target: '/app', VolumeOptions: { Subpath: 'files', Labels } },
+    ];
+    return service(name, { container: { Mounts } });
+  };
+  const warns = async (...Services: ReturnType<typeof sharer>[]) =>
+    String((await lab.plan({ Services, KeepOthers: true })).Warnings).includes('deployed with worker');
+  await lab.deploy({ Services: [sharer('web', '1-a'), sharer('worker', '1-a')] });
+  await lab.deploy({ Services: [sharer('worker', '2-b')], KeepOthers: true });
+  t.true(await warns(sharer('web', '1-a')));
+  t.false(await warns(sharer('web', '3-c')));
+  t.false(await warns(sharer('web', '1-a'), sharer('worker', '1-a')));
+});

@@ -48,7 +48,7 @@ export function deploymentOf(
 
 /** Returns a dialer whose only method `method` is answered by `answer`. Like a real call, it rejects when its signal aborts. */
 export function dialerOf<Request>(
-  method: 'fetch' | 'keep',
+  method: 'fetch' | 'keep' | 'writeFiles',
   answer: (node: string, request: Request) => Promise<object>,
 ): RpcDialer {
   const call = (address: string, request: Request, { signal }: CallOpts): Promise<object> =>

@@ -1,0 +1,132 @@
+import type { Deployment } from '#proto/types/deployment.ts';
+import type { NodeId } from '#proto/types/ids.ts';
+import type { Service } from '#proto/types/objects.ts';
+import { type ContainerSpec, type Mount, withPinnedImage } from '#proto/types/specs.ts';
+import { filesImageAt, filesMountsOf, isSamePath } from '#proto/types/volumes/mounted-images.ts';
+import { isLost } from '../../orchestrator/slots.ts';
+import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
+import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
+import { lastFilesOf, type ProjectFiles } from '../../orchestrator/volumes/project-files.ts';
+import { runsRelease } from '../../store/releases.ts';
+import type { StoreView } from '../../store/view.ts';
+import type { Step, StepInput } from './step.ts';
+
+/*
+ * A directory of the project gets its files when a task starts. A deployment can change which files are the last and start no
+ * task, such as the rollback of a failed migration. It then has the nodes write them, and restarts nothing.
+ */
+
+/** The first release whose nodes can do that. An older one writes the files when its next task starts. */
+const SINCE = '0.6.0';
+
+export interface FileWrite {
+  readonly volume: string;
+  readonly nodeId: NodeId;
+  /** Each mounts one path of the volume. The order matters if one path lies below another. */
+  readonly containers: readonly ContainerSpec[];
+}
+
+/** Returns the step that waits for the nodes, or how their writes have ended. */
+export function awaitFileWrites({
+  view,
+  deployment,
+  fileWrites,
+}: StepInput): Step | { readonly error?: string } {
+  const { id, status } = deployment;
+  if (fileWrites === undefined || (!status.writesFiles && fileWritesOf(view, deployment).length === 0))
+    return {};
+  return (status.writesFiles && fileWrites.get(id)) || { status: { ...status, writesFiles: true } };
+}
+
+/** Returns what nodes must write before a deployment ends. */
+export function fileWritesOf(view: StoreView, deployment: Deployment): FileWrite[] {
+  const goesBack = deployment.status.stage === 'going-back';
+  const leaving = goesBack ? [] : leavingServices(view, deployment);
+  const services = servicesOfStack(view, deployment.stack).filter((each) => !leaving.includes(each));
+  const stale = goesBack
+    ? undoneMountsOf(view, deployment, services)
+    : [...unstartedMountsOf(view, deployment), ...leftMountsOf(view, leaving, services)];
+  return [...Map.groupBy(stale, ({ source = '' }) => source)].flatMap(([volume, mounts]) => {
+    const containers = containersFor(view, services, mounts);
+    const nodeIds = containers.length === 0 ? [] : nodesWith(view, services, volume);
+    return nodeIds.map((nodeId) => ({ volume, nodeId, containers }));
+  });
+}
+
+/** Returns the paths to which tasks of a failed deployment, or of one that it has replaced, may have written their files. */
+function undoneMountsOf(
+  view: StoreView,
+  { spec, status }: Deployment,
+  services: readonly Service[],
+): Mount[] {
+  return status.changed.flatMap(({ name, before, isPending }) => {
+    const task = (spec.services.find((each) => each.name === name) ?? before)?.task;
+    if (task === undefined) return [];
+    return filesMountsOf(task).filter(
+      (mount) =>
+        isPending || spec.replaces || filesImageAt(task, mount) !== lastFilesOf(view, services, mount)?.image,
+    );
+  });
+}
+
+/** Returns the paths of the services that return to an earlier spec without a new task, as jobs do. */
+function unstartedMountsOf(view: StoreView, { spec, status }: Deployment): Mount[] {
+  if (spec.restores === undefined && !spec.replaces) return [];
+  return status.changed.flatMap(({ serviceId, atMs }) => {
+    const task = view.services.get(serviceId)?.spec.task;
+    const hasStarted = view.tasks.byService(serviceId).some(({ createdAtMs }) => createdAtMs >= atMs);
+    return task === undefined || hasStarted ? [] : filesMountsOf(task);
+  });
+}
+
+/** Returns the paths whose last files came with a service that is about to be removed. */
+function leftMountsOf(view: StoreView, leaving: readonly Service[], staying: readonly Service[]): Mount[] {
+  const all = [...leaving, ...staying];
+  return leaving
+    .flatMap(({ spec }) => filesMountsOf(spec.task))
+    .filter((mount) => lastFilesOf(view, all, mount)?.image !== lastFilesOf(view, staying, mount)?.image);
+}
+
+/** Repeats the writes to one volume in their order, from the first that a stale path needs. A path that no service has needs all. */
+function containersFor(
+  view: StoreView,
+  services: readonly Service[],
+  stale: readonly Mount[],
+): ContainerSpec[] {
+  const mounts = services
+    .flatMap(({ spec }) => filesMountsOf(spec.task))
+    .filter(({ source }) => source === stale[0]?.source);
+  const writes = mounts
+    .filter((mount, at) => mounts.findIndex((other) => isSamePath(mount, other)) === at)
+    .flatMap((mount) => {
+      const files = lastFilesOf(view, services, mount);
+      return files ? { mount, files } : [];
+    })
+    .sort((a, b) => a.files.since.specVersion - b.files.since.specVersion);
+  const firsts = stale.map((each) => writes.findIndex(({ mount }) => isSamePath(mount, each)));
+  return writes.slice(Math.max(0, Math.min(...firsts))).map(({ mount, files }) => containerOf(files, mount));
+}
+
+/** The image and the user decide who owns new files. */
+function containerOf({ service }: ProjectFiles, mount: Mount): ContainerSpec {
+  const { task } = service.spec;
+  const { image, user, groups, registryAuth } = withPinnedImage(task).container;
+  const mounts = filesMountsOf(task).filter((each) => isSamePath(each, mount));
+  return {
+    image,
+    mounts,
+    ...(user && { user }),
+    ...(groups && { groups }),
+    ...(registryAuth && { registryAuth }),
+  };
+}
+
+/** Returns the node of a volume's data, and those on which tasks use a directory of their own. */
+function nodesWith(view: StoreView, services: readonly Service[], volume: string): NodeId[] {
+  const tasks = services
+    .filter(({ spec }) => spec.task.container.mounts?.some(({ source }) => source === volume))
+    .flatMap(({ id }) => view.tasks.lazyByService(id))
+    .filter((task) => isOnNode(task) && !isLost(task, view.nodes));
+  const ids = [view.volumes.get(volume)?.data?.nodeId, ...tasks.map(({ nodeId }) => nodeId)];
+  return [...new Set(ids)].flatMap((id) => (id && runsRelease(view.nodes.get(id), SINCE) ? id : []));
+}

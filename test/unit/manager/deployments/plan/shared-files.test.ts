@@ -1,0 +1,243 @@
+import test from 'ava';
+import { fileWritesOf } from '#manager/deployments/plan/file-writes.ts';
+import { newerFilesOf } from '#manager/dispatcher/plan/newer-files.ts';
+import { seededRandom } from '#proto/base/random.ts';
+import type { DeploymentId } from '#proto/types/deployment.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
+import { TaskState } from '#proto/types/states.ts';
+import { isWithin } from '#proto/types/volumes/host-folders.ts';
+import { app, MINUTE_MS, Stack, withFiles } from './compose-stack.ts';
+import { JOB, START_FIRST } from './simulated-stack.ts';
+
+const ONLY = { keepsOthers: true };
+const AFTER_MIGRATION = { after: 'migrate:completed' };
+
+/** A stack whose nodes write the files of `./app`, for new tasks and when a deployment asks. */
+class Files extends Stack {
+  /** The version in `./app/web`, and in `./app/sql`. */
+  readonly versions = { web: 0, sql: 0 };
+  /** With it, nodes fail when a deployment asks. */
+  error: string | undefined;
+  readonly #applied = new Map<string, number>();
+  readonly #ends = new Map<string, { error?: string }>();
+
+  constructor(...services: ServiceSpec[]) {
+    super();
+    const { outcome } = this;
+    this.outcome = (task, spec, step) => {
+      const newer = newerFilesOf(this.view, task).newerFiles?.['/app'];
+      if (step === 'prepare')
+        for (const mount of spec.container.mounts ?? []) this.#write(mount, false, newer);
+      return outcome(task, spec, step);
+    };
+    this.observe({ fileWrites: { get: (id) => this.#ends.get(this.#keyOf(id)) } });
+    this.deploy(services);
+    this.advance(MINUTE_MS);
+  }
+
+  override agentsStep(): boolean {
+    const asking = [...this.view.deployments.unfinished.all()].find(({ status }) => status.writesFiles);
+    if (asking === undefined || this.#ends.has(this.#keyOf(asking.id))) return super.agentsStep();
+    const containers = this.error ? [] : fileWritesOf(this.view, asking).flatMap((each) => each.containers);
+    for (const mount of containers.flatMap(({ mounts = [] }) => mounts)) this.#write(mount, true);
+    this.#ends.set(this.#keyOf(asking.id), this.error ? { error: this.error } : {});
+    this.observe({});
+    return true;
+  }
+
+  /** Returns the result of `deploy`, the versions afterwards, and whether `web` still has its task. */
+  after(deploy: () => string): string {
+    const { id } = this.task('web');
+    const result = deploy();
+    return `${result}: web ${this.versions.web}, sql ${this.versions.sql}${this.task('web').id === id ? '' : ', restarted'}`;
+  }
+
+  finishMigration(): void {
+    this.report(this.task('migrate'), { state: TaskState.Complete, container: { id: 'c', exitCode: 0 } });
+  }
+
+  #keyOf(id: DeploymentId): string {
+    return `${id} ${this.view.deployments.get(id)?.status.stage}`;
+  }
+
+  #write({ volume }: Mount, isForced: boolean, newer?: string): void {
+    const [subpath = '', image] = [volume?.subpath, newer ?? volumeSettingsOf(volume).filesImage];
+    const version = Number(image?.split(':')[1]);
+    if (image === undefined || (!isForced && this.#applied.get(subpath) === version)) return;
+    this.#applied.set(subpath, version);
+    for (const name of ['web', 'sql'] as const)
+      if (isWithin(`files/${name}`, subpath)) this.versions[name] = version;
+  }
+}
+
+const migrate = (tag: string | number, version: number, subpath = 'files') =>
+  withFiles(`migrate:${tag}`, version, { ...JOB, subpath });
+const web = (version: number, subpath = 'files') =>
+  withFiles('web:1', version, { ...AFTER_MIGRATION, subpath });
+const pair = () => new Files(migrate(1, 1), web(1));
+
+for (const [ofJob, ofWeb] of [
+  ['files', 'files'],
+  ['files/sql', 'files'],
+  ['files', 'files/web'],
+] as const)
+  for (const isOnly of [false, true])
+    test(`shared files: a failed job at ${ofJob} leaves nothing for a service at ${ofWeb}${isOnly ? ', with --only' : ''}`, (t) => {
+      const sim = new Files(migrate(1, 1, ofJob), web(1, ofWeb));
+      const next = [migrate('crash', 2, ofJob), ...(isOnly ? [] : [web(2, ofWeb)])];
+      t.is(
+        sim.after(() => sim.deploy(next, { keepsOthers: isOnly })),
+        'rolled-back: web 1, sql 1',
+      );
+    });
+
+test('shared files: a new job that fails leaves nothing in a part of a directory', (t) => {
+  const sim = new Files(withFiles('web:1', 1));
+  t.is(
+    sim.after(() => sim.deploy([migrate('crash', 2, 'files/sql')], ONLY)),
+    'rolled-back: web 1, sql 1',
+  );
+});
+
+test('shared files: undoing a job keeps the later files of a part of its directory', (t) => {
+  const sim = new Files(migrate(1, 1), web(1, 'files/web'));
+  sim.deploy([web(2, 'files/web')], ONLY);
+  t.is(
+    sim.after(() => sim.deploy([migrate('crash', 3)], ONLY)),
+    'rolled-back: web 2, sql 1',
+  );
+});
+
+test('shared files: an aborted deployment writes the earlier files', (t) => {
+  const sim = pair();
+  sim.submit([migrate('long', 2), web(2)]);
+  sim.advance(1_000);
+  t.is(sim.versions.web, 2);
+  sim.abort();
+  t.is(
+    sim.after(() => sim.finish()),
+    'aborted: web 1, sql 1',
+  );
+});
+
+test('shared files: a task that outlives its failed successor gets the earlier files', (t) => {
+  const parts = { ...START_FIRST, volumeLabels: { 'shoal.volume.overlap': 'true' } };
+  const sim = new Files(withFiles('web:1', 1, parts));
+  t.is(
+    sim.after(() => sim.deploy([withFiles('web:bad', 2, parts)])),
+    'rolled-back: web 1, sql 1',
+  );
+});
+
+test('shared files: a rollback waits for a migration, and returns to the files of an earlier --only', (t) => {
+  const sim = new Files(migrate(1, 1), web(1), withFiles('worker:1', 1));
+  sim.deploy([migrate(1, 2)], ONLY);
+  sim.submit([migrate('long', 3), web(3), withFiles('worker:crash', 3)]);
+  sim.advance(10_000);
+  sim.crash('web');
+  sim.advance(MINUTE_MS);
+  t.deepEqual([sim.status().stage, sim.versions.sql], ['going-back', 3]);
+  t.regex(JSON.stringify(sim.progress().services.at(-1)), /waits for shop_migrate, which still uses/);
+  sim.finishMigration();
+  t.deepEqual([sim.finish(), sim.versions.sql, sim.images()], ['rolled-back', 2, 'web:1 worker:1']);
+});
+
+test('shared files: a rollback waits for no migration if it changes no file of that', (t) => {
+  const sim = new Files(migrate(1, 1), withFiles('web:1', 1));
+  sim.submit([migrate('long', 1), withFiles('web:crash', 1)]);
+  sim.advance(MINUTE_MS);
+  t.is(sim.images(), 'migrate:long web:1');
+});
+
+test('shared files: an abort ends the wait for a migration', (t) => {
+  const sim = new Files(migrate(1, 1), withFiles('web:1', 1));
+  sim.submit([migrate('long', 2), withFiles('web:crash', 2)]);
+  sim.advance(10_000);
+  sim.abort();
+  sim.finish();
+  t.deepEqual([sim.versions.sql, sim.images(), sim.seconds() < 60], [1, 'web:1', true]);
+});
+
+test('shared files: a service that runs only in its new version keeps the new files', (t) => {
+  const sim = new Files(withFiles('web:1', 1), app('api:1'));
+  sim.submit([withFiles('web:2', 2), app('api:bad', { after: 'web:healthy' })]);
+  sim.actsAs.set('web:1', 'bad');
+  t.deepEqual([sim.finish(), sim.versions.web, sim.images()], ['failed', 2, 'api:1 web:2']);
+});
+
+test('shared files: a failed deployment undoes the files of the one that it has replaced', (t) => {
+  const sim = pair();
+  sim.submit([migrate(2, 2), withFiles('web:1', 1, AFTER_MIGRATION), app('api:stuck')]);
+  sim.advance(10_000);
+  t.is(
+    sim.after(() => sim.deploy([migrate('crash', 3), web(3)], { replaces: true })),
+    'rolled-back: web 1, sql 1',
+  );
+});
+
+test('shared files: a rollback of the stack writes the files that the directory had at its target', (t) => {
+  const sim = pair();
+  sim.deploy([migrate(1, 2)], ONLY);
+  sim.deploy([web(3)], ONLY);
+  t.is(
+    sim.after(() => sim.deploy([migrate(1, 2), web(1)], { restores: 2 })),
+    'succeeded: web 2, sql 2, restarted',
+  );
+  t.is(
+    sim.after(() => sim.deploy([migrate(1, 1), web(1)], { restores: 1 })),
+    'succeeded: web 1, sql 1',
+  );
+});
+
+test('shared files: those of a job go with it when the project is back at the earlier ones', (t) => {
+  const sim = new Files(withFiles('web:1', 1));
+  sim.deploy([migrate(1, 2)], ONLY);
+  t.is(
+    sim.after(() => sim.deploy([withFiles('web:1', 1)])),
+    'succeeded: web 1, sql 1',
+  );
+});
+
+test('shared files: a deployment fails with the cause if a node cannot write them', (t) => {
+  const sim = pair();
+  sim.deploy([migrate(1, 2)], ONLY);
+  sim.error = 'the disk is full';
+  t.is(sim.deploy([migrate('crash', 3)], ONLY), 'failed');
+  t.regex(sim.progress().summary, /not as it was before: the disk is full/);
+  t.is(sim.deploy([migrate(1, 1), web(1)], { restores: 1 }), 'failed');
+  t.is(sim.status().failure?.message, 'the disk is full');
+});
+
+test('shared files: no node is asked if the files have not changed', (t) => {
+  const sim = pair();
+  sim.error = 'a node was asked';
+  t.is(sim.deploy([migrate('crash', 1), web(1)]), 'rolled-back');
+  t.is(sim.deploy([migrate(2, 2), web(2)]), 'succeeded');
+});
+
+test('shared files: after any deployments and restarts, the directory has the files of the last that succeeded', (t) => {
+  for (let seed = 1; seed <= 6; seed++) {
+    const random = seededRandom(seed);
+    const chance = (share: number): boolean => random.next() < share;
+    const sim = new Files(migrate(1, 1), web(1), withFiles('worker:1', 1));
+    const good = [{ number: 1, version: 1, specs: sim.deployment().spec.services }];
+    for (let version = 2; version <= 8; version++) {
+      const [last, target] = [good.at(-1), good[Math.floor(random.next() * good.length)]];
+      const tag = () => (chance(0.25) ? 'crash' : 1);
+      const all = [migrate(tag(), version), web(version), withFiles(`worker:${tag()}`, version)];
+      const some = all.filter(() => chance(0.5));
+      if (target && last && target.version !== last.version && chance(0.25)) {
+        t.is(sim.deploy(target.specs, { restores: target.number }), 'succeeded');
+        good.push({ ...target, number: version });
+      } else if (sim.deploy(some.length > 0 ? some : all, ONLY) === 'succeeded') {
+        const specs = all.map(({ name }) => sim.view.services.byName(name)?.spec as ServiceSpec);
+        good.push({ number: version, version, specs });
+      }
+      t.is(sim.versions.web, good.at(-1)?.version ?? 0, `seed ${seed}, deployment ${version}`);
+      sim.crash(chance(0.5) ? 'web' : 'worker');
+      sim.advance(5 * MINUTE_MS);
+      t.is(sim.versions.web, good.at(-1)?.version ?? 0, `seed ${seed}, restart after deployment ${version}`);
+    }
+  }
+});
