@@ -16,16 +16,16 @@ import {
 } from '#proto/types/volumes/host-folders.ts';
 import { placementCheckOf } from '../../../orchestrator/placement.ts';
 import { nodeNameOf } from '../../../orchestrator/slots.ts';
-import { homeOf } from '../../../orchestrator/volumes/adoption.ts';
-import { isOnNode } from '../../../orchestrator/volumes/bindings.ts';
-import { hasSeveralTasks, managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
+import { managersKnowSharing, spreadingOf } from '../../../orchestrator/volumes/sharing.ts';
 import { gatheringVolumesOf, groupsOf, joinKeysOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { changesTasks } from '../../plan/wanted-spec.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
+import { noticesOfOthersApart, sharedMemoryOf } from './shared-memory.ts';
 import { changesPlace } from './shared-volumes.ts';
 import type { Survey } from './survey.ts';
+import { nodesOfTasks } from './task-nodes.ts';
 
 /*
  * Ties the services that write to a folder of the host, or share it, to one node. The tie is a constraint in the spec that
@@ -34,7 +34,6 @@ import type { Survey } from './survey.ts';
  */
 
 const { label: NODE_LABEL } = PLACE_SETTINGS.hostFolderNode;
-const { label: SHARED_LABEL } = PLACE_SETTINGS.sharesVolumes;
 
 /** Whether host folders may tie a service. */
 export function mayBeTied(spec: ServiceSpec): boolean {
@@ -74,7 +73,7 @@ class Ties {
   readonly #view: StoreView;
   readonly #specs: readonly ServiceSpec[];
   readonly #survey: Survey;
-  /** The services outside the deployment that are tied. */
+  /** The services outside the deployment that are tied, or may be. */
   readonly #others: readonly ServiceSpec[];
   /** The paths that a service writes to, and that differ from node to node. */
   readonly #written: readonly string[];
@@ -92,13 +91,13 @@ class Ties {
     this.#view = draft.view;
     this.#specs = specs.filter(mayBeTied);
     this.#survey = survey;
-    this.#others = others.filter((spec) => tiedNodeOf(spec) !== undefined);
-    const all = [...this.#specs, ...this.#others];
+    this.#others = others.filter((spec) => tiedNodeOf(spec) !== undefined || mayBeTied(spec));
+    const all = [...this.#specs, ...this.#others.filter(tiedNodeOf)];
     const folders = all.flatMap((spec) =>
       hostFoldersOf(spec).filter(({ path, writes }) => writes && !this.#isSameEverywhere(spec, path)),
     );
     const disks = all.flatMap(nodeVolumesOf).filter(({ writes, isInMemory }) => writes && !isInMemory);
-    this.#inMemory = sharedMemoryOf(this.#view, this.#specs);
+    this.#inMemory = sharedMemoryOf(this.#view, this.#specs, this.#others);
     this.#written = [...[...folders, ...disks].map(({ path }) => path), ...this.#inMemory];
   }
 
@@ -110,7 +109,21 @@ class Ties {
       this.#maybeGather(group);
       if (group.every((spec) => this.#runsUntied(spec))) for (const spec of group) this.#ties.delete(spec);
     }
+    for (const path of this.#inMemory) this.#warnOfOthersApart(path);
     return this.#ties;
+  }
+
+  /** Returns the services outside the deployment that use one of these folders. */
+  #othersWith(folders: readonly string[]): ServiceSpec[] {
+    return this.#others.filter((other) => this.#foldersOf(other).some((path) => folders.includes(path)));
+  }
+
+  #warnOfOthersApart(path: string): void {
+    const users = this.#specs.filter((spec) => this.#foldersOf(spec).includes(path));
+    const homes = users.flatMap((spec) => this.#ties.get(spec) ?? []);
+    this.#draft.findings.notices.push(
+      ...noticesOfOthersApart(this.#view, path, homes, this.#othersWith([path])),
+    );
   }
 
   /** Returns the volumes and namespaces whose users cannot run on different nodes, as those of a folder can. */
@@ -215,18 +228,17 @@ class Ties {
     const bound = groupsOf(group, (spec) => this.#bondsOf(spec))
       .filter((each) => specs.some((spec) => each.includes(spec)))
       .flat();
+    const others = this.#othersWith(folders);
     const [candidates] = [
       bound.flatMap((spec) => this.#ties.get(spec) ?? []),
       group.flatMap((spec) => this.#ties.get(spec) ?? []),
-      this.#others.flatMap(
-        (other) => (this.#foldersOf(other).some((path) => folders.includes(path)) && tiedNodeOf(other)) || [],
-      ),
+      others.flatMap((other) => tiedNodeOf(other) ?? []),
       this.#nodesWith(folders, 'network'),
       withFiles,
       all
         .flatMap((spec) => gatheringVolumesOf(this.#view, spec))
         .flatMap((name) => this.#view.volumes.get(name)?.data?.nodeId ?? []),
-      companions.flatMap((spec) => nodesOfTasks(this.#view, spec)),
+      [...companions, ...others].flatMap((spec) => nodesOfTasks(this.#view, spec)),
       suitable,
     ]
       .map((ids) => ids.filter((id) => suitable.includes(id)))
@@ -276,34 +288,10 @@ class Ties {
   }
 }
 
-/** Returns the volumes in memory that several tasks share, unless followed volumes keep those together: they can then move. */
-function sharedMemoryOf(view: StoreView, specs: readonly ServiceSpec[]): string[] {
-  const pathsOf = (spec: ServiceSpec): string[] =>
-    nodeVolumesOf(spec).flatMap(({ path, isInMemory }) => (isInMemory ? path : []));
-  const mayBeApart = (spec: ServiceSpec): boolean =>
-    spec.labels?.[SHARED_LABEL] !== undefined && !settingsOf(spec).sharesVolumes;
-  return [...new Set(specs.flatMap(pathsOf))].filter((path) => {
-    const users = specs.filter((spec) => pathsOf(spec).includes(path) && !mayBeApart(spec));
-    const groups = groupsOf(specs, (spec) => gatheringVolumesOf(view, spec));
-    const areTogether = groups.some((group) => users.every((spec) => group.includes(spec)));
-    return (users.length > 1 || users.some(hasSeveralTasks)) && !areTogether;
-  });
-}
-
 function isChanged(view: StoreView, spec: ServiceSpec): boolean {
   const present = view.services.byName(spec.name);
   if (present === undefined) return true;
   // Autoscaling changes the number of replicas by itself.
   const isScaled = settingsOf(spec).replicasMax === undefined && !sameValue(present.spec.mode, spec.mode);
   return isScaled || changesTasks(present, spec) || changesPlace(view, spec);
-}
-
-/** Returns the nodes of the tasks of a stored service; if none runs, the node on which one has last written to a host folder. */
-export function nodesOfTasks(view: StoreView, spec: ServiceSpec): NodeId[] {
-  const service = view.services.byName(spec.name);
-  const tasks = service === undefined ? [] : view.tasks.lazyByService(service.id);
-  const active = new Set(tasks.filter(isOnNode).flatMap(({ nodeId }) => nodeId ?? []));
-  if (active.size > 0 || !nodeFoldersOf(spec).some(({ writes }) => writes)) return [...active];
-  const home = homeOf(view, tasks);
-  return home === undefined ? [] : [home];
 }

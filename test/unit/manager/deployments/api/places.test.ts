@@ -429,6 +429,38 @@ test('places: the users of a tmpfs volume that run together without a tie get no
   t.deepEqual(ties(), ['w1', 'w1']);
 });
 
+for (const [kind, mount] of [
+  ['tmpfs', withOptions(TMPFS)],
+  ['disk', withOptions({ type: 'ext4', device: '/dev/sdb' })],
+  ['bind', withOptions({ type: 'none', o: 'bind', device: '/srv/app' })],
+] as const)
+  for (const earlier of [['web'], ['web', 'php']])
+    test(`places: --only puts a new user of a ${kind} volume beside ${earlier.join(' and ')}`, async (t) => {
+      await using lab = await openLab();
+      await lab.deploy({ Services: earlier.map((name) => user(name, mount, { on: 'w2' })) });
+      await lab.deploy({ Services: [user('cron', mount)], KeepOthers: true });
+      t.deepEqual(
+        nodesOf(lab),
+        [...earlier, 'cron'].map(() => 'w2'),
+      );
+    });
+
+test('places: --only keeps the tie of one user of a tmpfs volume, and names those that it cannot bring along', async (t) => {
+  await using lab = await openLab();
+  const only = (name: string, more = {}) => ({
+    Services: [user(name, withOptions(TMPFS), more)],
+    KeepOthers: true,
+  });
+  await lab.deploy(only('web', { on: 'w1' }));
+  t.regex(String((await lab.plan(only('php'))).Warnings), /leaves shop_web free to move/);
+  await lab.deploy({
+    Services: [user('web', withOptions(TMPFS), { on: 'w1' }), user('php', withOptions(TMPFS))],
+  });
+  t.true((await lab.plan(only('php'))).Unchanged);
+  const { Notices } = await lab.plan(only('php', { on: 'w2' }));
+  t.regex(JSON.stringify(Notices), /"broken".*leaves shop_web on another node/);
+});
+
 test('ports: a new ingress port is refused if a program of a node listens on it', async (t) => {
   await using lab = await openLab();
   const publishing = (more: object = {}): DeploymentRequest => ({
