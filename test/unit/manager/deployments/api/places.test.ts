@@ -1,7 +1,5 @@
 import test from 'ava';
-import { decodeStackRequest } from '#manager/deployments/api/request.ts';
 import type { NodeSurvey } from '#manager/deployments/control/places/survey.ts';
-import type { PreparedStack } from '#manager/deployments/control/prepare.ts';
 import { isSplit } from '#manager/orchestrator/volumes/sharing.ts';
 import type { PlanView } from '#proto/api/plans.ts';
 import type { DeploymentRequest, NamedJson } from '#proto/api/stacks.ts';
@@ -9,65 +7,15 @@ import { formatProblem } from '#proto/text/deployment-problems.ts';
 import { planLines } from '#proto/text/plans/plan-lines.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { TaskState } from '#proto/types/states.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
-import { type HostPathContent, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
+import type { HostPathContent } from '#proto/types/volumes/host-folders.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import { node, SELF } from '../../api/lab.ts';
-import { StackLab, service, volume } from './stack-lab.ts';
-
-const UPLOADS = volume('shop_uploads', 'shop');
-const THREE = { Mode: { Replicated: { Replicas: 3 } } };
-
-async function openLab(): Promise<StackLab> {
-  const lab = await StackLab.open();
-  lab.store.write([node('w1'), node('w2')]);
-  return lab;
-}
-
-function bind(Source: string, ReadOnly = false): object {
-  return { Type: 'bind', Source, Target: '/data', ReadOnly };
-}
-
-function user(
-  name: string,
-  mount: object,
-  { on, ...more }: { on?: string; [field: string]: unknown } = {},
-): NamedJson {
-  const task = on ? { Placement: { Constraints: [`node.hostname==${on}`] } } : {};
-  return service(name, { container: { Mounts: [mount] }, task, ...more });
-}
-
-/** Returns `NODE TASK` for each running task. */
-function running({ view }: StackLab): string[] {
-  const tasks = [...view.tasks.all()].filter(({ status }) => status.state === TaskState.Running);
-  return tasks.map(({ nodeId, id }) => `${nodeId} ${id}`).sort();
-}
-
-function nodesOf(lab: StackLab): string[] {
-  return running(lab).map((task) => task.split(' ')[0] ?? '');
-}
-
-/** Prepares a deployment as if nodes had given these answers. */
-function surveyed(
-  lab: StackLab,
-  request: DeploymentRequest,
-  answers: Record<string, Partial<NodeSurvey>>,
-): PreparedStack {
-  const nodes = [SELF, 'w1', 'w2'].map((id) => ({
-    ...{ nodeId: id as NodeId, containers: [], volumes: new Map(), paths: new Map() },
-    ...answers[id],
-  }));
-  const survey = { nodes, isConfined: false };
-  return lab.api.manager.control.deployments.prepare({ ...decodeStackRequest('shop', request), survey });
-}
+import { bind, nodesOf, openLab, running, surveyed, THREE, tiesOf, UPLOADS, user } from './places-lab.ts';
+import { service, volume } from './stack-lab.ts';
 
 function having(path: string, content: HostPathContent): Partial<NodeSurvey> {
   return { paths: new Map([[path, content]]) };
-}
-
-function tiesOf({ spec }: PreparedStack): (string | undefined)[] {
-  return spec.services.map(tiedNodeOf);
 }
 
 test('places: the users of a volume run on one node, and the plan says so', async (t) => {
@@ -360,105 +308,6 @@ test('places: the plan names the unchanged service that moves to the volume of a
     Services.find(({ Name }) => Name === 'shop_vpn'),
     { Tasks: [{ Action: 'move', To: on }] },
   );
-});
-
-function withOptions(Options: object, Labels: object = {}): object {
-  return {
-    Type: 'volume',
-    Source: 'shop_run',
-    Target: '/run/app',
-    VolumeOptions: { Labels, DriverConfig: { Options } },
-  };
-}
-
-const TMPFS = { type: 'tmpfs', device: 'tmpfs' };
-
-for (const [kind, mount, count] of [
-  ['empty options', withOptions({ type: '', o: '', device: '' }), 1],
-  ['a tmpfs', withOptions(TMPFS), 1],
-  ['a disk', withOptions({ type: 'ext4', device: '/dev/sdb' }), 1],
-  ['a bind', withOptions({ type: 'none', o: 'bind', device: '/srv/app' }), 1],
-  ['a bind below /run', withOptions({ type: 'none', o: 'bind', device: '/run/app' }), 1],
-  ['NFS', withOptions({ type: 'nfs', o: 'addr=nas', device: ':/app' }), 3],
-  ['a tmpfs that is not followed', withOptions(TMPFS, { 'shoal.volume.follow': 'false' }), 3],
-] as const)
-  test(`places: the users of a volume with ${kind} run on ${count} of 3 nodes`, async (t) => {
-    await using lab = await openLab();
-    const Services = [user('web', mount, THREE), user('php', mount)];
-    await lab.deploy({ Services });
-    t.deepEqual([running(lab).length, new Set(nodesOf(lab)).size], [4, count]);
-    t.true((await lab.plan({ Services })).Unchanged);
-  });
-
-test('places: a tmpfs volume ties neither its only task, nor tasks that a followed volume keeps together', async (t) => {
-  await using lab = await openLab();
-  const both = ['web', 'php'].map((name) =>
-    service(name, { container: { Mounts: [UPLOADS, withOptions(TMPFS)] } }),
-  );
-  t.deepEqual(tiesOf(surveyed(lab, { Services: [user('web', withOptions(TMPFS))] }, {})), [undefined]);
-  t.deepEqual(tiesOf(surveyed(lab, { Services: both }, {})), [undefined, undefined]);
-});
-
-test('places: the users of a split tmpfs volume keep their tasks, and follow the one that changes', async (t) => {
-  await using lab = await openLab();
-  const users = (web: object, php = {}) => ({
-    Services: [user('web', withOptions(TMPFS), { ...THREE, ...web }), user('php', withOptions(TMPFS), php)],
-  });
-  await lab.deploy(users({ Labels: { 'shoal.host-folder.follow': 'false' } }));
-  const before = running(lab);
-  t.like((await lab.plan(users({}))).Notices, [{ Level: 'broken' }]);
-  await lab.deploy(users({}));
-  t.deepEqual(running(lab), before);
-  for (const on of ['w1', 'w2']) {
-    t.regex(String((await lab.plan(users({}, { on }))).Places), new RegExp(`tie web, php to ${on}`));
-    await lab.deploy(users({}, { on }));
-    t.deepEqual(nodesOf(lab), [on, on, on, on]);
-  }
-});
-
-test('places: the users of a tmpfs volume that run together without a tie get none until one changes', async (t) => {
-  await using lab = await openLab();
-  const users = (more = {}) => ({
-    Services: ['web', 'php'].map((name) => user(name, withOptions(TMPFS), { on: 'w1', ...more })),
-  });
-  await lab.deploy(users({ Labels: { 'shoal.host-folder.follow': 'false' } }));
-  const ties = () => [...lab.view.services.all()].map(({ spec }) => tiedNodeOf(spec));
-  await lab.deploy(users());
-  t.deepEqual(ties(), [undefined, undefined]);
-  await lab.deploy(users(THREE));
-  t.deepEqual(ties(), ['w1', 'w1']);
-});
-
-for (const [kind, mount] of [
-  ['tmpfs', withOptions(TMPFS)],
-  ['disk', withOptions({ type: 'ext4', device: '/dev/sdb' })],
-  ['bind', withOptions({ type: 'none', o: 'bind', device: '/srv/app' })],
-] as const)
-  for (const earlier of [['web'], ['web', 'php']])
-    test(`places: --only puts a new user of a ${kind} volume beside ${earlier.join(' and ')}`, async (t) => {
-      await using lab = await openLab();
-      await lab.deploy({ Services: earlier.map((name) => user(name, mount, { on: 'w2' })) });
-      await lab.deploy({ Services: [user('cron', mount)], KeepOthers: true });
-      t.deepEqual(
-        nodesOf(lab),
-        [...earlier, 'cron'].map(() => 'w2'),
-      );
-    });
-
-test('places: --only keeps the tie of one user of a tmpfs volume, and names those that it cannot bring along', async (t) => {
-  await using lab = await openLab();
-  const only = (name: string, more = {}) => ({
-    Services: [user(name, withOptions(TMPFS), more)],
-    KeepOthers: true,
-  });
-  await lab.deploy(only('web', { on: 'w1' }));
-  t.regex(String((await lab.plan(only('php'))).Warnings), /leaves shop_web free to move/);
-  await lab.deploy({
-    Services: [user('web', withOptions(TMPFS), { on: 'w1' }), user('php', withOptions(TMPFS))],
-  });
-  t.true((await lab.plan(only('php'))).Unchanged);
-  const { Notices } = await lab.plan(only('php', { on: 'w2' }));
-  t.regex(JSON.stringify(Notices), /"broken".*leaves shop_web on another node/);
 });
 
 test('ports: a new ingress port is refused if a program of a node listens on it', async (t) => {
