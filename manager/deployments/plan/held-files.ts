@@ -1,10 +1,11 @@
 import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
 import { isJob } from '#proto/types/specs.ts';
 import { filesImageAt, filesMountsOf } from '#proto/types/volumes/mounted-images.ts';
-import { presentService } from '../../orchestrator/plan-difference.ts';
+import { isLost } from '../../orchestrator/slots.ts';
+import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
 import type { StoreView } from '../../store/view.ts';
 import { busyUntilMs } from './spared.ts';
-import { type Step, type StepInput, withStatus } from './step.ts';
+import { STOP_WAIT_MS_MAX, type Step, type StepInput, withStatus } from './step.ts';
 
 /*
  * A migration that a rollback leaves to finish may read the project's files at any time. With the earlier ones it would do other
@@ -17,7 +18,7 @@ export function withFileHolders(input: StepInput, step: Step): Step {
   if (status.stage !== 'going-back' || status.result !== undefined) return step;
   const next = withStatus(input, status);
   const changed = status.changed.map(({ holdsFiles: _, ...entry }) => {
-    const holds = volumesOf(input.view, entry).length > 0 && busyUntilMs(next, entry) > input.nowMs;
+    const holds = usesFilesUntilMs(next, entry) > input.nowMs;
     return holds ? { ...entry, holdsFiles: true } : entry;
   });
   return { ...step, status: { ...status, changed } };
@@ -26,7 +27,19 @@ export function withFileHolders(input: StepInput, step: Step): Step {
 /** Returns until when a service keeps its new spec, because its old version would get the new files; 0 if it does not. */
 export function filesHeldUntilMs(input: StepInput, entry: ChangedService): number {
   const sharers = sharersOf(input.view, input.deployment, entry);
-  return Math.max(0, ...sharers.map((other) => busyUntilMs(input, other)));
+  return Math.max(0, ...sharers.map((other) => usesFilesUntilMs(input, other)));
+}
+
+/** Returns until when the tasks of a service may work with the project's files. A job that is being stopped may go on for its grace period. */
+export function usesFilesUntilMs(input: StepInput, entry: ChangedService): number {
+  const { view, deployment } = input;
+  if (volumesOf(view, entry).length === 0) return 0;
+  const runs =
+    entry.action === 'run' &&
+    !entry.isLeft &&
+    view.tasks.lazyByService(entry.serviceId).some((task) => isOnNode(task) && !isLost(task, view.nodes));
+  const stoppedAtMs = Math.max(entry.atMs, deployment.status.stageSinceMs);
+  return Math.max(busyUntilMs(input, entry), runs ? stoppedAtMs + STOP_WAIT_MS_MAX : 0);
 }
 
 /** Returns the service for which the rollback of another one waits. */
@@ -55,6 +68,6 @@ function sharersOf(
 }
 
 function volumesOf(view: StoreView, { serviceId }: ChangedService): string[] {
-  const service = presentService(view, serviceId);
+  const service = view.services.get(serviceId);
   return service === undefined ? [] : filesMountsOf(service.spec.task).flatMap(({ source }) => source ?? []);
 }

@@ -14,7 +14,7 @@ import type { StoreView } from '../../store/view.ts';
 import { settleObjects } from './objects.ts';
 
 /** A deployment ends without the tasks of a removed or stopped service if they take longer to stop. */
-const STOP_WAIT_MS_MAX = 120_000;
+export const STOP_WAIT_MS_MAX = 120_000;
 
 /** Everything from which the next step of a deployment is decided. */
 export interface StepInput

@@ -59,7 +59,7 @@ class Project {
   }
 
   rollBack(): Promise<string> {
-    return this.#cluster.shoal('m1', ['rollback', '--observe', '0s', this.#name]);
+    return this.#cluster.shoal('m1', ['rollback', this.#name]);
   }
 
   /** Returns all that the command has printed. */

@@ -159,6 +159,21 @@ test('shared files: an abort ends the wait for a migration', (t) => {
   t.deepEqual([sim.versions.sql, sim.images(), sim.seconds() < 60], [1, 'web:1', true]);
 });
 
+for (const ofWeb of [AFTER_MIGRATION, {}])
+  test(`shared files: an aborted migration keeps its files until it has stopped, with ${JSON.stringify(ofWeb)}`, (t) => {
+    const sim = new Files(migrate(1, 1), withFiles('web:1', 1, ofWeb));
+    const { outcome } = sim;
+    sim.outcome = (task, spec, step) =>
+      step === 'stop' && spec.container.image === 'migrate:long' ? 'hangs' : outcome(task, spec, step);
+    sim.submit([migrate('long', 2), withFiles('web:1', 2, ofWeb)]);
+    sim.advance(10_000);
+    sim.abort();
+    sim.advance(20_000);
+    t.is(sim.versions.sql, 2);
+    sim.outcome = outcome;
+    t.deepEqual([sim.finish(), sim.versions.sql, sim.seconds() < 60], ['aborted', 1, true]);
+  });
+
 test('shared files: a service that runs only in its new version keeps the new files', (t) => {
   const sim = new Files(withFiles('web:1', 1), app('api:1'));
   sim.submit([withFiles('web:2', 2), app('api:bad', { after: 'web:healthy' })]);
