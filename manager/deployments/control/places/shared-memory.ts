@@ -1,4 +1,3 @@
-import type { Notice } from '#proto/api/stacks.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import { PLACE_SETTINGS } from '#proto/types/settings/place-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
@@ -7,6 +6,8 @@ import { nodeVolumesOf, tiedNodeOf } from '#proto/types/volumes/host-folders.ts'
 import { hasSeveralTasks } from '../../../orchestrator/volumes/sharing.ts';
 import { gatheringVolumesOf, groupsOf } from '../../../orchestrator/volumes/spec-groups.ts';
 import type { StoreView } from '../../../store/view.ts';
+import type { StackDraft } from '../stack-draft.ts';
+import { changesPlace } from './shared-volumes.ts';
 import { nodesOfTasks } from './task-nodes.ts';
 
 /* Tasks share the files of a volume in memory, such as a tmpfs, only on one node. */
@@ -35,19 +36,25 @@ export function sharedMemoryOf(
   });
 }
 
-/** A deployment can neither move nor tie the `others` that use a volume. `homes` are the nodes of its own users. */
-export function noticesOfOthersApart(
-  view: StoreView,
+/**
+ * A deployment can neither move nor tie the `others` that use a volume. `homes` are the nodes of its own users. Refuses to take
+ * one away from those that are tied.
+ */
+export function checkOthersApart(
+  { view, findings }: StackDraft,
   path: string,
-  homes: readonly NodeId[],
+  homes: ReadonlyMap<ServiceSpec, NodeId>,
   others: readonly ServiceSpec[],
-): Notice[] {
-  const apart = others.filter((other) => homes.some((id) => id !== tiedNodeOf(other)));
-  if (apart.length === 0) return [];
+): void {
+  const apart = others.filter((other) => [...homes.values()].some((id) => id !== tiedNodeOf(other)));
+  if (apart.length === 0) return;
   const nodes = apart.flatMap((other) => tiedNodeOf(other) ?? nodesOfTasks(view, other));
-  const isSplit = new Set([...homes, ...nodes]).size > 1;
+  const isSplit = new Set([...homes.values(), ...nodes]).size > 1;
   const names = apart.map(({ name }) => name).join(', ');
   const state = isSplit ? 'on another node, without its files' : 'free to move away from its files';
   const Text = `${path} is in the memory of one node, and this deployment leaves ${names} ${state}: deploy all its users together`;
-  return [{ Level: isSplit ? 'broken' : 'warning', Text }];
+  const moved =
+    isSplit && apart.some(tiedNodeOf) && [...homes.keys()].find((spec) => changesPlace(view, spec));
+  if (moved) findings.add({ service: moved.name, key: 'deploy.placement.constraints' }, Text);
+  else findings.notices.push({ Level: isSplit ? 'broken' : 'warning', Text });
 }

@@ -22,7 +22,7 @@ import { type StoreView, wholeOf } from '../../../store/view.ts';
 import { changesTasks } from '../../plan/wanted-spec.ts';
 import type { StackDraft } from '../stack-draft.ts';
 import { bestNodeOf } from './first-node.ts';
-import { noticesOfOthersApart, sharedMemoryOf } from './shared-memory.ts';
+import { checkOthersApart, sharedMemoryOf } from './shared-memory.ts';
 import { changesPlace } from './shared-volumes.ts';
 import type { Survey } from './survey.ts';
 import { nodesOfTasks } from './task-nodes.ts';
@@ -109,7 +109,7 @@ class Ties {
       this.#maybeGather(group);
       if (group.every((spec) => this.#runsUntied(spec))) for (const spec of group) this.#ties.delete(spec);
     }
-    for (const path of this.#inMemory) this.#warnOfOthersApart(path);
+    for (const path of this.#inMemory) this.#checkOthersApart(path);
     return this.#ties;
   }
 
@@ -118,12 +118,9 @@ class Ties {
     return this.#others.filter((other) => this.#foldersOf(other).some((path) => folders.includes(path)));
   }
 
-  #warnOfOthersApart(path: string): void {
-    const users = this.#specs.filter((spec) => this.#foldersOf(spec).includes(path));
-    const homes = users.flatMap((spec) => this.#ties.get(spec) ?? []);
-    this.#draft.findings.notices.push(
-      ...noticesOfOthersApart(this.#view, path, homes, this.#othersWith([path])),
-    );
+  #checkOthersApart(path: string): void {
+    const homes = new Map([...this.#ties].filter(([spec]) => this.#foldersOf(spec).includes(path)));
+    checkOthersApart(this.#draft, path, homes, this.#othersWith([path]));
   }
 
   /** Returns the volumes and namespaces whose users cannot run on different nodes, as those of a folder can. */

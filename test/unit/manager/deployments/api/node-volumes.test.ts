@@ -100,6 +100,5 @@ test('places: --only keeps the tie of one user of a tmpfs volume, and names thos
     Services: [user('web', withOptions(TMPFS), { on: 'w1' }), user('php', withOptions(TMPFS))],
   });
   t.true((await lab.plan(only('php'))).Unchanged);
-  const { Notices } = await lab.plan(only('php', { on: 'w2' }));
-  t.regex(JSON.stringify(Notices), /"broken".*leaves shop_web on another node/);
+  t.regex(String(await lab.problems(only('php', { on: 'w2' }))), /leaves shop_web on another node/);
 });
