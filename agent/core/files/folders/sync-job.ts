@@ -245,7 +245,8 @@ function apply(merging: Merging, changes: readonly Change[], incoming: string): 
   for (const change of changes) {
     const { name, action } = change;
     const file = action === 'write' ? join(incoming, String(staged++)) : undefined;
-    if (action === 'remove' && isUntouched(merging, name)) tree.remove(name);
+    if (action === 'remove' && isUntouched(merging, name) && !isMountedFolder(merging, name))
+      tree.remove(name);
     if (action === 'conflict' || (file && !write(merging, change, file))) conflicts.push(name);
     else note(record, change);
   }
@@ -261,6 +262,11 @@ function note(record: FillRecord, { name, wanted, action }: Change): void {
   if (wanted !== undefined) record.written.set(name, [wanted]);
   else for (const names of [record.written, record.tracked, record.found]) names.delete(name);
   if (writtenAt(record, name).length === 0) record.adopted.delete(name);
+}
+
+/** A task that mounts a removed folder could never use it again, even if a rollback created another in its place. */
+function isMountedFolder({ tree, record }: Merging, name: string): boolean {
+  return record.images.has(name) && tree.content(name) === FOLDER;
 }
 
 /** Reads the volume again: a running task may have written while the files were staged. */

@@ -247,13 +247,21 @@ class PlaceFinder {
       return kind === undefined ? [] : [[nameIn(root, path), kind] as const];
     });
     const { directory, checkout } = this.#project;
-    return await splitData(checkedKind(top), {
+    const split = await splitData(checkedKind(top), {
       directory,
       checkout,
       root,
       hollow: this.#hollowOf(root),
       kinds: new Map(kinds),
     });
+    // A mounted folder that the checkout lacks keeps its files, also if another mount contains it.
+    const lacking = binds
+      .map(({ path }) => nameIn(root, path))
+      .filter((name) => name !== '' && fileCountOf(entriesBelow(split.entries, name)) === 0);
+    return {
+      ...split,
+      manifest: { ...split.manifest, spared: [...new Set([...split.manifest.spared, ...lacking])] },
+    };
   }
 
   #uploadOf(path: string, entries: readonly Entry[]): Upload {

@@ -45,12 +45,9 @@ class Volume {
     return { said, root, isForced, ...this.apply(root) };
   }
 
-  apply(root: string): SyncResult {
+  apply(root: string, subpath = 'files'): SyncResult {
     const context: Pick<JobContext, 'progress'> = { progress: () => undefined };
-    return syncFolder(
-      { volume: this.path, subpath: 'files', image: { id: root, root } },
-      context as JobContext,
-    );
+    return syncFolder({ volume: this.path, subpath, image: { id: root, root } }, context as JobContext);
   }
 
   get names(): string {
@@ -79,6 +76,15 @@ test('removed files: a deployment and a rollback delete only what Git tracked', 
   t.is(volume.names, 'keep new photo');
   t.deepEqual(volume.apply(first.root).left.first, ['/photo']);
   t.is(volume.names, 'keep old old/a photo');
+});
+
+test('rollback: a folder that another mount uses stays in place, although the earlier version lacks it', async (t) => {
+  const volume = new Volume(t);
+  const first = await volume.deploy(committed(t, KEEP));
+  await volume.deploy(committed(t, { ...KEEP, 'up/part/a': '', 'up/other/a': '' }));
+  volume.apply((await new Volume(t).deploy(committed(t, { 'up/a': '' }))).root, 'files/part');
+  volume.apply(first.root);
+  t.is(volume.names, 'keep part');
 });
 
 for (const [kind, opts] of Object.entries({ Git: {}, 'x-shoal-path: files': AS_FILES }))
