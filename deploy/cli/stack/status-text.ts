@@ -42,7 +42,7 @@ export function outcomeLines(status: StatusReport): string[] {
   const { Stack, Deployment, Result, Summary, Failure, CreatedAt, EndedAt } = status;
   const name = `Deployment ${Deployment} of ${Stack}`;
   if (Result === undefined) return [`${name} has not ended: ${Summary}`];
-  const tookMs = Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt);
+  const tookMs = Math.max(0, Date.parse(EndedAt ?? CreatedAt) - Date.parse(CreatedAt));
   if (Result === 'succeeded') return [`${name} succeeded in ${elapsed(tookMs)}.`];
   const hasFailed = Result === 'rolled-back' || Result === 'failed';
   return [
