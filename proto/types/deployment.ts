@@ -104,7 +104,7 @@ export interface DeploymentStatus {
    * deployment has ended.
    */
   readonly movedPorts?: readonly string[];
-  /** It waits for nodes to write the files of the project's directories. Dropped when the stage ends. */
+  /** It waits for nodes to write the files of the project's directories. Stays after its end only if they could not. */
   readonly writesFiles?: boolean;
   /** Why the stack is not as it was before. With it, the result is `failed`. */
   readonly goingBackError?: string;

@@ -83,10 +83,12 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   Stop a local database before you deploy. Previews do not get this data. Read-only mounts are sent whole, also to a preview.
 - **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
   since the last deployment. A rollback writes the earlier versions.
-- **Services that share a directory see its new files at once**, when the first of them starts a new task. This includes services that \`--only\` leaves out.
+- **Services that share a directory see its new files at once**, when the first of them starts a new task, or else when the deployment ends.
+  This includes services that \`--only\` leaves out, on all nodes, and commands of \`shoal run\` that are in progress.
   Neither a restart of such a service nor a deployment of it with its older files brings those back. The plan warns of the latter.
 - **A failed deployment restores the files that the directory had before it**, also those of an earlier \`--only\`. So does \`shoal rollback\` for its target.
-  Services that the deployment has not changed keep running meanwhile. If a node cannot write the files for a minute, the deployment says so and exits with 2.
+  Services that the deployment has not changed keep running meanwhile. If a node cannot write the files, Shoal tries for a minute, and then fails with
+  the cause. The next deployment or rollback tries again.
 - **A running migration keeps its files.** If another service fails, the services that share the directory roll back only when the migration
   [has finished](../concepts/lifecycle.md#migrations-and-seed-scripts). To end that wait, and the migration, run \`shoal stack abort\`.
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
@@ -98,7 +100,7 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   A file that Git has begun to ignore stays, too, if the deploying checkout still has it.
 - **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.
 - **A file that a task has written is never overwritten.** If the project has changed the same file, the deployment warns of it, as does \`docker service ps\`.
-  To get the project's version, delete the file in the container and restart the task.
+  To get the project's version, delete the file in the container and restart the task. A deleted file also comes back when the project changes it.
 - **If you remove the last writable mount, read-only mounts get the project's files again.** They no longer see what tasks have written, and the plan says
   \`DANGER\`. The data stays in the volume. To keep using it, remove \`:ro\` from one mount. Mounts of a missing or empty directory keep the volume anyway.
 

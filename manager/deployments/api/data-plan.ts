@@ -1,8 +1,11 @@
 import type { Notice, StackPlanView } from '#proto/api/stacks.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import type { StoreView } from '../../store/view.ts';
+import type { PreparedStack } from '../control/prepare.ts';
 import { volumesToBackUp } from '../plan/backups.ts';
+import { unwrittenMountsOf } from '../plan/stale-files.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import type { Outline } from './outline.ts';
 
@@ -29,4 +32,11 @@ export function dataNotices(view: StoreView, { writes, deployment }: Outline, is
     const lost = runsJob && before && !changesTasks(before, spec) && lostRunOf(stateOf(view, before));
     return lost ? [{ Level: 'note', Text: `job ${spec.name} is due again: ${lostRunText(lost)}` }] : [];
   });
+}
+
+export function unwrittenFilesNotes(view: StoreView, prepared: PreparedStack): string[] {
+  return unwrittenMountsOf(view, prepared).map(
+    ({ volume }) =>
+      `the files of ${volumeSettingsOf(volume).folder} are written again, because an earlier deployment could not restore them`,
+  );
 }

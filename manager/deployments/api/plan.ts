@@ -31,7 +31,7 @@ import { newObstacles } from '../forecast/volumes.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import { dangersOf } from './dangers.ts';
-import { backupsOf, dataNotices } from './data-plan.ts';
+import { backupsOf, dataNotices, unwrittenFilesNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
@@ -55,7 +55,10 @@ export async function planStack(
   const outline = outlineOf(copy, prepared);
   const { writes, removed, down, objects } = outline;
   const unfinished = before.deployments.unfinishedOf(stack);
-  const isIdle = [writes, removed, down, objects, unfinished, problems].every(({ length }) => length === 0);
+  const unwritten = unwrittenFilesNotes(before, prepared);
+  const isIdle = [writes, removed, down, objects, unfinished, unwritten, problems].every(
+    ({ length }) => length === 0,
+  );
   const Fields = fieldsOf(copy, prepared, outline);
   const effects = await taskEffects(copy, prepared, outline, signal);
   const broken =
@@ -92,6 +95,7 @@ export async function planStack(
       ...[...warnings, ...warningsOf(before, outline, nowMs), ...broken].map(asWarning),
       ...[
         ...repeatNotes(copy.view(), outline),
+        ...unwritten,
         ...waitsOf(before, outline),
         ...stepNotes(before, outline, nowMs),
       ].map((Text): Notice => ({ Level: 'note', Text })),

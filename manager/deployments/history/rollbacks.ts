@@ -23,6 +23,7 @@ import { withNetworksRestored } from '../control/restored-networks.ts';
 import { portReleases } from '../plan/conflicts.ts';
 import { changesToBegin } from '../plan/controller.ts';
 import { writesServices } from '../plan/members.ts';
+import { restoresFiles } from '../plan/stale-files.ts';
 import type { HistoryEntry } from './history.ts';
 import { withNewestLogins } from './logins.ts';
 import { rollbackTargetOf } from './rollback-target.ts';
@@ -245,7 +246,8 @@ function warningsOf(view: StoreView, prepared: Restoring): string[] {
 function runsAlready(view: StoreView, prepared: PreparedStack): boolean {
   const { stack, spec, changes } = prepared;
   const pending = [...changes, ...leavingServices(view, prepared), ...view.deployments.unfinishedOf(stack)];
-  return pending.length === 0 && !writesServices(view, spec) && !restoresRouteFiles(view, spec);
+  if (pending.length > 0 || writesServices(view, spec)) return false;
+  return !restoresRouteFiles(view, spec) && !restoresFiles(view, prepared);
 }
 
 /** Routes find their secrets and configs by name, so other versions of these change no spec. */

@@ -101,7 +101,7 @@ export class FileWrites implements LeaderInput {
         .catch((err: unknown) => ({ error: messageOf(err) }));
       if (!error) continue;
       const node = nodeNameOf(this.#modules.store.view().nodes, nodeId);
-      return `node ${node} cannot write the project's files to volume ${volume}: ${shownCause(error)}. Remove the cause, and restart a service that mounts the volume`;
+      return `node ${node} cannot write the project's files to volume ${volume}: ${shownCause(error)}. Remove the cause, and deploy or roll back again`;
     }
     return undefined;
   }

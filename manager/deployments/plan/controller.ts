@@ -66,7 +66,8 @@ export function planStack(view: StoreView, stack: string, context: Context): Pla
 export function changesToBegin(draft: Draft, stack: string, nowMs: number): Change[] {
   const all: Change[] = [];
   for (;;) {
-    const { changes } = planStack(draft, stack, { nowMs: Math.floor(nowMs) });
+    // Only the leader's loop has nodes write files, so that is left to it.
+    const { changes } = planStack(draft, stack, { nowMs: Math.floor(nowMs), fileWrites: new Map() });
     if (changes.length === 0) return all;
     draft.apply(...changes);
     all.push(...changes);

@@ -2,13 +2,14 @@ import type { Deployment } from '#proto/types/deployment.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Service } from '#proto/types/objects.ts';
 import { type ContainerSpec, type Mount, withPinnedImage } from '#proto/types/specs.ts';
-import { filesImageAt, filesMountsOf, isSamePath } from '#proto/types/volumes/mounted-images.ts';
+import { filesMountsOf, isSamePath } from '#proto/types/volumes/mounted-images.ts';
 import { isLost } from '../../orchestrator/slots.ts';
 import { leavingServices, servicesOfStack } from '../../orchestrator/stacks.ts';
 import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
 import { lastFilesOf, type ProjectFiles } from '../../orchestrator/volumes/project-files.ts';
 import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
+import { staleMountsOf } from './stale-files.ts';
 import type { Step, StepInput } from './step.ts';
 
 /*
@@ -40,51 +41,14 @@ export function awaitFileWrites({
 
 /** Returns what nodes must write before a deployment ends. */
 export function fileWritesOf(view: StoreView, deployment: Deployment): FileWrite[] {
-  const goesBack = deployment.status.stage === 'going-back';
-  const leaving = goesBack ? [] : leavingServices(view, deployment);
+  const leaving = deployment.status.stage === 'going-back' ? [] : leavingServices(view, deployment);
   const services = servicesOfStack(view, deployment.stack).filter((each) => !leaving.includes(each));
-  const stale = goesBack
-    ? undoneMountsOf(view, deployment, services)
-    : [...unstartedMountsOf(view, deployment), ...leftMountsOf(view, leaving, services)];
+  const stale = staleMountsOf(view, deployment, services);
   return [...Map.groupBy(stale, ({ source = '' }) => source)].flatMap(([volume, mounts]) => {
     const containers = containersFor(view, services, mounts);
     const nodeIds = containers.length === 0 ? [] : nodesWith(view, services, volume);
     return nodeIds.map((nodeId) => ({ volume, nodeId, containers }));
   });
-}
-
-/** Returns the paths to which tasks of a failed deployment, or of one that it has replaced, may have written their files. */
-function undoneMountsOf(
-  view: StoreView,
-  { spec, status }: Deployment,
-  services: readonly Service[],
-): Mount[] {
-  return status.changed.flatMap(({ name, before, isPending }) => {
-    const task = (spec.services.find((each) => each.name === name) ?? before)?.task;
-    if (task === undefined) return [];
-    return filesMountsOf(task).filter(
-      (mount) =>
-        isPending || spec.replaces || filesImageAt(task, mount) !== lastFilesOf(view, services, mount)?.image,
-    );
-  });
-}
-
-/** Returns the paths of the services that return to an earlier spec without a new task, as jobs do. */
-function unstartedMountsOf(view: StoreView, { spec, status }: Deployment): Mount[] {
-  if (spec.restores === undefined && !spec.replaces) return [];
-  return status.changed.flatMap(({ serviceId, atMs }) => {
-    const task = view.services.get(serviceId)?.spec.task;
-    const hasStarted = view.tasks.byService(serviceId).some(({ createdAtMs }) => createdAtMs >= atMs);
-    return task === undefined || hasStarted ? [] : filesMountsOf(task);
-  });
-}
-
-/** Returns the paths whose last files came with a service that is about to be removed. */
-function leftMountsOf(view: StoreView, leaving: readonly Service[], staying: readonly Service[]): Mount[] {
-  const all = [...leaving, ...staying];
-  return leaving
-    .flatMap(({ spec }) => filesMountsOf(spec.task))
-    .filter((mount) => lastFilesOf(view, all, mount)?.image !== lastFilesOf(view, staying, mount)?.image);
 }
 
 /** Repeats the writes to one volume in their order, from the first that a stale path needs. A path that no service has needs all. */
@@ -102,7 +66,7 @@ function containersFor(
       const files = lastFilesOf(view, services, mount);
       return files ? { mount, files } : [];
     })
-    .sort((a, b) => a.files.since.specVersion - b.files.since.specVersion);
+    .sort((a, b) => a.files.version - b.files.version);
   const firsts = stale.map((each) => writes.findIndex(({ mount }) => isSamePath(mount, each)));
   return writes.slice(Math.max(0, Math.min(...firsts))).map(({ mount, files }) => containerOf(files, mount));
 }

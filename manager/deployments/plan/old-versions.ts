@@ -68,7 +68,9 @@ function finishGoingBack(input: StepInput, staying: ReadonlySet<string>): Step {
   const goingBackError = status.goingBackError ?? files.error;
   const settled = withStatus(input, { ...status, ...(goingBackError && { goingBackError }) });
   const result = goingBackError ? 'failed' : status.failure ? 'rolled-back' : 'aborted';
-  return stopBefore(finish(settled, result), settled, staying);
+  const end = finish(settled, result);
+  const unwritten = files.error !== undefined && { writesFiles: true };
+  return stopBefore({ ...end, status: { ...end.status, ...unwritten } }, settled, staying);
 }
 
 /** Returns the names of the services on which new ones depend that are left to finish. */

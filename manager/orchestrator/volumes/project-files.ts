@@ -14,8 +14,11 @@ import { stackOf } from '../stacks.ts';
 export interface ProjectFiles {
   readonly service: Service;
   readonly image: string;
-  /** The revision with which the service got them. */
-  readonly since: Revision;
+  /** The version of the store at which they were deployed. A rollback does not count, so it restores their order, too. */
+  readonly version: number;
+  /** The number of the deployment that has given them to the service, or of a later rollback to them. */
+  readonly number: number;
+  readonly isRestored: boolean;
 }
 
 /** Returns the files that were deployed last for the path of a mount, among those of these services of one stack. */
@@ -25,14 +28,9 @@ export function lastFilesOf(
   mount: Mount,
 ): ProjectFiles | undefined {
   const all = services.flatMap((service) => filesOf(view, service, mount) ?? []);
-  const [last] = all.toSorted((a, b) => b.since.specVersion - a.since.specVersion);
-  const spec = last && writerOf(view, last.service, last.since)?.spec;
-  if (last === undefined || spec?.restores === undefined) return last;
-  // "shoal rollback" writes all services at once. The directory gets the files that were the last at the time of its target.
-  const [restored = last] = all
-    .filter(({ service }) => spec.services.some(({ name }) => name === service.spec.name))
-    .toSorted((a, b) => deployedVersionOf(view, b, mount) - deployedVersionOf(view, a, mount));
-  return { ...restored, since: last.since };
+  // `shoal rollback` undoes the files of the services that it leaves, too.
+  const first = Math.max(0, ...all.flatMap(({ number, isRestored }) => (isRestored ? number : [])));
+  return all.filter(({ number }) => number >= first).sort((a, b) => b.version - a.version)[0];
 }
 
 /**
@@ -42,24 +40,45 @@ export function lastFilesOf(
 function filesOf(view: StoreView, service: Service, mount: Mount): ProjectFiles | undefined {
   const image = filesImageAt(service.spec.task, mount);
   if (image === undefined) return undefined;
-  const all = view.revisionsOf(service.id);
-  const writer = writerOf(view, service, all.at(-1));
-  const undone = writer && goesBack(writer) ? writer.status.changed : [];
-  const entry = undone.find(({ serviceId }) => serviceId === service.id);
-  // A step that is left to finish needs its new files, and so does a service that runs only in its new version.
-  const needsNew = entry?.holdsFiles || (entry?.isKept && entry.hasRun);
-  const revisions = all.filter((each) => needsNew || !goesBack(writerOf(view, service, each)));
+  const needsNew = needsNewFiles(view, service);
+  const revisions = view
+    .revisionsOf(service.id)
+    .filter((each) => needsNew || !goesBack(writerOf(view, service, each)));
   const since = firstOfLastRun(revisions, mount, image);
-  return since && { service, image, since };
+  if (since === undefined) return undefined;
+  const { specVersion, deployment: number = Number.POSITIVE_INFINITY } = since;
+  const rollback = lastRollbackTo(view, service, mount);
+  if (rollback === undefined || rollback.number < number)
+    return { service, image, version: specVersion, number, isRestored: false };
+  const deployed = revisions.filter(
+    (each) =>
+      (each.deployment ?? 0) <= (rollback.spec.restores ?? 0) &&
+      !writerOf(view, service, each)?.spec.restores,
+  );
+  const version = firstOfLastRun(deployed, mount, image)?.specVersion ?? 0;
+  return { service, image, version, number: rollback.number, isRestored: true };
 }
 
-/** Returns the version of the store at which a deployment other than a rollback gave a service its files; 0 if that is forgotten. */
-function deployedVersionOf(view: StoreView, { service, image }: ProjectFiles, mount: Mount): number {
-  const revisions = view.revisionsOf(service.id).filter((each) => {
-    const writer = writerOf(view, service, each);
-    return !goesBack(writer) && writer?.spec.restores === undefined;
+/** A step that a failed deployment leaves to finish needs its new files, and so does a service that runs only in its new version. */
+function needsNewFiles(view: StoreView, service: Service): boolean {
+  const writer = writerOf(view, service, view.revisionsOf(service.id).at(-1));
+  const entry = writer?.status.changed.find(({ serviceId }) => serviceId === service.id);
+  return Boolean(entry?.holdsFiles || (entry?.isKept && entry.hasRun));
+}
+
+/** Returns the last `shoal rollback` that is in effect, and wants the files that a service has. */
+function lastRollbackTo(view: StoreView, service: Service, mount: Mount): Deployment | undefined {
+  const { name, task } = service.spec;
+  const stack = stackOf(service) ?? '';
+  // The first one counts in any stage: a deployment that changes no service passes them all in one step.
+  const queued = view.deployments.unfinishedOf(stack).slice(1);
+  return view.deployments.byStack(stack).findLast((deployment) => {
+    const { id, spec, status } = deployment;
+    const isInEffect = status.result !== 'replaced' && !queued.some((each) => each.id === id);
+    if (spec.restores === undefined || !isInEffect) return false;
+    const wanted = goesBack(deployment) ? undefined : spec.services.find((each) => each.name === name);
+    return wanted !== undefined && filesImageAt(wanted.task, mount) === filesImageAt(task, mount);
   });
-  return firstOfLastRun(revisions, mount, image)?.specVersion ?? 0;
 }
 
 /** Returns the first of the last revisions in a row that have these files. */

@@ -269,6 +269,32 @@ for (const [name, part] of [
     }),
   );
 
+test.serial('folders: a rollback takes the files of a new service away with it', (t) =>
+  withProject(t, 'extra', async (project) => {
+    project.mount({ web: ['./app:/app'] });
+    project.write({ 'app/code': '1' });
+    await project.deploy();
+    project.mount({ web: ['./app:/app'], extra: ['./app:/app'] });
+    project.write({ 'app/code': '2' });
+    await project.deploy('--only', 'extra');
+    await project.rollBack();
+    t.is(await project.run('web', 'cat /app/code'), '1');
+  }),
+);
+
+test.serial('folders: a mounted directory that the checkout lacks keeps its files inside another one', (t) =>
+  withProject(t, 'nested', async (project) => {
+    project.mount({ web: ['./app:/app'], part: ['./app/part:/part'] });
+    project.write({ 'app/code': '1', 'app/part/file': 'kept' });
+    project.track();
+    await project.deploy();
+    rmSync(join(project.folder, 'app/part'), { recursive: true });
+    project.track();
+    t.notRegex(await project.deploy(), /removed from the project/);
+    t.is(await project.run('part', 'touch /part/new && cat /part/file'), 'kept');
+  }),
+);
+
 test.serial('folders: a small read-only folder cannot be written, and a writable empty file is kept', (t) =>
   withProject(t, 'small', async (project) => {
     project.write({ 'conf/sub/a': 'a', 'acme.json': '' });

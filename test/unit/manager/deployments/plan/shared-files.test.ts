@@ -1,5 +1,6 @@
 import test from 'ava';
 import { fileWritesOf } from '#manager/deployments/plan/file-writes.ts';
+import { restoresFiles } from '#manager/deployments/plan/stale-files.ts';
 import { newerFilesOf } from '#manager/dispatcher/plan/newer-files.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import type { DeploymentId } from '#proto/types/deployment.ts';
@@ -203,6 +204,54 @@ test('shared files: a rollback of the stack writes the files that the directory 
     sim.after(() => sim.deploy([migrate(1, 1), web(1)], { restores: 1 })),
     'succeeded: web 1, sql 1',
   );
+});
+
+for (const last of [[migrate(1, 3, 'files/sql'), web(3)], [web(3)]])
+  test(`shared files: a rollback of ${last.length} services restores the later files of a part`, (t) => {
+    const sim = new Files(migrate(1, 1, 'files/sql'), web(1));
+    sim.deploy([migrate(1, 2, 'files/sql')], ONLY);
+    sim.deploy(last, ONLY);
+    t.is(
+      sim.after(() => sim.deploy([migrate(1, 2, 'files/sql'), web(1)], { restores: 2 })),
+      'succeeded: web 1, sql 2, restarted',
+    );
+  });
+
+for (const keepsOthers of [false, true])
+  test(`shared files: a rollback undoes those of a later service that ${keepsOthers ? 'stays' : 'it removes'}`, (t) => {
+    const sim = new Files(withFiles('web:1', 1));
+    sim.deploy([withFiles('extra:1', 2)], ONLY);
+    const rollback = { ...sim.deployment(1).spec, restores: 1, keepsOthers };
+    t.true(restoresFiles(sim.view, { stack: 'shop', spec: rollback }));
+    t.is(
+      sim.after(() => sim.deploy(rollback.services, rollback)),
+      'succeeded: web 1, sql 1',
+    );
+    t.false(restoresFiles(sim.view, { stack: 'shop', spec: rollback }));
+  });
+
+test('shared files: those of a scheduled job that is deployed alone arrive before it runs', (t) => {
+  const cron = (version: number) =>
+    withFiles('cron:1', version, { ...JOB, labels: { 'shoal.schedule': '@yearly' } });
+  const sim = new Files(cron(1), withFiles('web:1', 1));
+  t.is(
+    sim.after(() => sim.deploy([cron(2)], ONLY)),
+    'succeeded: web 2, sql 2',
+  );
+  t.deepEqual(sim.tasksOf('cron'), []);
+});
+
+test('shared files: the next deployment writes those that a node could not', (t) => {
+  const sim = pair();
+  sim.error = 'the node is down';
+  t.is(sim.deploy([migrate('crash', 2)], ONLY), 'failed');
+  sim.error = undefined;
+  t.true(restoresFiles(sim.view, sim.deployment(1)));
+  t.is(
+    sim.after(() => sim.deploy([web(1)], ONLY)),
+    'succeeded: web 1, sql 1',
+  );
+  t.false(restoresFiles(sim.view, sim.deployment(1)));
 });
 
 test('shared files: those of a job go with it when the project is back at the earlier ones', (t) => {
