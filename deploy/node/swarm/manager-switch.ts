@@ -50,6 +50,8 @@ export class ManagerSwitch implements AsyncDisposable {
   #running: RunningManager | undefined;
   #isLeaving = false;
   #failure: string | undefined;
+  /** The last answer with which the other managers have refused this one. */
+  #refusal: string | undefined;
   /** True if the node was demoted since its manager last ran: its manager state is obsolete. */
   #wasDemoted = false;
   /** Aborted when the role may have changed: ends the delay before the next attempt. */
@@ -278,12 +280,17 @@ export class ManagerSwitch implements AsyncDisposable {
   async #askToJoin(): Promise<ManagerStart> {
     const failed = (error: unknown): void => {
       const isAlone = this.#modules.managers().every((addr) => addr === controlAddrOf(this.#settings));
-      this.#failure = isAlone
-        ? ONLY_STATE_LOST
-        : `this manager has not joined the Raft group yet: ${messageOf(error)}`;
+      if (isAlone) this.#failure = ONLY_STATE_LOST;
+      // A refusal says what to do. The next attempt may first call a manager that is down, such as this one.
+      else if (this.#failure === undefined || this.#failure !== this.#refusal)
+        this.#failure = `this manager has not joined the Raft group yet: ${messageOf(error)}`;
     };
-    const modules = { ...this.#modules, failed };
-    return { start: await askToJoin(this.#caller(), modules, this.#stopping.signal) };
+    try {
+      return { start: await askToJoin(this.#caller(), { ...this.#modules, failed }, this.#stopping.signal) };
+    } catch (error) {
+      this.#refusal = messageOf(error);
+      throw error;
+    }
   }
 
   #caller(): RaftCaller {
