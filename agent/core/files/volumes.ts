@@ -147,6 +147,11 @@ export class LocalVolumes {
     return this.#modules.usedBy(name);
   }
 
+  /** Returns how many have the volume open, such as running containers. */
+  holderCount(name: string): number {
+    return this.#uses.get(name)?.holders.size ?? 0;
+  }
+
   /** Returns the volume of that name and creates it if it does not exist. */
   create(request: Omit<VolumeRequest, 'driver'>): VolumeRecord {
     if (request.name && this.#modules.isInPlugin?.(request.name))

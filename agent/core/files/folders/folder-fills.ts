@@ -108,7 +108,9 @@ export class FolderFills {
     const { volumes, helpers } = this.#modules;
     const { filesImage, dataImage, folderOwner: owner } = volumeSettingsOf(mount.volume);
     const [subject, volume] = [`volume ${mount.source}`, volumes.path(mount.source)];
-    const args = { volume, subpath: subpathOf(mount), owner, ...opts };
+    // The fill itself is one holder.
+    const isInUse = volumes.holderCount(mount.source) > 1;
+    const args = { volume, subpath: subpathOf(mount), owner, isInUse, ...opts };
     if (dataImage !== undefined && (await volumes.inspect(mount.source))?.content === 'empty')
       await this.#withImage(dataImage, ensure, ({ root }) =>
         volumes.fill(mount.source, () => helpers.run(subject, 'fill', { from: root, volume })),

@@ -34,6 +34,8 @@ export interface SyncArgs {
   readonly image?: { readonly id: string; readonly root: string } | undefined;
   /** Also applies the image that this path has had last: the mount of a path above or below it may have written other files since. */
   readonly isForced?: boolean;
+  /** Running containers use the volume. */
+  readonly isInUse?: boolean;
   readonly owner?: FolderOwner | undefined;
   /** The task's user, if it is not root and the mount is writable. */
   readonly writer?: OciUser | undefined;
@@ -62,7 +64,7 @@ const INCOMING = 'incoming';
 
 /** Writes what the project has changed to a path of a volume, and creates that path if it is missing. */
 export function syncFolder(
-  { volume, image, owner, writer, isForced, ...args }: SyncArgs,
+  { volume, image, owner, writer, isForced, isInUse = false, ...args }: SyncArgs,
   { progress }: JobContext,
 ): SyncResult {
   const subpath = nameOf(args.subpath);
@@ -73,7 +75,9 @@ export function syncFolder(
   const [mounted, sent] = [tree.at(subpath, (_, stats) => stats), source?.at(FILES, (_, stats) => stats)];
   const ownerOf = (stats: Stats): FolderOwner => ownerOfNew(stats, { mounted, sent, writer });
   const { conflicts = [], left = [] } =
-    image && source ? merge({ volume, subpath, tree, source, record, progress, ownerOf }, image) : {};
+    image && source
+      ? merge({ volume, subpath, tree, source, record, progress, ownerOf, isInUse }, image)
+      : {};
   if (tree.at(subpath, (_, stats) => stats) === undefined) tree.makeFolder(subpath);
   if (owner !== undefined) tree.maybeSetOwner(subpath, owner);
   if (writer !== undefined) maybeClaim(tree, subpath, writer, progress);
@@ -94,6 +98,7 @@ interface Merging extends Pick<JobContext, 'progress'> {
   readonly source: FolderTree;
   readonly record: FillRecord;
   readonly ownerOf: (sent: Stats) => FolderOwner;
+  readonly isInUse: boolean;
 }
 
 interface Change {
@@ -264,6 +269,11 @@ function note(record: FillRecord, { name, wanted, action }: Change): void {
   if (writtenAt(record, name).length === 0) record.adopted.delete(name);
 }
 
+/** A task that mounts a single file would go on with the old one after a rename, and its writes would be lost. */
+function mayBeMounted({ isInUse, subpath, record }: Merging, name: string): boolean {
+  return isInUse && (name === subpath || record.images.has(name));
+}
+
 /** A task that mounts a removed folder could never use it again, even if a rollback created another in its place. */
 function isMountedFolder({ tree, record }: Merging, name: string): boolean {
   return record.images.has(name) && tree.content(name) === FOLDER;
@@ -281,7 +291,7 @@ function write(merging: Merging, { name, wanted }: Change, file: string): boolea
   if (wanted?.[0] === 'other' || !isUntouched(merging, name)) return false;
   const hasOtherKind = tree.at(name, (_, stats) => stats !== undefined && stats.isDirectory() !== isFolder);
   if (hasOtherKind) tree.remove(name);
-  if (!isFolder) return tree.put(name, file);
+  if (!isFolder) return (mayBeMounted(merging, name) && tree.overwrite(name, file)) || tree.put(name, file);
   return tree.makeFolder(
     name,
     source.at(inImage(merging, name), (_, stats) => stats && merging.ownerOf(stats)),
