@@ -4,6 +4,7 @@ import { callApi } from '#proto/api/client.ts';
 import type { RollbackPlanView, StackRollbackView } from '#proto/api/stacks.ts';
 import { refused } from '#proto/base/errors.ts';
 import { formatProblem } from '#proto/text/deployment-problems.ts';
+import { noticesOf } from '#proto/text/plans/notices.ts';
 import type { RegistryAuth } from '#proto/types/specs.ts';
 import { clusterName } from '../cluster-name.ts';
 import { clientFor } from '../context.ts';
@@ -143,7 +144,10 @@ async function showPlan(
   if (plan.Problems.length > 0) throw refused(plan.Problems.map(formatProblem).join('\n'));
   const title = `Rollback of ${stack.name} to deployment ${plan.Restores} on cluster ${cluster}`;
   const notices = new NoticePrinter({}, { out, errors });
-  notices.add((plan.Notices ?? []).filter(({ Level }) => Level === 'note'));
+  // A rollback that starts returns its warnings itself.
+  notices.add(
+    noticesOf(plan).filter(({ Level }) => Level === 'note' || (plan.Unchanged && Level === 'warning')),
+  );
   if (plan.Unchanged) out.print([`${title}: nothing changes.`]);
   else printStackPlan(out, title, plan, notices);
   return plan;

@@ -1,11 +1,12 @@
 import type { Notice, StackPlanView } from '#proto/api/stacks.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Mount } from '#proto/types/specs.ts';
 import { lostRunOf, lostRunText } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { volumesToBackUp } from '../plan/backups.ts';
-import { unwrittenMountsOf } from '../plan/stale-files.ts';
+import { overwrittenMountsOf, unwrittenMountsOf } from '../plan/stale-files.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import type { Outline } from './outline.ts';
 
@@ -34,9 +35,14 @@ export function dataNotices(view: StoreView, { writes, deployment }: Outline, is
   });
 }
 
-export function unwrittenFilesNotes(view: StoreView, prepared: PreparedStack): string[] {
-  return unwrittenMountsOf(view, prepared).map(
-    ({ volume }) =>
-      `the files of ${volumeSettingsOf(volume).folder} are written again, because an earlier deployment could not restore them`,
-  );
+/** Returns the writes to directories of the project that no change of a service shows. */
+export function fileWriteNotes(view: StoreView, prepared: PreparedStack): string[] {
+  const note = (mounts: readonly Mount[], reason: string): string[] =>
+    mounts.map(
+      ({ volume }) => `the files of ${volumeSettingsOf(volume).folder} are written again, because ${reason}`,
+    );
+  return [
+    ...note(unwrittenMountsOf(view, prepared), 'an earlier deployment could not restore them'),
+    ...note(overwrittenMountsOf(view, prepared), 'a later service has brought others'),
+  ];
 }

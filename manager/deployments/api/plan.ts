@@ -31,7 +31,7 @@ import { newObstacles } from '../forecast/volumes.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import { dangersOf } from './dangers.ts';
-import { backupsOf, dataNotices, unwrittenFilesNotes } from './data-plan.ts';
+import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
 import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
@@ -55,7 +55,7 @@ export async function planStack(
   const outline = outlineOf(copy, prepared);
   const { writes, removed, down, objects } = outline;
   const unfinished = before.deployments.unfinishedOf(stack);
-  const unwritten = unwrittenFilesNotes(before, prepared);
+  const unwritten = fileWriteNotes(before, prepared);
   const isIdle = [writes, removed, down, objects, unfinished, unwritten, problems].every(
     ({ length }) => length === 0,
   );

@@ -9,6 +9,7 @@ import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
 import { lastFilesOf, type ProjectFiles } from '../../orchestrator/volumes/project-files.ts';
 import { runsRelease } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
+import { jobStopsAtMs } from './held-files.ts';
 import { staleMountsOf } from './stale-files.ts';
 import type { Step, StepInput } from './step.ts';
 
@@ -28,15 +29,13 @@ export interface FileWrite {
 }
 
 /** Returns the step that waits for the nodes, or how their writes have ended. */
-export function awaitFileWrites({
-  view,
-  deployment,
-  fileWrites,
-}: StepInput): Step | { readonly error?: string } {
+export function awaitFileWrites(input: StepInput): Step | { readonly error?: string } {
+  const { view, deployment, fileWrites, nowMs } = input;
   const { id, status } = deployment;
-  if (fileWrites === undefined || (!status.writesFiles && fileWritesOf(view, deployment).length === 0))
-    return {};
-  return (status.writesFiles && fileWrites.get(id)) || { status: { ...status, writesFiles: true } };
+  if (status.writesFiles) return fileWrites?.get(id) ?? { status };
+  if (fileWrites === undefined || fileWritesOf(view, deployment).length === 0) return {};
+  const untilMs = Math.max(...status.changed.map((entry) => jobStopsAtMs(input, entry)));
+  return untilMs > nowMs ? { status, requeueAtMs: untilMs } : { status: { ...status, writesFiles: true } };
 }
 
 /** Returns what nodes must write before a deployment ends. */

@@ -30,16 +30,19 @@ export function filesHeldUntilMs(input: StepInput, entry: ChangedService): numbe
   return Math.max(0, ...sharers.map((other) => usesFilesUntilMs(input, other)));
 }
 
-/** Returns until when the tasks of a service may work with the project's files. A job that is being stopped may go on for its grace period. */
-export function usesFilesUntilMs(input: StepInput, entry: ChangedService): number {
-  const { view, deployment } = input;
-  if (volumesOf(view, entry).length === 0) return 0;
-  const runs =
-    entry.action === 'run' &&
-    !entry.isLeft &&
-    view.tasks.lazyByService(entry.serviceId).some((task) => isOnNode(task) && !isLost(task, view.nodes));
-  const stoppedAtMs = Math.max(entry.atMs, deployment.status.stageSinceMs);
-  return Math.max(busyUntilMs(input, entry), runs ? stoppedAtMs + STOP_WAIT_MS_MAX : 0);
+/** Returns until when the tasks of a service may work with the project's files. */
+function usesFilesUntilMs(input: StepInput, entry: ChangedService): number {
+  const busyMs = volumesOf(input.view, entry).length === 0 ? 0 : busyUntilMs(input, entry);
+  return Math.max(busyMs, jobStopsAtMs(input, entry));
+}
+
+/** Returns until when a job that the deployment stops may go on with the project's files, as in its grace period; 0 if it does not. */
+export function jobStopsAtMs({ view, deployment }: StepInput, entry: ChangedService): number {
+  if (entry.action !== 'run' || entry.isLeft || volumesOf(view, entry).length === 0) return 0;
+  const runs = view.tasks
+    .lazyByService(entry.serviceId)
+    .some((task) => isOnNode(task) && !isLost(task, view.nodes));
+  return runs ? Math.max(entry.atMs, deployment.status.stageSinceMs) + STOP_WAIT_MS_MAX : 0;
 }
 
 /** Returns the service for which the rollback of another one waits. */

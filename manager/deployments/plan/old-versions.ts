@@ -25,7 +25,6 @@ import {
   stepOf,
   withLogLines,
 } from './going-back.ts';
-import { usesFilesUntilMs } from './held-files.ts';
 import { interferenceMessage } from './interference.ts';
 import { restartsOf } from './restarts.ts';
 import { busyUntilMs, markedIfCutShort, newService, stayingServices } from './spared.ts';
@@ -60,9 +59,6 @@ export function awaitOldVersions(given: StepInput): Step {
 
 function finishGoingBack(input: StepInput, staying: ReadonlySet<string>): Step {
   const { status } = input.deployment;
-  const stopping = status.changed.filter(({ action, isLeft }) => action === 'run' && !isLeft);
-  const untilMs = Math.max(0, ...stopping.map((entry) => usesFilesUntilMs(input, entry)));
-  if (untilMs > input.nowMs) return { status, requeueAtMs: untilMs };
   const files = awaitFileWrites(input);
   if ('status' in files) return files;
   const goingBackError = status.goingBackError ?? files.error;

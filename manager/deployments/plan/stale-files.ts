@@ -1,6 +1,8 @@
 import type { ChangedService, Deployment } from '#proto/types/deployment.ts';
+import { isScheduled } from '#proto/types/job-schedule.ts';
 import type { Service } from '#proto/types/objects.ts';
-import { isJob, type Mount, type ServiceSpec } from '#proto/types/specs.ts';
+import { volumeSettingsOf } from '#proto/types/settings/read.ts';
+import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { filesImageAt, filesMountsOf } from '#proto/types/volumes/mounted-images.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { isOnNode } from '../../orchestrator/volumes/bindings.ts';
@@ -20,29 +22,35 @@ export function staleMountsOf(view: StoreView, deployment: Deployment, staying: 
     filesMountsOf(task).filter(
       (mount) => filesImageAt(task, mount) !== lastFilesOf(view, staying, mount)?.image,
     );
-  // The specs of a deployment that this one has replaced are not known here.
+  const replaced = replacedBy(view, deployment).flatMap((each) => each.spec.services);
   if (status.stage === 'going-back')
-    return status.changed
-      .flatMap(({ name, before }) => wantedOf(name) ?? before ?? [])
-      .flatMap((each) => (spec.replaces ? filesMountsOf(each.task) : notLast(each)));
+    return [...replaced, ...status.changed.flatMap(({ name }) => wantedOf(name) ?? [])].flatMap(notLast);
   const undone = servicesOfStack(view, stack).filter((service) =>
     spec.restores === undefined ? !staying.includes(service) : wantedOf(service.spec.name) === undefined,
   );
   return [
     ...status.changed.flatMap((entry) => changedMountsOf(view, deployment, entry)),
-    ...undone.flatMap((service) => notLast(service.spec)),
+    ...[...replaced, ...undone.map((service) => service.spec)].flatMap(notLast),
     ...unwrittenMountsOf(view, deployment),
   ];
+}
+
+function replacedBy(view: StoreView, { stack, number }: Deployment): Deployment[] {
+  const earlier = view.deployments.byStack(stack).filter((each) => each.number < number);
+  // One that was aborted while it waited has changed nothing, and may lie in between.
+  const last = earlier.findLastIndex(
+    ({ status }) => status.result !== 'replaced' && status.changed.length > 0,
+  );
+  return earlier.slice(last + 1).filter(({ status }) => status.result === 'replaced');
 }
 
 /** Only a whole deployment starts a task for every user of a changed directory. A scheduled run in progress keeps its files. */
 function changedMountsOf(view: StoreView, { spec }: Subject, { serviceId, before }: ChangedService): Mount[] {
   const present = view.services.get(serviceId)?.spec;
-  if (present === undefined || !(spec.keepsOthers || spec.replaces || spec.restores !== undefined)) return [];
-  if (isJob(present.mode) && view.tasks.lazyByService(serviceId).some(isOnNode)) return [];
+  if (present === undefined || !(spec.keepsOthers || spec.restores !== undefined)) return [];
+  if (isScheduled(present) && view.tasks.lazyByService(serviceId).some(isOnNode)) return [];
   return filesMountsOf(present.task).filter(
-    (mount) =>
-      spec.replaces || filesImageAt(present.task, mount) !== (before && filesImageAt(before.task, mount)),
+    (mount) => filesImageAt(present.task, mount) !== (before && filesImageAt(before.task, mount)),
   );
 }
 
@@ -61,15 +69,19 @@ export function unwrittenMountsOf(view: StoreView, { stack, spec }: Subject): Mo
   });
 }
 
+/** Returns the paths of a rollback that have the files of a service which its target did not have. */
+export function overwrittenMountsOf(view: StoreView, { stack, spec }: Subject): Mount[] {
+  const isOverwritten = (mount: Mount): boolean => {
+    const last = lastFilesOf(view, servicesOfStack(view, stack), mount);
+    const isLater = spec.services.every(({ name }) => name !== last?.service.spec.name);
+    return last !== undefined && isLater && last.image !== volumeSettingsOf(mount.volume).filesImage;
+  };
+  return spec.restores === undefined
+    ? []
+    : spec.services.flatMap(({ task }) => filesMountsOf(task)).filter(isOverwritten);
+}
+
 /** Whether a rollback has files to write, although the services have their specs. */
 export function restoresFiles(view: StoreView, rollback: Subject): boolean {
-  const { services } = rollback.spec;
-  const isOfOther = (mount: Mount): boolean => {
-    const last = lastFilesOf(view, servicesOfStack(view, rollback.stack), mount);
-    return last !== undefined && services.every(({ task }) => filesImageAt(task, mount) !== last.image);
-  };
-  return (
-    unwrittenMountsOf(view, rollback).length > 0 ||
-    services.flatMap(({ task }) => filesMountsOf(task)).some(isOfOther)
-  );
+  return unwrittenMountsOf(view, rollback).length > 0 || overwrittenMountsOf(view, rollback).length > 0;
 }

@@ -279,6 +279,11 @@ test.serial('folders: a rollback takes the files of a new service away with it',
     await project.deploy('--only', 'extra');
     await project.rollBack();
     t.is(await project.run('web', 'cat /app/code'), '1');
+    await project.deploy('--only', 'web');
+    project.write({ 'app/code': '3' });
+    await project.deploy('--only', 'extra');
+    await project.rollBack();
+    t.is(await project.run('web', 'cat /app/code'), '2', 'also if the service stays');
   }),
 );
 
@@ -292,6 +297,19 @@ test.serial('folders: a mounted directory that the checkout lacks keeps its file
     project.track();
     t.notRegex(await project.deploy(), /removed from the project/);
     t.is(await project.run('part', 'touch /part/new && cat /part/file'), 'kept');
+  }),
+);
+
+test.serial('folders: a task that mounts a single file shares it after a deployment has changed it', (t) =>
+  withProject(t, 'single', async (project) => {
+    const file = { type: 'bind', source: './app/conf', target: '/conf', 'x-shoal-path': 'files' };
+    project.mount({ web: ['./app:/app'], one: [file] });
+    project.write({ 'app/conf': 'first' });
+    await project.deploy();
+    project.write({ 'app/conf': 'new' });
+    await project.deploy('--only', 'web');
+    t.is(await project.run('one', 'printf +own >> /conf; cat /conf'), 'new+own');
+    t.is(await project.run('web', 'cat /app/conf'), 'new+own');
   }),
 );
 

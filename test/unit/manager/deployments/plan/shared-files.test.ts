@@ -175,6 +175,20 @@ for (const ofWeb of [AFTER_MIGRATION, {}])
     t.deepEqual([sim.finish(), sim.versions.sql, sim.seconds() < 60], ['aborted', 1, true]);
   });
 
+test('shared files: a rollback that replaces an abort writes them when the migration has stopped', (t) => {
+  const sim = pair();
+  const { outcome } = sim;
+  sim.outcome = (task, spec, step) => (step === 'stop' ? 'hangs' : outcome(task, spec, step));
+  sim.submit([migrate('long', 2)], ONLY);
+  sim.advance(10_000);
+  sim.abort();
+  sim.submit([migrate(1, 1), web(1)], { restores: 1, replaces: true });
+  sim.advance(20_000);
+  t.is(sim.versions.sql, 2);
+  sim.outcome = outcome;
+  t.deepEqual([sim.finish(), sim.versions.sql], ['succeeded', 1]);
+});
+
 test('shared files: a service that runs only in its new version keeps the new files', (t) => {
   const sim = new Files(withFiles('web:1', 1), app('api:1'));
   sim.submit([withFiles('web:2', 2), app('api:bad', { after: 'web:healthy' })]);
