@@ -93,6 +93,8 @@ const WITH_BUILDKIT: Rules = {
 
 /** The working folder and the volumes of the base image `linked`, and the volumes that generated builds declare. */
 const CONTAINER_FOLDER = /^\/(usr\/src|data|rel|v|srv|srv\/data)(\/|$)/;
+/** The last name of such a folder, or of one around it. */
+const COPIED_CONTAINER_FOLDER = /\/(src|data|rel|v|srv|shared)$/;
 /** Has the names of the links to directories in generated builds. */
 const WILDCARD_BELOW_LINK = /\b(soft|sub|lib|link|clash\/app)\/[^\s"]*[*?[]|[*?\]]\/[\s"]/;
 
@@ -113,6 +115,11 @@ const WITH_CLASSIC_BUILDER: Rules = {
     shoal.replace(/^file [246](?=\d{3} )/, 'file ').replace(/ security\.capability=\w+/, '') === peer,
   'Missing working directories and volumes': ({ subject, shoal, peer }, { dockerfile }) =>
     (shoal === 'none' && peer === 'directory 755 0:0' && CONTAINER_FOLDER.test(subject)) ||
+    // A copy from a stage takes such a folder to any path, and may give it another owner.
+    (shoal === 'none' &&
+      peer.startsWith('directory 755 ') &&
+      dockerfile.includes('--from=') &&
+      COPIED_CONTAINER_FOLDER.test(subject)) ||
     // `--chown` applies to a destination only if the copy creates it.
     (subject === '/usr/src' &&
       peer === 'directory 755 0:0' &&
