@@ -247,8 +247,9 @@ export class ServiceState {
    * satisfies the new one. Changes that do not affect tasks (replicas, most labels, update settings) never make them
    * outdated.
    */
-  isOutdated(task: Placed): boolean {
+  isOutdated(task: Placed | Task | LazyTask): boolean {
     if (task.specVersion === this.service.specVersion) return false;
+    if (isFinishedByRollback(this.service) && isComplete(task)) return false;
     const difference = this.#differenceOf(task.specVersion);
     if (difference !== 'placement') return difference === 'all';
     const node = task.nodeId === undefined ? undefined : this.view.nodes.get(task.nodeId);
@@ -312,6 +313,15 @@ export class ServiceState {
     this.#differences.set(specVersion, difference);
     return difference;
   }
+}
+
+/** Whether a service that is no job has got its spec from a rollback, which leaves its finished tasks in place. */
+export function isFinishedByRollback({ spec, withoutRun }: Service): boolean {
+  return withoutRun === true && !isJob(spec.mode);
+}
+
+function isComplete(task: Placed | Task | LazyTask): boolean {
+  return ('status' in task ? task.status.state : 'state' in task && task.state) === TaskState.Complete;
 }
 
 const NO_VOLUMES: readonly Volume[] = [];

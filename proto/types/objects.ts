@@ -211,7 +211,7 @@ export interface Service extends Stored {
   readonly scaling?: ServiceScaling;
   /** Present for jobs that run at scheduled times. */
   readonly schedule?: JobSchedule;
-  /** A rollback has restored the spec of this job. It counts as completed, and runs again after its next update. */
+  /** A rollback has restored the spec of this job, or of a service that has exited with 0. It runs again after its next update. */
   readonly withoutRun?: boolean;
   /** The tasks were stopped because no requests came (label `shoal.autoscale.idle`). A request or a write of the spec ends that. */
   readonly asleep?: boolean;

@@ -19,6 +19,7 @@ import type { Change } from '../../store/changes.ts';
 import type { StoreCopy, StoreView } from '../../store/view.ts';
 import type { PreparedStack } from '../control/prepare.ts';
 import { forecast } from '../forecast/forecast.ts';
+import { stepChangesOf } from '../plan/finished-steps.ts';
 import { type Outline, removalOf, type ServiceWrite } from './outline.ts';
 
 /** These labels only make tasks wait, for other services or for a user. */
@@ -66,12 +67,15 @@ async function forecastWrites(
   signal: AbortSignal,
 ): Promise<StackForecast> {
   const unfinished = copy.view().deployments.unfinishedOf(prepared.stack);
-  const write = ({ id, spec, runsJob }: ServiceWrite): Change[] =>
-    specWriteChanges(id, withoutWaiting(spec), {
+  const write = ({ id, before, spec, runsJob, staysFinished }: ServiceWrite): Change[] => [
+    ...specWriteChanges(id, withoutWaiting(spec), {
       deployment: outline.deployment.number,
       isConfined: outline.deployment.spec.isConfined,
       withoutRun: !runsJob,
-    });
+      staysFinished,
+    }),
+    ...(before ? stepChangesOf(new ServiceState(copy.view(), before), spec, staysFinished) : []),
+  ];
   const changes = [
     ...unfinished.map(({ id }): Change => ({ kind: 'delete', table: 'deployment', id })),
     ...prepared.changes,

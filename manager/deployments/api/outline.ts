@@ -21,6 +21,7 @@ export interface ServiceWrite {
   readonly before: Service | undefined;
   readonly spec: ServiceSpec;
   readonly runsJob: boolean;
+  readonly staysFinished: boolean;
 }
 
 /** What a deployment would do, as far as that follows from specs alone. */
@@ -53,7 +54,8 @@ export function outlineOf(copy: StoreCopy, prepared: PreparedStack): Outline {
     .map((member): ServiceWrite => {
       const before = member.state?.service;
       const id = before?.id ?? deriveId<'service'>(`${view.version}/${member.wanted.name}`);
-      return { id, before, spec: specToWrite(before, member.wanted), runsJob: members.runsJob(member) };
+      const [runsJob, staysFinished] = [members.runsJob(member), members.staysFinished(member)];
+      return { id, before, spec: specToWrite(before, member.wanted), runsJob, staysFinished };
     });
   const writes = open.filter((write) => write.runsJob || write.spec !== write.before?.spec);
   const down = open.filter((write) => !writes.includes(write)).map((write) => write.spec.name);

@@ -28,6 +28,7 @@ import { watchInterruptions } from '../forecast/interruptions.ts';
 import { promiseWarnings } from '../forecast/promises.ts';
 import { serviceDifferences } from '../forecast/routes.ts';
 import { newObstacles } from '../forecast/volumes.ts';
+import { stepsLeftRunning } from '../plan/running-steps.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
 import { dangersOf } from './dangers.ts';
@@ -263,13 +264,17 @@ function waitsOf(view: StoreView, { deployment, down, writes }: Outline): string
   ];
 }
 
-function stepNotes(view: StoreView, { deployment: { stack, spec } }: Outline, nowMs: number): string[] {
+function stepNotes(view: StoreView, { deployment }: Outline, nowMs: number): string[] {
+  const { stack, spec } = deployment;
+  const note = (name: string, command: string): string =>
+    `${name} may be migrating data, so it gets time to finish first. To stop it halfway, run ${command}`;
   const [first] = view.deployments.unfinishedOf(stack);
-  if (first === undefined || !spec.replaces) return [];
-  return awaitedSteps(view, first, nowMs).map(
-    ({ name }) =>
-      `${name} may be migrating data, so it gets time to finish first. To stop it halfway, run "shoal stack abort ${stack} ${first.number}"`,
-  );
+  if (first === undefined)
+    return stepsLeftRunning(view, deployment, nowMs).map(({ name }) =>
+      note(name, `"shoal stop ${name}" before this deployment`),
+    );
+  const steps = spec.replaces ? awaitedSteps(view, first, nowMs) : [];
+  return steps.map(({ name }) => note(name, `"shoal stack abort ${stack} ${first.number}"`));
 }
 
 /** Returns a danger for each secret or config that a changed file, or a rollback, takes from a rotation. */

@@ -1,16 +1,67 @@
 import type { ChangedService } from '#proto/types/deployment.ts';
-import { isJob } from '#proto/types/specs.ts';
+import type { Task } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import { isJob, type ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
+import { endedAtMs, runningSinceMs } from '#scheduler/slots.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
+import { hasHealthCheck } from '../../orchestrator/lifecycle.ts';
 import { presentService } from '../../orchestrator/plan-difference.ts';
-import { hasSucceeded } from '../../orchestrator/slots.ts';
+import { isFinishedByRollback, type ServiceState } from '../../orchestrator/service-state.ts';
+import { endedByItself, hasSucceeded, newestOf } from '../../orchestrator/slots.ts';
+import { isServer } from '../../orchestrator/steps.ts';
+import { successorTask } from '../../orchestrator/succession.ts';
 import type { Change } from '../../store/changes.ts';
 import type { StepInput } from './step.ts';
+import { changesTasks, haveSameContainers } from './wanted-spec.ts';
 
-/**
- * Removes a deployment's tasks from the slots that had finished before it. With the old spec those slots are then finished
- * again, so that a rollback runs no old migration on newer data.
- */
+/* Keeps a rollback from running an old migration on newer data, if the migration is an ordinary service that exits with 0. */
+
+/** Whether a service has done its work with an earlier spec, by the tasks that were created before `untilMs`. */
+export function hasFinishedWith(
+  state: ServiceState,
+  spec: ServiceSpec,
+  untilMs = Number.POSITIVE_INFINITY,
+): boolean {
+  if (isJob(spec.mode) || !state.tasks.some((task) => task.state === TaskState.Complete)) return false;
+  const isEarlier = (task: Task): boolean => task.createdAtMs < untilMs;
+  return state.slots.every(({ tasks }) => showsFinish(state, spec, tasks.filter(isEarlier)));
+}
+
+/** A server may exit with 0, too, and a rollback must start it: after a version that does so by mistake, or after its own stop. */
+function showsFinish(state: ServiceState, spec: ServiceSpec, tasks: readonly Task[]): boolean {
+  const succeeded = tasks.filter((task) => hasSucceeded({ ...state.service, spec }, task));
+  const own = tasks.findLast((task) => hasContainersOf(state, task, spec));
+  // The history of tasks may be shorter than that of deployments.
+  if (own === undefined) return succeeded.length > 1 && tasks.every(endedByItself);
+  return succeeded.includes(own) && (succeeded.at(-1) === tasks.at(-1) || looksLikeStep(spec, own));
+}
+
+function looksLikeStep(spec: ServiceSpec, task: Task): boolean {
+  const runMs = endedAtMs(task) - (runningSinceMs(task) ?? task.createdAtMs);
+  return !isServer(spec) && !hasHealthCheck(spec) && runMs <= settingsOf(spec).updateDeadlineMs;
+}
+
+function hasContainersOf({ view }: ServiceState, task: Task, spec: ServiceSpec): boolean {
+  const revision = view.revision(task.serviceId, task.specVersion);
+  return revision !== undefined && haveSameContainers(revision.task, spec.task);
+}
+
+/** Returns the changes of tasks that go with a new spec, so that a step stays finished in a rollback, and runs after one. */
+export function stepChangesOf(state: ServiceState, spec: ServiceSpec, staysFinished: boolean): Change[] {
+  if (!changesTasks(state.service, spec)) return [];
+  return staysFinished ? removalsOfUnfinishedRuns(state, spec) : repeatsAfterRollback(state, spec);
+}
+
+/** Removes the tasks that follow the last success of each slot, which is then finished again. */
+function removalsOfUnfinishedRuns({ service, slots }: ServiceState, spec: ServiceSpec): Change[] {
+  return slots.flatMap(({ tasks }) => {
+    const last = tasks.findLast((task) => hasSucceeded({ ...service, spec }, task));
+    return last === undefined ? [] : removalsAfter(last, tasks);
+  });
+}
+
+/** Removes a deployment's tasks from the slots that had finished before it. */
 export function removalsOfLaterRuns(
   { view, deployment }: StepInput,
   { serviceId, before }: ChangedService,
@@ -19,8 +70,22 @@ export function removalsOfLaterRuns(
   if (service === undefined || before === undefined || isJob(before.mode)) return [];
   return stateOf(view, service).slots.flatMap(({ tasks }) => {
     const last = tasks.findLast(({ createdAtMs }) => createdAtMs < deployment.createdAtMs);
-    if (last === undefined || !hasSucceeded({ ...service, spec: before }, last)) return [];
-    const later = tasks.slice(tasks.indexOf(last) + 1);
-    return later.map(({ id }): Change => ({ kind: 'setDesired', taskId: id, desired: TaskState.Remove }));
+    return last && hasSucceeded({ ...service, spec: before }, last) ? removalsAfter(last, tasks) : [];
   });
+}
+
+function removalsAfter(last: Task, tasks: readonly Task[]): Change[] {
+  const later = tasks.slice(tasks.indexOf(last) + 1);
+  return later.map(({ id }) => ({ kind: 'setDesired', taskId: id, desired: TaskState.Remove }));
+}
+
+/**
+ * Runs a version again that a rollback has left, as a job would run. No update would replace its last task, although the user
+ * may have restored the data from before it.
+ */
+function repeatsAfterRollback(state: ServiceState, spec: ServiceSpec): Change[] {
+  if (!isFinishedByRollback(state.service)) return [];
+  return state.slots
+    .filter((slot) => hasContainersOf(state, newestOf(slot), spec))
+    .map((slot) => successorTask(state, slot, { startFirst: true, isUpdate: true }));
 }

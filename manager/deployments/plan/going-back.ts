@@ -20,7 +20,7 @@ import {
   surroundingsOf,
   whyUnwritable,
 } from './conflicts.ts';
-import { removalsOfLaterRuns } from './finished-steps.ts';
+import { hasFinishedWith, removalsOfLaterRuns } from './finished-steps.ts';
 import { filesHeldUntilMs } from './held-files.ts';
 import { interferenceMessage, interferenceWith, removedService } from './interference.ts';
 import { peerAheadOf } from './peers.ts';
@@ -185,6 +185,7 @@ export function changesToRestore(
       deployment: input.deployment.number,
       author: AUTOMATIC,
       withoutRun: true,
+      staysFinished: hasFinishedWith(state, before, input.deployment.createdAtMs),
       update,
     });
   if (spec !== service.spec) return write();

@@ -16,6 +16,7 @@ import { causeOfLostRun, repeatLostRuns } from './lost-runs.ts';
 import { isWritten, Members, type WrittenMember } from './members.ts';
 import { movedPortsOf } from './moved-ports.ts';
 import { restartsOf } from './restarts.ts';
+import { cutMarkOf, stepsLeftRunning } from './running-steps.ts';
 import { enter, finish, removal, type Step, type StepInput, stoppingUntilMs, withStatus } from './step.ts';
 import {
   type Cause,
@@ -33,6 +34,9 @@ export function begin(input: StepInput): Step {
   const { view, deployment } = input;
   const cause = whyImpossible(input, new Members(view, deployment));
   if (cause !== undefined) return fail(input, cause);
+  const steps = stepsLeftRunning(view, deployment, input.nowMs);
+  if (steps.length > 0)
+    return { status: deployment.status, requeueAtMs: Math.min(...steps.map(({ untilMs }) => untilMs)) };
   const existing = deployment.spec.services.flatMap(({ name }) => (view.services.byName(name) ? name : []));
   const movedPorts = movedPortsOf(input);
   // The images of a deployment that is restored were kept, and a rollback is urgent.
@@ -149,11 +153,12 @@ function check(input: StepInput, members: Members, member: WrittenMember): Check
 function removeOthers(input: StepInput): Step {
   const { view, deployment, nowMs } = input;
   const leaving = leavingServices(view, deployment);
-  const entryOf = ({ id, spec }: Service): ChangedService => ({
-    name: spec.name,
-    serviceId: id,
+  const entryOf = (service: Service): ChangedService => ({
+    name: service.spec.name,
+    serviceId: service.id,
     action: 'remove',
     atMs: nowMs,
+    ...cutMarkOf(input, service),
   });
   return {
     status: {

@@ -11,10 +11,11 @@ import { lostRunOf } from '../../orchestrator/due-jobs/due.ts';
 import { stateOf } from '../../orchestrator/in-scope.ts';
 import { isRunHeldUp, resultOfRun } from '../../orchestrator/jobs.ts';
 import { type Readiness, readinessOf } from '../../orchestrator/rollout/readiness.ts';
-import { openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
+import { isFinishedByRollback, openCanaryOf, type ServiceState } from '../../orchestrator/service-state.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { outdatedSlots } from '../../orchestrator/update-progress.ts';
 import type { StoreView } from '../../store/view.ts';
+import { hasFinishedWith } from './finished-steps.ts';
 import { isServing } from './peers.ts';
 import { mayAwaitSidecar } from './sidecars.ts';
 import { changesTasks, isUnchanged } from './wanted-spec.ts';
@@ -90,6 +91,13 @@ export class Members {
     const result = isScheduled(service.spec) ? 'failed' : resultOfRun(state, 0);
     // Any new spec stops a run in progress, so the run has to start again.
     return result === undefined ? isRunHeldUp(state) || !isUnchanged(service, wanted) : result === 'failed';
+  }
+
+  /** Whether a service that has exited with 0 gets its spec without running, as a job does in a rollback. */
+  staysFinished({ wanted, state }: Member): boolean {
+    if (state === undefined) return false;
+    if (!changesTasks(state.service, wanted)) return isFinishedByRollback(state.service);
+    return this.#spec.restores !== undefined && hasFinishedWith(state, wanted);
   }
 
   /** Returns the members that a member depends on. Other services are left to the label `shoal.depends-on` itself. */

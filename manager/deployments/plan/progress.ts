@@ -10,6 +10,7 @@ import { backupSummaryOf } from './backups.ts';
 import { fileHolderOf } from './held-files.ts';
 import { isWritten, type Member, Members } from './members.ts';
 import { peerAheadOf } from './peers.ts';
+import { stepsLeftRunning } from './running-steps.ts';
 import { isUnchangedButScaled } from './wanted-spec.ts';
 
 interface ServiceProgress {
@@ -175,19 +176,15 @@ function progressBack(view: StoreView, deployment: Deployment, entry: ChangedSer
 }
 
 function summaryOf(view: StoreView, deployment: Deployment, services: readonly ServiceProgress[]): string {
-  const { stack, number, status } = deployment;
+  const { status } = deployment;
   if (status.result !== undefined) return summaryOfResult(deployment);
   if (status.writesFiles) return "waits for the nodes to write the project's files";
   const detailed = services.filter(({ detail }) => detail !== undefined);
   const busy = detailed.find(({ step }) => step !== 'waiting') ?? detailed[0];
   const awaited = busy && `${busy.name}: ${busy.detail}`;
   switch (status.stage) {
-    case 'waiting': {
-      const [first] = view.deployments.unfinishedOf(stack);
-      return first && first.number !== number
-        ? `waits for deployment ${first.number} to end`
-        : 'is about to begin';
-    }
+    case 'waiting':
+      return summaryOfWait(view, deployment);
     case 'fetching':
       return 'the nodes fetch the images';
     case 'backing-up':
@@ -201,6 +198,16 @@ function summaryOf(view: StoreView, deployment: Deployment, services: readonly S
     case 'going-back':
       return `rolling back${awaited ? `: ${awaited}` : ''}`;
   }
+}
+
+function summaryOfWait(view: StoreView, deployment: Deployment): string {
+  const { stack, number, status } = deployment;
+  const [first] = view.deployments.unfinishedOf(stack);
+  if (first && first.number !== number) return `waits for deployment ${first.number} to end`;
+  const [step] = stepsLeftRunning(view, deployment, status.stageSinceMs);
+  return step
+    ? `waits for ${step.name}, which may be migrating data; to stop it halfway, run "shoal stack abort ${stack}" and "shoal stop ${step.name}"`
+    : 'is about to begin';
 }
 
 function summaryOfResult(deployment: Deployment): string {

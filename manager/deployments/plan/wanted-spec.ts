@@ -86,7 +86,7 @@ function withPlacementOf(present: TaskSpec, wanted: TaskSpec): TaskSpec {
   return { ...rest, ...(placement && { placement }) };
 }
 
-function haveSameContainers(a: TaskSpec, b: TaskSpec): boolean {
+export function haveSameContainers(a: TaskSpec, b: TaskSpec): boolean {
   return sameValue(containersOf(a), containersOf(b));
 }
 

@@ -23,11 +23,13 @@ import {
   surroundingsOf,
   whyUnwritable,
 } from './conflicts.ts';
+import { stepChangesOf } from './finished-steps.ts';
 import type { Member, Members } from './members.ts';
+import { cutMarkOf } from './running-steps.ts';
 import { awaitsRemoval, replacesSidecar } from './sidecars.ts';
 import { removal, type Step, type StepInput } from './step.ts';
 import type { Cause } from './verdicts.ts';
-import { specToWrite } from './wanted-spec.ts';
+import { changesTasks, specToWrite } from './wanted-spec.ts';
 
 /* Gives services their wanted specs, and records in the same transaction what they go back to. */
 
@@ -54,7 +56,7 @@ export function planWrites(input: StepInput, members: Members): Step | Cause | u
     ...members.all
       .filter((member) => !due.includes(member))
       .flatMap((member) => maybeGiveUpPorts(input, member, specs)),
-    ...due.map((member) => writeMember(input, member, members.runsJob(member))),
+    ...due.map((member) => writeMember(input, members, member)),
   ];
   const changed = withEntries(
     deployment.status.changed,
@@ -95,9 +97,10 @@ export function withEntries(
   return [...changed.filter(({ name }) => !names.has(name)), ...added];
 }
 
-function writeMember(input: StepInput, member: Member, runs: boolean): Write {
+function writeMember(input: StepInput, members: Members, member: Member): Write {
   const { deployment, nowMs } = input;
   const { wanted, state } = member;
+  const [runs, staysFinished] = [members.runsJob(member), members.staysFinished(member)];
   const spec = specToWrite(state?.service, wanted);
   const serviceId =
     state?.service.id ?? deriveId<'service'>(`${deployment.id}/${deployment.number}/${wanted.name}`);
@@ -113,6 +116,7 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
     action === 'update' && member.readiness?.ready && !ignoresRequests && restores === undefined;
   const compared = isCompared &&
     routesOf(wanted).length > 0 && { requestsBefore: { requests: 0, serverErrors: 0 } };
+  const stopsTasks = state && (isJob(spec.mode) ? !isSame : changesTasks(state.service, wanted));
   return {
     entry: {
       name: wanted.name,
@@ -122,6 +126,7 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
       ...(before && { before }),
       ...compared,
       ...(state && stopMarkOf(input, state.service)),
+      ...(stopsTasks && cutMarkOf(input, state.service)),
     },
     changes: [
       ...(isSame
@@ -131,9 +136,11 @@ function writeMember(input: StepInput, member: Member, runs: boolean): Write {
             author: deployment.author,
             isConfined: deployment.spec.isConfined,
             withoutRun: !runs,
+            staysFinished,
           })),
       ...(state === undefined ? [] : [...resumeChanges(state), ...startChanges(state.service)]),
       ...(state && runs && !isJob(spec.mode) ? newTasksOf(state) : []),
+      ...(state ? stepChangesOf(state, spec, staysFinished) : []),
     ],
   };
 }
@@ -197,6 +204,7 @@ function entryOf(input: StepInput, service: Service, action: 'update' | 'remove'
     atMs: input.nowMs,
     ...(before && { before }),
     ...stopMarkOf(input, service),
+    ...(action === 'remove' && cutMarkOf(input, service)),
   };
 }
 

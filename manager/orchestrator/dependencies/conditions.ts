@@ -26,7 +26,7 @@ export const AWAITED: Readonly<Record<Condition, string>> = {
 export function isMet(state: ServiceState, condition: Condition, anySpec: boolean): boolean {
   const { view, service } = state;
   const { mode } = service.spec;
-  if (service.withoutRun) return true;
+  if (service.withoutRun && isJob(mode)) return true;
   // Only a service that was healthy falls asleep.
   if (service.asleep) return !service.stopped && condition !== 'completed';
   if (isJob(mode) && condition === 'completed') return hasCompleted(state);

@@ -39,7 +39,8 @@ export function readinessOf(state: ServiceState): Readiness {
   const slots = groupBySlot(state.tasks).filter((tasks) => isWantedSlot(state, tasks));
   const desired =
     desiredOf(service.spec, state) + slots.filter((tasks) => isOnSilentNode(state, tasks)).length;
-  if (service.withoutRun) return { desired, ready: desired, started: desired, isUp: true };
+  if (service.withoutRun && isJob(service.spec.mode))
+    return { desired, ready: desired, started: desired, isUp: true };
   const unhealthy = new Set(unhealthyTasksOf(state).map(slotKeyOf));
   const states = slots.map((tasks) => {
     const found = stateOfSlot(state, tasks);

@@ -32,7 +32,8 @@ export function shownUpdateOf(view: StoreView, service: Service): UpdateStatus |
     };
   };
   if (isScheduled(service.spec) && !isForced(service)) return status('completed', SCHEDULED);
-  if (service.withoutRun) return status('completed', 'the spec was restored without a run');
+  if (service.withoutRun && isJob(service.spec.mode))
+    return status('completed', 'the spec was restored without a run');
   if (service.asleep) return status('completed', service.stopped ? STOPPED : ASLEEP);
   const failure = failureOfStart(view, service);
   if (failure !== undefined) return status('paused', failure);

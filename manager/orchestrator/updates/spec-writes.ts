@@ -15,6 +15,8 @@ interface SpecWrite {
   readonly isConfined?: boolean | undefined;
   /** A job gets the spec without running, and counts as completed. A run in progress is stopped. */
   readonly withoutRun?: boolean;
+  /** A service that is no job gets no new task in the slots that have exited with 0. */
+  readonly staysFinished?: boolean;
   /** The status with which the update of a service begins, such as `rollback_started`. Its targetVersion is ignored. */
   readonly update?: UpdateStatus;
 }
@@ -24,7 +26,8 @@ interface SpecWrite {
  * has the spec already, they have no effect; a job then runs again, unless `withoutRun` is set.
  */
 export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWrite): Change[] {
-  const { deployment, author, isConfined, withoutRun, update } = write;
+  const { deployment, author, isConfined, update } = write;
+  const withoutRun = isJob(spec.mode) ? write.withoutRun && !isScheduled(spec) : write.staysFinished;
   return [
     { kind: 'putService', service: { id, spec, ...(isConfined && { isConfined }) } },
     {
@@ -32,7 +35,7 @@ export function specWriteChanges(id: ServiceId, spec: ServiceSpec, write: SpecWr
       serviceId: id,
       deployment,
       ...(author !== undefined && { author }),
-      ...(withoutRun && isJob(spec.mode) && !isScheduled(spec) && { withoutRun }),
+      ...(withoutRun && { withoutRun }),
       ...(update && !isJob(spec.mode) && { update }),
     },
   ];
