@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { withSharedNode } from '#test/support/e2e/shared-cluster.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
+import { waitFor } from '#test/support/wait-for.ts';
 
 function composeFile(repository: string, word: string): string {
   return `
@@ -56,3 +57,35 @@ test.serial(
     });
   },
 );
+
+test.serial('rollback: lets a migration script finish, and does not run the earlier one again', async (t) => {
+  await withSharedNode(t, async (cluster) => {
+    await buildWebImage(cluster, 'm1', '1');
+    const file = join(cluster.folder, 'script.yaml');
+    const shoal = (...args: string[]): Promise<string> => cluster.shoal('m1', args);
+    const inDatabase = (script: string) => shoal('service', 'exec', 'script_db', '--', 'sh', '-c', script);
+    const deploy = (command: string): Promise<string> => {
+      const shared = { image: 'web:1', volumes: ['data:/data'] };
+      const services = {
+        db: { ...shared, restart: 'always' },
+        migrate: { ...shared, restart: 'no', depends_on: ['db'], command: ['sh', '-c', command] },
+      };
+      writeFileSync(file, JSON.stringify({ services, volumes: { data: {} } }));
+      return shoal('deploy', '-f', file, '--observe', '0s', 'script');
+    };
+    await deploy('echo one >> /data/runs');
+    await waitFor('the first migration has ended', async () =>
+      (await cluster.docker('m1', 'service', 'ps', 'script_migrate')).includes('Complete'),
+    );
+    await deploy('until [ -e /data/go ]; do sleep 0.1; done; echo two >> /data/runs');
+
+    t.regex(await shoal('stack', 'rollback', '--detach', 'script'), /script_migrate may be migrating data/);
+    await inDatabase('touch /data/go');
+    await shoal('stack', 'wait', 'script');
+    const tasks = await cluster.docker('m1', 'service', 'ps', '-q', 'script_migrate');
+    t.deepEqual(
+      [(await inDatabase('cat /data/runs')).trim(), tasks.trim().split('\n').length],
+      ['one\ntwo', 2],
+    );
+  });
+});
