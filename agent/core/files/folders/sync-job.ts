@@ -62,7 +62,10 @@ const PATHS_NAMED_MAX = 10;
 /** In the volume, so that a rename puts each file in place whole. */
 const INCOMING = 'incoming';
 
-/** Writes what the project has changed to a path of a volume, and creates that path if it is missing. */
+/**
+ * Writes what the project has changed to a path of a volume. A mount needs its path, so a missing one gets all of the project's
+ * files, or becomes an empty folder if the project has none.
+ */
 export function syncFolder(
   { volume, image, owner, writer, isForced, isInUse = false, ...args }: SyncArgs,
   { progress }: JobContext,
@@ -70,13 +73,15 @@ export function syncFolder(
   const subpath = nameOf(args.subpath);
   using tree = new FolderTree(volume, progress);
   const record = readRecord(volume);
-  const isDue = image !== undefined && (isForced || record.images.get(subpath) !== image.id);
+  const mounted = tree.at(subpath, (_, stats) => stats);
+  const isMissing = mounted === undefined;
+  const isDue = image !== undefined && (isForced || isMissing || record.images.get(subpath) !== image.id);
   using source = isDue ? new FolderTree(image.root, progress) : undefined;
-  const [mounted, sent] = [tree.at(subpath, (_, stats) => stats), source?.at(FILES, (_, stats) => stats)];
+  const sent = source?.at(FILES, (_, stats) => stats);
   const ownerOf = (stats: Stats): FolderOwner => ownerOfNew(stats, { mounted, sent, writer });
   const { conflicts = [], left = [] } =
     image && source
-      ? merge({ volume, subpath, tree, source, record, progress, ownerOf, isInUse }, image)
+      ? merge({ volume, subpath, tree, source, record, progress, ownerOf, isInUse, isMissing }, image)
       : {};
   if (tree.at(subpath, (_, stats) => stats) === undefined) tree.makeFolder(subpath);
   if (owner !== undefined) tree.maybeSetOwner(subpath, owner);
@@ -99,6 +104,8 @@ interface Merging extends Pick<JobContext, 'progress'> {
   readonly record: FillRecord;
   readonly ownerOf: (sent: Stats) => FolderOwner;
   readonly isInUse: boolean;
+  /** The volume lacks the mounted path, and with it all that deployments have written there. */
+  readonly isMissing: boolean;
 }
 
 interface Change {
@@ -186,7 +193,7 @@ function versionsOf({ subpath, source }: Merging, root: string): Map<string, Ver
 
 /** Removals come first, the deepest first, because they may make room for another kind of file. */
 function changesOf(
-  { subpath, tree, record }: Merging,
+  { subpath, tree, record, isMissing }: Merging,
   versions: ReadonlyMap<string, Version>,
   manifest: FolderManifest,
 ): Change[] {
@@ -197,7 +204,7 @@ function changesOf(
   const changeOf = (name: string): Change => {
     const facts = {
       wanted: versions.get(name),
-      written: undoesTask(record, name, versions.get(name)) ? [] : writtenAt(record, name),
+      written: isMissing || undoesTask(record, name, versions.get(name)) ? [] : writtenAt(record, name),
       wasLeft: record.left.has(name) && !record.written.has(name),
       mayDelete: () => deletes(name.slice(subpath.length), record.tracked.has(name)),
       current: () => tree.content(name),

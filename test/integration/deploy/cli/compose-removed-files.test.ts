@@ -87,6 +87,33 @@ test('rollback: a folder that another mount uses stays in place, although the ea
   t.is(volume.names, 'keep part');
 });
 
+test("deleted mount: a file gets the project's version again, and the next version is no conflict", async (t) => {
+  const [volume, conf] = [new Volume(t), (content: string) => committed(t, { up: content })];
+  const imageOf = async (content: string) => (await new Volume(t).deploy(conf(content), AS_FILES)).root;
+  const [first, file] = [await imageOf('1'), join(volume.path, 'files/conf')];
+  const folder = await volume.deploy(committed(t, { ...KEEP, 'up/conf': '1' }));
+  volume.apply(first, 'files/conf');
+  for (const name of ['conf', 'keep']) rmSync(join(volume.path, 'files', name));
+  volume.apply(folder.root);
+  volume.apply(first, 'files/conf');
+  t.is(readFileSync(file, 'utf8'), '1');
+  t.is(volume.names, 'conf');
+  t.is(volume.apply(await imageOf('2'), 'files/conf').conflicts.count, 0);
+  t.is(readFileSync(file, 'utf8'), '2');
+});
+
+test('deleted mount: a directory gets its files again, but not while it exists', async (t) => {
+  const volume = new Volume(t);
+  const { root } = await new Volume(t).deploy(committed(t, { 'up/a': '', 'up/sub/b': '' }));
+  volume.apply(root, 'files/part');
+  rmSync(join(volume.path, 'files/part/a'));
+  volume.apply(root, 'files/part');
+  t.is(volume.names, 'part part/sub part/sub/b');
+  rmSync(join(volume.path, 'files/part'), { recursive: true });
+  volume.apply(root, 'files/part');
+  t.is(volume.names, 'part part/a part/sub part/sub/b');
+});
+
 for (const [kind, opts] of Object.entries({ Git: {}, 'x-shoal-path: files': AS_FILES }))
   test(`rollback: what a task wrote before the project sent it stays, with ${kind}`, async (t) => {
     const volume = new Volume(t);
