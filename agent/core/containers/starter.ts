@@ -65,7 +65,10 @@ export type StarterModules = Pick<
   | 'userNamespace'
   | 'volumeDrivers'
 > & {
-  readonly rootfs: Pick<CoreModules['rootfs'], 'mount' | 'mountImage' | 'logPath' | 'setLinks'>;
+  readonly rootfs: Pick<
+    CoreModules['rootfs'],
+    'mount' | 'mountImage' | 'placesLayer' | 'setPlaces' | 'logPath' | 'setLinks'
+  >;
 };
 
 /** Starts containers, and releases their resources after they have ended. */
@@ -115,12 +118,15 @@ export class Starter implements AsyncDisposable {
     mkdirSync(join(bundle, 'rootfs'), { recursive: true, mode: 0o700 });
     const users = userNamespaceOf(spec, this.#core);
     if (users) allowTraversal(bundle, users.root.gid);
-    const sources = await prepareSources(await this.#mountVolumes(container), runtime.mountsFolder(spec.id), {
-      rootfs,
-      users,
-      helpers,
-      volumes: volumeDrivers,
-    });
+    const sources = await prepareSources(
+      {
+        containerId: spec.id,
+        mounts: await this.#mountVolumes(container),
+        folder: runtime.mountsFolder(spec.id),
+      },
+      files.map(({ destination }) => destination),
+      { rootfs, users, helpers, volumes: volumeDrivers },
+    );
     const socket = await maybeAddSocket(spec.id, inputs, this.#core);
     if (usesHostGateway(spec.hostConfig)) await networks.ensure(networks.find('bridge'));
     const [sandbox] = await settleBoth(

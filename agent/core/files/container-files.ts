@@ -171,7 +171,7 @@ export class ContainerFiles {
     try {
       const mounts = await volumeDrivers.use(spec.mounts, folder);
       await rootfs.mount(spec.id, spec.imageId, target, users);
-      const binds = wholeSources(mounts, folder, { rootfs, users }).map(
+      const binds = wholeSources({ containerId: spec.id, mounts, folder }, { rootfs, users }).map(
         ({ path, point: { subpath, destination } }) => ({ source: path, subpath, destination }),
       );
       return await work({ rootfs: target, binds });

@@ -37,6 +37,12 @@ export interface ImageSource {
   unpacked(imageId: string): Promise<void>;
 }
 
+/** Where a mount appears, and whether it needs a file or a folder there. */
+export interface MountPlace {
+  readonly path: string;
+  readonly isFile: boolean;
+}
+
 /** The root file systems of containers: the image's layers below a writable layer for each container. */
 export class RootFilesystems {
   /**
@@ -136,9 +142,25 @@ export class RootFilesystems {
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);
   }
 
-  /** Mounts an image read-only, without a container's layer. `users`: as for `mount`. */
-  mountImage(imageId: string, target: string, users?: Pick<UserNamespace, 'mapped'>): void {
-    const layers = { lowers: this.#images.layers(imageId) };
+  /** Returns the folder for the mount points in one of a container's image mounts. */
+  placesLayer(containerId: string, index: number): string {
+    return join(this.folder(containerId), `places-${index}`);
+  }
+
+  /** Fills a `placesLayer`. Like the links, it lies below the image, so the daemon follows no path of the image. */
+  setPlaces(layer: string, places: readonly MountPlace[]): void {
+    rmSync(layer, { recursive: true, force: true });
+    for (const { path, isFile } of places) {
+      const inLayer = join(layer, join('/', path));
+      mkdirSync(isFile ? dirname(inLayer) : inLayer, { recursive: true, mode: 0o755 });
+      if (isFile) closeSync(openSync(inLayer, 'a', 0o644));
+    }
+  }
+
+  /** Mounts an image read-only, without a container's writable layer. `users`: as for `mount`. `places`: a `placesLayer`. */
+  mountImage(imageId: string, target: string, users?: Pick<UserNamespace, 'mapped'>, places?: string): void {
+    const below = places !== undefined && existsSync(places) ? [places] : [];
+    const layers = { lowers: [...this.#images.layers(imageId), ...below] };
     mountOverlay(users ? mappedLayers(layers, users) : layers, target);
   }
 

@@ -164,6 +164,8 @@ export class StepRuns implements StepRunner {
       mount: (_id: string, _image: string, target: string, users?: UserNamespace) =>
         mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target),
       mountImage: () => undefined,
+      placesLayer: () => '',
+      setPlaces: () => undefined,
       setLinks: () => undefined,
       logPath: () => '',
     };

@@ -59,6 +59,27 @@ test.serial(
   },
 );
 
+test.serial('image mount: gets the mount points that its image lacks for the mounts in it', async (t) => {
+  const file = join(lab.folder, 'inner-file');
+  writeFileSync(file, 'bound\n');
+  const Mounts = [
+    image({ ImageOptions: { Subpath: 'data' } }),
+    image({ Target: '/image/part', ImageOptions: { Subpath: 'data/from-image' } }),
+    { Type: 'volume', Source: 'inner', Target: '/image/deep/out' },
+    { Type: 'bind', Source: file, Target: '/image/file' },
+    { Type: 'tmpfs', Target: '/image/tmp' },
+  ];
+  const script = 'cd /image; cat from-image part file secret; touch deep/out/x tmp/x deep/x';
+  const id = await lab.create({ Cmd: ['sh', '-c', script] }, { Mounts });
+  const secret = { destination: '/image/secret', data: Buffer.from('secret'), uid: 0, gid: 0, mode: 0o444 };
+  await lab.engine.containers.start(id, { files: [secret] });
+  await lab.engine.containers.wait(id, 'not-running');
+  t.like(await lab.said(id), {
+    out: `${'content of the image\n'.repeat(2)}bound\nsecret`,
+    err: 'touch: deep/x: Read-only file system\n',
+  });
+});
+
 test.serial('image mount: a missing image or path is refused', async (t) => {
   await t.throwsAsync(lab.create({}, { Mounts: [image({ Source: 'nosuch' })] }), {
     message: 'No such image: nosuch:latest',
@@ -140,9 +161,10 @@ test.serial(
       VolumeOptions: { Subpath },
     });
     t.is((await lab.shell('cat /m', {}, { Mounts: [mountOf('part/file')] })).out, 'inside\n');
-    const { mounts } = containers.find(await lab.create({}, { Mounts: [mountOf('part')] })).spec;
+    const { id, mounts } = containers.find(await lab.create({}, { Mounts: [mountOf('part')] })).spec;
     const folder = join(lab.folder, 'sources');
-    const [prepared] = await prepareSources(mounts, folder, { ...modules, users: undefined });
+    const mounting = { containerId: id, mounts, folder };
+    const [prepared] = await prepareSources(mounting, [], { ...modules, users: undefined });
     const part = join(modules.volumes.path('swapped'), 'part');
     renameSync(part, `${part}-moved`);
     symlinkSync(lab.folder, part);
