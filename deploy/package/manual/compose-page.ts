@@ -58,6 +58,8 @@ If any file has changed, Shoal uploads the whole directory. A new empty subdirec
 \`.git\`, sockets, pipes and devices are left out. So are the files of desktops and editors,
 such as \`.DS_Store\`, \`._*\`, \`Thumbs.db\`, \`desktop.ini\` and \`.*.swp\`.
 
+Compose drops an unknown mode before Shoal reads the file, so \`./app:/app:rx\` is a writable mount, as in \`docker compose up\`.
+
 **Files outside volumes end with their task, also in a crash.** Compose restarts the same container, and keeps its files until it recreates it. Shoal
 starts a new container each time. To keep a directory, list it under \`volumes\`, as \`/var/lib/app\` or \`data:/var/lib/app\`.
 A tmpfs stays writable after a crash. In a container that Docker has restarted, it can be writable only for root.
@@ -91,6 +93,7 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   the cause. The next deployment or rollback tries again.
 - **A running migration keeps its files.** If another service fails, the services that share the directory roll back only when the migration
   [has finished](../concepts/lifecycle.md#migrations-and-seed-scripts). To end that wait, and the migration, run \`shoal stack abort\`.
+  There are [exceptions](../limits.md#deployments-and-rollbacks).
 - **Only the project's files are deleted**, by a deployment or a rollback: those that Git tracked when they were sent, also in submodules, and those under
   \`x-shoal-path: files\`. Other removed files stay, because they may be uploads. The plan names them, with a command that removes them.
   So a project without Git should mount its settings with \`:ro\` or \`x-shoal-path: files\`.
@@ -100,7 +103,10 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
   A file that Git has begun to ignore stays, too, if the deploying checkout still has it.
 - **Git must work** if the directory is in a checkout. If Git is missing or fails, the deployment is refused, unless the mount has \`x-shoal-path\`.
 - **A file that a task has written is never overwritten.** If the project has changed the same file, the deployment warns of it, as does \`docker service ps\`.
-  To get the project's version, delete the file in the container and restart the task. A deleted file also comes back when the project changes it.
+  To get the project's version, delete the file in a container that mounts its directory, and restart the task. If the volume is a single file, a task
+  cannot delete it. Run \`shoal volume reset VOLUME\` instead, as the warning says: it restarts the tasks with the project's version.
+- **A file that a task has deleted comes back when the project changes it.** A file or directory with a mount of its own comes back, with the
+  project's content, whenever a task with that mount starts. Data does not come back: as in Docker, a missing path becomes an empty directory.
 - **If you remove the last writable mount, read-only mounts get the project's files again.** They no longer see what tasks have written, and the plan says
   \`DANGER\`. The data stays in the volume. To keep using it, remove \`:ro\` from one mount. Mounts of a missing or empty directory keep the volume anyway.
 

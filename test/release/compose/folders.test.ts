@@ -131,6 +131,20 @@ test.serial("folders: a deployment writes the project's changes, and never over 
   }),
 );
 
+test.serial("folders: the command in the warning gives a single file the project's version", (t) =>
+  withProject(t, 'single', async (project, cluster) => {
+    project.write({ conf: '1' });
+    project.mount({ app: [{ type: 'bind', source: './conf', target: '/conf', 'x-shoal-path': 'files' }] });
+    await project.deploy();
+    await project.run('app', 'printf task > /conf');
+    project.write({ conf: '2' });
+    const [, command = ''] = /For the project's, run "shoal (.*?)"/.exec(await project.deploy()) ?? [];
+    t.regex(command, /^volume reset single_conf-/);
+    await cluster.shoal('m1', [...command.split(' '), '--yes']);
+    t.is(await project.run('app', 'cat /conf'), '2');
+  }),
+);
+
 test.serial(
   'folders: a database and ignored files are copied once, and another checkout changes nothing',
   (t) =>

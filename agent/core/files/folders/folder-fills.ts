@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { invalid } from '#proto/base/errors.ts';
 import { volumeSettingsOf } from '#proto/types/settings/read.ts';
@@ -48,10 +48,11 @@ export class FolderFills {
       const fill = (): Promise<SyncResult> => this.#fill(mount, ensure, { writer, newerImage });
       const { conflicts, left, closedBy } = await this.#inUse(mount, fill);
       if (isNew && writer && closedBy !== undefined) warnings.push(closedText(folder, closedBy, writer));
-      if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts));
+      if (conflicts.count > 0) warnings.push(conflictText(folder, conflicts, this.#remedyFor(mount)));
       if (left.count > 0) warnings.push(leftText(folder, left));
     }
-    return warnings;
+    // Mounts of a folder and of a path in it find the same files.
+    return [...new Set(warnings)];
   }
 
   /** Writes the files of a container's mounts without starting it. A volume that no task has filled here is left to its first task. */
@@ -66,6 +67,14 @@ export class FolderFills {
 
   #isFilled({ source }: NamedMount): boolean {
     return existsSync(join(this.#modules.volumes.path(source), FILES));
+  }
+
+  /** Returns how to end a conflict. A task cannot delete a mount point, and a reset loses nothing else only if the volume is one file. */
+  #remedyFor({ source }: NamedMount): string {
+    const top = lstatSync(join(this.#modules.volumes.path(source), FILES), { throwIfNoEntry: false });
+    return top?.isFile()
+      ? `run "shoal volume reset ${source}"`
+      : 'delete the file in a container that mounts its directory, and restart the task';
   }
 
   /** Returns undefined for root, and for a user that the image lacks: a mount may provide it, or the start reports it. */
@@ -154,8 +163,8 @@ function closedText(folder: string, owner: number, { uid }: OciUser): string {
   return `${folder} belongs to user ${owner}, so the task's user ${uid} cannot write to it. If it only reads, add :ro. Otherwise run "chown -R ${uid}" on it as root in the container.`;
 }
 
-function conflictText(folder: string, paths: Paths): string {
-  return `both a task and the project have changed ${pathsText(folder, paths)}. The task's version stays. For the project's, delete the file in the container, and restart the task.`;
+function conflictText(folder: string, paths: Paths, remedy: string): string {
+  return `both a task and the project have changed ${pathsText(folder, paths)}. The task's version stays. For the project's, ${remedy}.`;
 }
 
 /** The plans of rollbacks and of older clients do not say this. */
