@@ -201,13 +201,15 @@ function summaryOf(view: StoreView, deployment: Deployment, services: readonly S
 }
 
 function summaryOfWait(view: StoreView, deployment: Deployment): string {
-  const { stack, number, status } = deployment;
+  const { stack, number, spec, status } = deployment;
   const [first] = view.deployments.unfinishedOf(stack);
   if (first && first.number !== number) return `waits for deployment ${first.number} to end`;
   const [step] = stepsLeftRunning(view, deployment, status.stageSinceMs);
-  return step
-    ? `waits for ${step.name}, which may be migrating data; to stop it halfway, run "shoal stack abort ${stack}" and "shoal stop ${step.name}"`
-    : 'is about to begin';
+  if (step === undefined) return 'is about to begin';
+  // After the abort, a rollback without a number would restore the version that runs now.
+  const again =
+    spec.restores === undefined ? 'shoal deploy' : `shoal stack rollback ${stack} ${spec.restores}`;
+  return `waits for ${step.name}, which may be migrating data. To stop it halfway, run "shoal stack abort ${stack}", "shoal stop ${step.name}" and "${again}"`;
 }
 
 function summaryOfResult(deployment: Deployment): string {

@@ -131,6 +131,17 @@ for (const [kind, parts] of Object.entries({ 'restart "no"': ONCE, 'no restart':
       });
   }
 
+  test(`${kind}: the advice of a waiting rollback stops the run, and starts no other`, (t) => {
+    const sim = new Scripts(parts, 1, 'long');
+    sim.beginRollback(1);
+    sim.settle();
+    t.regex(sim.progress().summary, /abort shop", "shoal stop shop_seed" and "shoal stack rollback shop 1"$/);
+    sim.abort();
+    t.is(sim.finish(), 'aborted');
+    sim.commit([{ kind: 'setStopped', serviceId: sim.idOf('seed'), on: true }]);
+    t.deepEqual([sim.rollBack(1), sim.runs, sim.images()], ['succeeded', '1 long', 'db:1']);
+  });
+
   test(`${kind}: a running script delays no deployment of other services`, (t) => {
     const sim = new Scripts(parts, 1, 'long');
     t.is(sim.deploy([...stackOf('long', parts), app('web:1')]), 'succeeded');
