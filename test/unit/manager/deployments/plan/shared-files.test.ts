@@ -8,6 +8,7 @@ import { volumeSettingsOf } from '#proto/types/settings/read.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { TaskState } from '#proto/types/states.ts';
 import { isWithin } from '#proto/types/volumes/host-folders.ts';
+import { testSeeds } from '#test/support/seeds.ts';
 import { app, MINUTE_MS, Stack, withFiles } from './compose-stack.ts';
 import { JOB, START_FIRST } from './simulated-stack.ts';
 
@@ -295,7 +296,7 @@ test('shared files: no node is asked if the files have not changed', (t) => {
 });
 
 test('shared files: after any deployments and restarts, the directory has the files of the last that succeeded', (t) => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of testSeeds(6)) {
     const random = seededRandom(seed);
     const chance = (share: number): boolean => random.next() < share;
     const sim = new Files(migrate(1, 1), web(1), withFiles('worker:1', 1));
