@@ -9,6 +9,7 @@ import { stackOf } from '../../orchestrator/stacks.ts';
 import type { Change } from '../../store/changes.ts';
 import { whyUnreadable } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
+import { interferenceWith } from './interference.ts';
 import type { StepInput } from './step.ts';
 import { changesTasks } from './wanted-spec.ts';
 
@@ -95,8 +96,31 @@ export function isPublishedBy(specs: readonly ServiceSpec[], port: PortConfig): 
  * that shares the other one's namespaces start once more in those of its new task.
  */
 export function mustMakeWay(view: StoreView, leaving: Service, spec: ServiceSpec): boolean {
-  if (replacesHostOf(view, leaving, spec)) return true;
-  const present = view.services.byName(spec.name)?.spec;
+  return (
+    replacesHostOf(view, leaving, spec) || takesFrom(leaving, spec, view.services.byName(spec.name)?.spec)
+  );
+}
+
+/**
+ * Like `mustMakeWay`, for the spec that a rollback restores. A service that has rolled itself back has that spec already, but
+ * not the port or volume that the deployment has given to the other one.
+ */
+export function hindersRollback(
+  { view, deployment }: StepInput,
+  service: Service,
+  before: ServiceSpec,
+): boolean {
+  const written = deployment.spec.services.find(({ name }) => name === before.name);
+  const entry = deployment.status.changed.find(({ name }) => name === before.name);
+  const isAhead =
+    deployment.status.stage !== 'going-back' &&
+    entry &&
+    interferenceWith(view, deployment, entry) === 'rolled-back';
+  return isAhead ? takesFrom(service, before, written) : mustMakeWay(view, service, before);
+}
+
+/** Whether `spec` adds to `present` a port or a writable volume that another service has. */
+function takesFrom(leaving: Service, spec: ServiceSpec, present: ServiceSpec | undefined): boolean {
   const isNewPort = (port: PortConfig): boolean =>
     isPublishedBy([spec], port) && !isPublishedBy(present ? [present] : [], port);
   if (portsOf(leaving.spec).some(isNewPort)) return true;

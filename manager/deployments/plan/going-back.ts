@@ -13,7 +13,7 @@ import type { ServiceState } from '../../orchestrator/service-state.ts';
 import { specWriteChanges } from '../../orchestrator/updates/spec-writes.ts';
 import type { Change } from '../../store/changes.ts';
 import {
-  mustMakeWay,
+  hindersRollback,
   portReleases,
   replacesHostOf,
   type Surroundings,
@@ -67,7 +67,7 @@ export function restore(given: StepInput): Step {
   const inTheWay = outcomes
     .flatMap(({ entry }) => newService(input, entry) ?? [])
     .filter((service) =>
-      specs.some((spec) => mustMakeWay(view, service, spec) || replacesSidecar(view, service, spec)),
+      specs.some((spec) => hindersRollback(input, service, spec) || replacesSidecar(view, service, spec)),
     );
   const logsUntilMs = logsDueAtMs(input);
   const removesFailedTask =
@@ -133,7 +133,7 @@ function restorePresent(
   const dueAtMs = Math.max(busyUntilMs(input, entry), filesHeldUntilMs(input, entry));
   // Services that exchange ports must change in one transaction.
   const holdsPort = input.deployment.status.changed.some(
-    (other) => other.before && other.name !== entry.name && mustMakeWay(input.view, service, other.before),
+    (other) => other.before && other.name !== entry.name && hindersRollback(input, service, other.before),
   );
   if (dueAtMs > input.nowMs && !holdsPort) return { entry: { ...entry, isDeferred: true }, dueAtMs };
   if (mayFillData(input, entry))
@@ -164,7 +164,8 @@ function whyHeldByFirstStart(input: StepInput, before: ServiceSpec): string | un
   const { view, deployment } = input;
   for (const entry of deployment.status.changed) {
     const service = entry.name === before.name ? undefined : presentService(view, entry.serviceId);
-    if (service === undefined || !mustMakeWay(view, service, before) || !mayFillData(input, entry)) continue;
+    if (service === undefined || !hindersRollback(input, service, before) || !mayFillData(input, entry))
+      continue;
     const tie = replacesHostOf(view, service, before) ? 'runs in its namespaces' : 'has its port or volume';
     return `${entry.name} ${tie}, and may still be initialising a new volume`;
   }

@@ -19,7 +19,7 @@ import { activeOf } from '../../orchestrator/slots.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
 import { mayEnd, stepMsMaxOf, stepsEndAtMs, withPrerequisites } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
-import { mustMakeWay } from './conflicts.ts';
+import { hindersRollback } from './conflicts.ts';
 import type { StepInput } from './step.ts';
 import { changesTasks } from './wanted-spec.ts';
 
@@ -54,7 +54,7 @@ export function mayFillData(input: StepInput, entry: ChangedService): boolean {
   const yields =
     entry.before !== undefined ||
     (routesOf(service.spec).length > 0 && oldSpecs.some((spec) => routesOf(spec).length > 0)) ||
-    deployment.status.changed.some(({ before }) => before && mustMakeWay(view, service, before));
+    deployment.status.changed.some(({ before }) => before && hindersRollback(input, service, before));
   // Without a health check, a task that crashed at once has counted as healthy. Its successor may do the whole import.
   const isFirst = (task: Task): boolean =>
     isFirstWithData(view, task) || hasCrashedFirstStart(view, service, 0);

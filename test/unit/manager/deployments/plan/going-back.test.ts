@@ -145,6 +145,32 @@ test('a renamed service that fails gives its port back to its predecessor, after
   t.is(sim.get(sim.idOf('web')).endpoint?.ports[0]?.publishedPort, 80);
 });
 
+for (const failureAction of ['pause', 'rollback'] as const) {
+  const update = { failureAction, monitorNs: 60e9 };
+
+  test(`a service gets its port back from a new one, with the failure action ${failureAction}`, (t) => {
+    const sim = deployed(spec('web:1', { port: 80, update }));
+    sim.submit([spec('web:2', { port: 81, update }), spec('api:1', { port: 80 })]);
+    sim.advance(2_000);
+    sim.invariant = () => t.false(sim.status().stage === 'going-back' && sim.specs().includes('api'));
+    sim.crash('web');
+    t.is(sim.finish(), 'rolled-back');
+    t.is(sim.images(), 'web:1');
+    t.is(sim.get(sim.idOf('web')).endpoint?.ports[0]?.publishedPort, 80);
+  });
+
+  test(`a new service leaves a volume before its old user runs, with the failure action ${failureAction}`, (t) => {
+    const sim = deployed(spec('web:1', { volume: 'data', update }));
+    sim.submit([spec('web:2', { update }), spec('db:1', { volume: 'data', after: 'web:healthy' })]);
+    sim.advance(2_000);
+    t.is(sim.images(), 'db:1 web:2');
+    sim.invariant = () => t.not(sim.images(), 'db:1 web:1');
+    sim.crash('web');
+    t.is(sim.finish(), 'rolled-back');
+    t.is(sim.images(), 'web:1');
+  });
+}
+
 test('services that have exchanged their ports get them back', (t) => {
   const sim = deployed(spec('web:1', { port: 80, after: 'api' }), spec('api:1', { port: 81 }));
   t.is(sim.deploy([spec('web:2', { port: 81, after: 'api' }), spec('api:bad', { port: 80 })]), 'rolled-back');

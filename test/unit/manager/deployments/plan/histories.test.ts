@@ -17,9 +17,9 @@ import { SimulatedStack } from './simulated-stack.ts';
 
 /**
  * 10660: a rollback restores a job while its dependency is not healthy. 7378928: a service waits for a port that another
- * gives up.
+ * gives up. 4650209: a service rolls itself back to a port that a new one has.
  */
-const FAILED_SEEDS = [10_660, 7_378_928];
+const FAILED_SEEDS = [10_660, 7_378_928, 4_650_209];
 const HISTORIES = sized({ short: 2, full: 30 });
 const EVENTS = 40;
 
