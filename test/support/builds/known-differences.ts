@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import type { BuildCase, CaseFiles } from './build-case.ts';
 
 /** One fact about a build on which Shoal and the peer disagree. */
@@ -14,6 +15,15 @@ type Rules = Readonly<Record<string, (difference: Difference, given: BuildCase) 
 function missesFolderOf(result: string, files: CaseFiles = {}): boolean {
   const folder = /^refused: .*lstat \/(.+): no such file or directory$/.exec(result)?.[1];
   return folder !== undefined && Object.keys(files).some((path) => `${path}/`.startsWith(`${folder}/`));
+}
+
+/** True if a build was refused because it lacked the folder that `/./` leads to, in which the wildcard after it has no match. */
+function missesPivotOf(result: string, dockerfile: string, files: CaseFiles = {}): boolean {
+  const folder = /"\/(.*)": not found$/.exec(result)?.[1];
+  if (folder === undefined || !(folder in files)) return false;
+  const hasMatch = (pattern: string): boolean =>
+    Object.keys(files).some((path) => posix.matchesGlob(path, `${folder}/${pattern}`));
+  return dockerfile.match(/(?<=\/\.\/)\S*[*?[]\S*/g)?.some((pattern) => !hasMatch(pattern)) ?? false;
 }
 
 /** True if a build was refused because it could not follow one of these links. */
@@ -33,7 +43,9 @@ const WITH_BUILDKIT: Rules = {
     shoal === 'built'
       ? Object.values(contexts).some((source) => typeof source !== 'string' && missesFolderOf(peer, source))
       : // The copy that dockerd gets in place of `--parents` makes the client send all folders.
-        peer === 'built' && dockerfile.includes('--parents') && missesFolderOf(shoal, files),
+        peer === 'built' &&
+        dockerfile.includes('--parents') &&
+        (missesFolderOf(shoal, files) || missesPivotOf(shoal, dockerfile, files)),
   'Directories that `--chmod` creates': ({ shoal, peer }, { dockerfile }) =>
     dockerfile.includes('--chmod') &&
     /^directory 2?755 /.test(shoal) &&
