@@ -11,8 +11,7 @@ export interface Comparison {
 }
 
 export type Operator =
-  | ('==' | '!=' | 'in' | 'notin' | 'like' | 'notlike' | 'exists' | 'notexists')
-  | ('>=' | '<=' | '>' | '<');
+  ('==' | '!=' | 'in' | 'notin' | 'like' | 'notlike' | 'exists' | 'notexists') | ('>=' | '<=' | '>' | '<');
 
 const ARCH_KEY = 'node.platform.arch';
 const ADDRESS_KEY = 'node.ip';

@@ -57,7 +57,7 @@ export class ClockWatch implements AsyncDisposable {
 
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, isCertificateRefused } = this.#modules;
-    for (let originMs = monotonicOriginMs(clock); !signal.aborted; ) {
+    for (let originMs = monotonicOriginMs(clock); !signal.aborted;) {
       if (Math.abs(monotonicOriginMs(clock) - originMs) > OFFSET_MS_MAX)
         [this.#askAtMs, this.#renewAtMs] = [0, 0];
       originMs = monotonicOriginMs(clock);

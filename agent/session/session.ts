@@ -176,7 +176,7 @@ export class Session implements AsyncDisposable {
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#modules;
     const isOver = (): boolean => signal.aborted || this.#out.goodbye !== undefined;
-    for (let attempt = 0; !isOver(); ) {
+    for (let attempt = 0; !isOver();) {
       const startedMs = clock.monotonicMs();
       const welcomed = await this.#runOneSession(signal);
       attempt = welcomed && clock.monotonicMs() - startedMs >= LASTING_MS ? 0 : attempt + 1;

@@ -107,7 +107,7 @@ function* candidates(
   if (services !== undefined) return;
   for (const id of nodes ?? []) yield tasks.byNode(id);
   if (nodes !== undefined) return;
-  for (let some = tasks.pageAfter(undefined, SLICE_TASKS); some.length > 0; ) {
+  for (let some = tasks.pageAfter(undefined, SLICE_TASKS); some.length > 0;) {
     yield some;
     some = tasks.pageAfter(some.at(-1)?.id, SLICE_TASKS);
   }

@@ -64,7 +64,7 @@ export async function startConsensus(opts: ConsensusOpts, modules: ConsensusModu
       await stop();
     },
   });
-  worker.on('error', (error) => client.fail(error));
+  worker.on('error', (error: Error) => client.fail(error));
   worker.on('exit', () => client.fail(new Error('the Raft thread ended')));
   worker.on('message', receiveTelemetry(modules.log, modules.metrics) as (message: FromWorker) => void);
   try {

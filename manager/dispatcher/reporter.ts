@@ -178,7 +178,7 @@ export class Reporter implements AsyncDisposable {
 
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, random, log } = this.#modules;
-    for (let attempt = 0; !signal.aborted; ) {
+    for (let attempt = 0; !signal.aborted;) {
       const sameLeader = AbortSignal.any([signal, this.#leadership.signal]);
       const batch = this.#pending.take();
       const sentAtMs = clock.monotonicMs();

@@ -49,7 +49,7 @@ export async function runDuty(
   using stack = new DisposableStack();
   const isCause = (event: StoreEvent): boolean => duty.concerns?.(event) || tables.includes(event.table);
   stack.defer(store.subscribe(({ events }) => events.filter(isCause).length > 0 && wake.up()));
-  for (let isCurrent = false; !signal.aborted; ) {
+  for (let isCurrent = false; !signal.aborted;) {
     let waitMs = retryMs;
     try {
       // A new leader may not have applied the last steps of the one before.

@@ -77,7 +77,7 @@ export class LeaderLoop {
     await this.#untilDone(() => store.readBarrier(signal), signal);
     while (!signal.aborted && this.#usage.countSome(store.view())) await yieldToEventLoop();
     this.#work.add('all');
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       if (await clockSteps?.maybeShift()) this.#work.add('all');
       failures = (await this.#runPass(signal)) ? 0 : failures + 1;
       // A single failure is usually a conflict with a user's write.

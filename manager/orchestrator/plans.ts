@@ -34,7 +34,7 @@ export function truncated({ changes, groups = [] }: Plan, max: number): readonly
 export function inGroups(changes: readonly Change[], { groups = [] }: Plan): (readonly Change[])[] {
   const byFirst = new Map(groups.map((group) => [group[0], group]));
   const units: (readonly Change[])[] = [];
-  for (let index = 0; index < changes.length; ) {
+  for (let index = 0; index < changes.length;) {
     const change = changes[index] as Change;
     const unit = byFirst.get(change) ?? [change];
     units.push(unit);

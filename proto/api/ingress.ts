@@ -54,14 +54,7 @@ export interface RouteView {
  * next request starts the service. `failed`: no request is served. `invalid`: nodes ignore the route's labels.
  */
 export type RouteState =
-  | 'ready'
-  | 'degraded'
-  | 'waiting'
-  | 'asleep'
-  | 'stopped'
-  | 'maintenance'
-  | 'failed'
-  | 'invalid';
+  'ready' | 'degraded' | 'waiting' | 'asleep' | 'stopped' | 'maintenance' | 'failed' | 'invalid';
 
 export interface RouteHostView {
   readonly Host: string;

@@ -131,7 +131,7 @@ export function containsSubnet(outer: Subnet, inner: Subnet): boolean {
 /** Returns the first subnet with this prefix length in a pool that overlaps none of `taken`; undefined if there is none. */
 export function firstFreeSubnet(pool: Subnet, bits: number, taken: readonly Subnet[]): Subnet | undefined {
   if (bits < pool.bits) return undefined;
-  for (let next = pool.first; next <= pool.last; ) {
+  for (let next = pool.first; next <= pool.last;) {
     const candidate = subnetAround(next, bits);
     const ends = taken.filter((other) => overlaps(candidate, other)).map(({ last }) => last);
     if (ends.length === 0) return candidate;

@@ -94,7 +94,7 @@ function compiled(written: string): Pattern {
 /** Converts a pattern to regular expression source; undefined if the pattern is malformed. */
 function sourceOf(pattern: string): string | undefined {
   let source = '';
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const part = pattern.startsWith('**', at) ? anyFolders(pattern, at) : patternPartAt(pattern, at);
     if (!part) return undefined;
     source += part.source;

@@ -15,11 +15,7 @@ import {
 
 /** A missing key of a map is the empty text; a missing field of an object is an error. */
 export type TemplateValue =
-  | string
-  | number
-  | boolean
-  | ReadonlyMap<string, string>
-  | { readonly [key: string]: TemplateValue };
+  string | number | boolean | ReadonlyMap<string, string> | { readonly [key: string]: TemplateValue };
 
 export type TemplateFunctions = Readonly<Record<string, (...args: TemplateValue[]) => TemplateValue>>;
 

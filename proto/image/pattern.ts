@@ -9,7 +9,7 @@ export function matchesPattern(pattern: string, text: string): boolean {
 /** Converts a shell pattern to a regular expression; undefined if the pattern is malformed. */
 export function patternOf(pattern: string): RegExp | undefined {
   let source = '';
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const part = patternPartAt(pattern, at);
     if (!part) return undefined;
     source += part.source;

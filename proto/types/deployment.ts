@@ -9,13 +9,7 @@ export type DeploymentId = Id<'deployment'>;
 
 /** The stages of a deployment in their order. `going-back` follows the stage that has failed or was aborted. */
 export type DeploymentStage =
-  | 'waiting'
-  | 'fetching'
-  | 'backing-up'
-  | 'updating'
-  | 'observing'
-  | 'removing'
-  | 'going-back';
+  'waiting' | 'fetching' | 'backing-up' | 'updating' | 'observing' | 'removing' | 'going-back';
 
 /**
  * How a deployment has ended. `rolled-back` and `aborted`: the stack is as it was before, apart from new services that stay

@@ -127,8 +127,7 @@ export interface ResourceLimits {
 }
 
 export type GenericResource =
-  | { readonly kind: string; readonly named: string }
-  | { readonly kind: string; readonly count: number };
+  { readonly kind: string; readonly named: string } | { readonly kind: string; readonly count: number };
 
 export interface ContainerSpec {
   readonly image: string;

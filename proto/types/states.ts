@@ -84,9 +84,4 @@ export type NodeAvailability = 'active' | 'pause' | 'drain';
 export type Reachability = 'unknown' | 'unreachable' | 'reachable';
 
 export type UpdateState =
-  | 'updating'
-  | 'paused'
-  | 'completed'
-  | 'rollback_started'
-  | 'rollback_paused'
-  | 'rollback_completed';
+  'updating' | 'paused' | 'completed' | 'rollback_started' | 'rollback_paused' | 'rollback_completed';

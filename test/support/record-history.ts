@@ -50,7 +50,7 @@ async function record(): Promise<void> {
 
 /** Random transactions, two to an entry, most of them accepted. */
 async function write({ store }: TestStore): Promise<void> {
-  for (const transactions of fc.sample(anyTransactions, { seed: SEED, numRuns: SAMPLES })) {
+  for (const transactions of await fc.sample(anyTransactions, { seed: SEED, numRuns: SAMPLES })) {
     for (let at = 0; at < transactions.length; at += 2) {
       const pair = transactions.slice(at, at + 2).map(({ expects, changes }) => ({
         expects,
@@ -64,7 +64,7 @@ async function write({ store }: TestStore): Promise<void> {
 /** Leaves a row in every table. */
 async function writeEachKind({ store }: TestStore): Promise<void> {
   const counts = new Map<string, number>();
-  for (const change of fc.sample(anyChange, { seed: SEED, numRuns: CANDIDATES })) {
+  for (const change of await fc.sample(anyChange, { seed: SEED, numRuns: CANDIDATES })) {
     const count = counts.get(change.kind) ?? 0;
     if (change.kind === 'delete' || count === CHANGES_PER_KIND) continue;
     const [result] = await Promise.allSettled([store.update({ changes: [change] })]);

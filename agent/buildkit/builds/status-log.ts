@@ -63,7 +63,7 @@ export class StatusLog {
   async *read(signal: AbortSignal): AsyncGenerator<StatusUpdate> {
     const left = Promise.withResolvers<void>();
     signal.addEventListener('abort', () => left.resolve(), { once: true });
-    for (let at = 0; !signal.aborted; ) {
+    for (let at = 0; !signal.aborted;) {
       const batch = this.#updates.slice(at, at + BATCH_MAX);
       at += batch.length;
       if (batch.length > 0) yield merged(batch);

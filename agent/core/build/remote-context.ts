@@ -68,7 +68,7 @@ export async function* contextArchive(
 /** Reads at least `HEAD_BYTES` from the stream, or all of it if it is shorter. That is enough to detect its format. */
 async function headOf(chunks: AsyncIterator<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for (let size = 0; size < HEAD_BYTES; ) {
+  for (let size = 0; size < HEAD_BYTES;) {
     const next = await chunks.next();
     if (next.done) break;
     parts.push(Buffer.from(next.value));

@@ -161,13 +161,7 @@ export interface CreateRequest {
 }
 
 export type ContainerStatus =
-  | 'created'
-  | 'running'
-  | 'paused'
-  | 'restarting'
-  | 'removing'
-  | 'exited'
-  | 'dead';
+  'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
 
 export interface HealthState {
   readonly Status: 'none' | 'starting' | 'healthy' | 'unhealthy';

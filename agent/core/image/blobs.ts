@@ -258,7 +258,7 @@ class Transfer {
     const { handle, reserve } = this.#disk;
     try {
       reserve.take(chunk.length);
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         at += (await handle.write(chunk, at, chunk.length - at, this.size + at)).bytesWritten;
       }
     } catch (error) {

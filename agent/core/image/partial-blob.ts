@@ -63,7 +63,7 @@ export class PartialBlob {
   async *follow(offset: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     // The open file stays readable when the blob is renamed or deleted.
     await using handle = await open(this.#file, 'r');
-    for (let at = offset; ; ) {
+    for (let at = offset; ;) {
       signal?.throwIfAborted();
       const length = Math.min(READ_BYTES, this.#size - at);
       if (length > 0) {

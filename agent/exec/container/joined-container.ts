@@ -32,7 +32,7 @@ export async function awaitJoined(
 ): Promise<HostConfig> {
   if (joinedTaskId === undefined) return {};
   const { joins, joinedNamespaces } = settingsOf({ labels: revision.serviceLabels });
-  for (const startMs = clock.monotonicMs(); ; ) {
+  for (const startMs = clock.monotonicMs(); ;) {
     const [other] = containers.withLabel(TASK_LABEL, joinedTaskId);
     const waitedMs = clock.monotonicMs() - startMs;
     const reason = `waits for task ${joinedTaskId} of service ${joins?.service}, whose namespaces it shares`;

@@ -46,7 +46,7 @@ export class PortDelivery {
   async watch(id: string, signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     signal.addEventListener('abort', () => this.#added.resolve(), { once: true });
-    for (const startMs = clock.monotonicMs(); !signal.aborted; ) {
+    for (const startMs = clock.monotonicMs(); !signal.aborted;) {
       this.#added = Promise.withResolvers();
       if (await this.deliver(id).catch(() => false)) await this.#added.promise;
       else

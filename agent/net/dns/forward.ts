@@ -133,7 +133,7 @@ const askByUdp: Ask = (query, upstream, port, hear, fail) => {
 const askByTcp: Ask = (query, upstream, port, hear, fail) => {
   const socket = net.connect(port, upstream);
   const messages = new TcpMessages(hear);
-  socket.on('data', (chunk) => messages.take(chunk));
+  socket.on('data', (chunk: Buffer) => messages.take(chunk));
   socket.on('error', fail);
   socket.on('close', fail);
   socket.write(withLengthPrefix(query));

@@ -63,7 +63,7 @@ export function placesIn(message: Buffer): MessagePlaces | undefined {
 }
 
 function nameEnd(message: Buffer, start: number): number | undefined {
-  for (let at = start; ; ) {
+  for (let at = start; ;) {
     const length = message[at];
     if (length === undefined) return undefined;
     if (length >= POINTER) return at + 2;

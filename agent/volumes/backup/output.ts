@@ -29,8 +29,7 @@ export function parseForgetting(text: string): Record<'series' | 'expired', Stor
 
 /** A fault that `restic check` reports. `lost`: the index names a file that is missing or cut short, or cannot be read itself. */
 export type Fault =
-  | { readonly kind: 'lost' | 'incomplete' }
-  | { readonly kind: 'rotten'; readonly pack: string };
+  { readonly kind: 'lost' | 'incomplete' } | { readonly kind: 'rotten'; readonly pack: string };
 
 export function parseFault(line: string): Fault | undefined {
   if (/^pack \w+: (does not exist|unexpected file size)|error loading index/.test(line))

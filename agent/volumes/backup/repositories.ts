@@ -124,7 +124,7 @@ export class Repositories implements AsyncDisposable {
 
   async #saveWhole(access: Credentials, subject: BackupSubject, request: SaveRequest): Promise<VolumeBackup> {
     const { signal } = request;
-    for (let lostBefore = 0; ; ) {
+    for (let lostBefore = 0; ;) {
       const backup = await repeatWhile(
         (error) => hasFailed(error, 'incomplete'),
         () => this.#whenUnlocked(access, () => this.#saveOnce(access, subject, request), signal),

@@ -56,7 +56,7 @@ function sorted(load: ClusterLoadView, by: TopOpts['sort']): ClusterLoadView {
 /** Draws the screen again until Ctrl-C. It leaves the terminal's modes alone, so there is nothing to restore. */
 async function showLive(first: ClusterLoadView, read: () => Promise<ClusterLoadView>): Promise<never> {
   const { stdout } = process;
-  for (let load = first, note = ''; ; ) {
+  for (let load = first, note = ''; ;) {
     const lines = [...topLines(load, stdout.rows - OTHER_LINES), ...(note ? [note] : [])];
     const fitted = lines.map((line) => `${line.slice(0, stdout.columns - 1)}\x1b[K\n`);
     stdout.write(`\x1b[H${fitted.join('')}\x1b[J`);

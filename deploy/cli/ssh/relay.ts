@@ -67,6 +67,7 @@ export async function openRelay({ child, ended }: SshProcess, host: string): Pro
   const { Duplex } = process.getBuiltinModule('node:stream');
   const session = process.getBuiltinModule('node:http2').connect('http://shoal', {
     ...SESSION_OPTS,
+    // @ts-expect-error Node documents this pair of streams, but @types/node has only the pair of web streams.
     createConnection: () => Duplex.from({ readable: child.stdout, writable: child.stdin }),
   });
   // Each stream reports the failure.

@@ -107,7 +107,7 @@ export class DiskCleanup implements AsyncDisposable {
 
   async #repeat(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
-    for (let hasRoom = true; !signal.aborted; ) {
+    for (let hasRoom = true; !signal.aborted;) {
       try {
         // After a clean-up that did not suffice, wait until more has become old enough.
         await clock.sleep(hasRoom ? CHECK_EVERY_MS : KEEP_MS, signal);

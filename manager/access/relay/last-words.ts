@@ -41,7 +41,7 @@ function frames(): Format {
   let [headerBytes, missing] = [0, 0];
   return {
     pass(chunk) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const skipped = Math.min(missing, chunk.length - at);
         [missing, at] = [missing - skipped, at + skipped];
         if (skipped > 0) continue;

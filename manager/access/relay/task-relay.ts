@@ -187,7 +187,7 @@ function rankOf(task: Task): number {
 async function taskByContainer(view: StoreView, ref: string): Promise<Task | undefined> {
   if (!CONTAINER_ID.test(ref)) return undefined;
   const found: Task[] = [];
-  for (let page = view.tasks.pageAfter(undefined, PAGE_TASKS); page.length > 0; ) {
+  for (let page = view.tasks.pageAfter(undefined, PAGE_TASKS); page.length > 0;) {
     found.push(...page.filter(({ status }) => status.container?.id.startsWith(ref)));
     await yieldToEventLoop();
     page = view.tasks.pageAfter(page.at(-1)?.id, PAGE_TASKS);

@@ -79,7 +79,7 @@ function subjectOf(certificate: Buffer): Buffer {
 /** Splits a DER value into its elements, including their headers. */
 function elements(der: Buffer, from: number): Buffer[] {
   const found: Buffer[] = [];
-  for (let at = from; at < der.length; ) {
+  for (let at = from; at < der.length;) {
     const start = contentStart(der, at);
     const end = start + contentLength(der, at);
     found.push(der.subarray(at, end));

@@ -53,7 +53,7 @@ export class DirectFile {
     const { length } = bytes;
     if (length > BYTES_MAX || length % BLOCK_BYTES !== 0 || at % BLOCK_BYTES !== 0) return false;
     this.#aligned.set(bytes);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const count = this.#writeSome(this.#aligned.subarray(done, length), at + done);
       // After a partial block the write can't continue: the caller writes everything again through the page cache.
       if (count === 0 || count % BLOCK_BYTES !== 0) return false;

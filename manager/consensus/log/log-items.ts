@@ -77,7 +77,7 @@ function writeEntry(into: Buffer, at: number, entry: Entry): number {
 /** Decodes the items of a record. Entry data are views of `content`. */
 export function readItems(content: Buffer): LogItem[] {
   const items: LogItem[] = [];
-  for (let at = 0; at < content.length; ) {
+  for (let at = 0; at < content.length;) {
     const { item, end } = readItem(content, at);
     items.push(item);
     at = end;

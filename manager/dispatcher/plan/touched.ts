@@ -53,14 +53,7 @@ export type NodeScope =
 
 /** Kinds of rows sent to nodes. */
 export type RowKind =
-  | 'self'
-  | 'tasks'
-  | 'peers'
-  | 'networks'
-  | 'services'
-  | 'endpoints'
-  | 'volumes'
-  | 'ingressFiles';
+  'self' | 'tasks' | 'peers' | 'networks' | 'services' | 'endpoints' | 'volumes' | 'ingressFiles';
 
 /** The row `id` of `topic` may have changed for the nodes in `scope`. */
 export interface ChangedRow {

@@ -70,7 +70,7 @@ export class Recorder {
     stack.defer(requests.onMeasured((nodeId, services) => this.#countRequests(nodeId, services)));
     this.#measuredMs = clock.monotonicMs();
     const minuteNow = (): number => Math.floor(clock.wallMs() / MINUTE_MS);
-    for (let at = minuteNow(), isOver = false; !isOver; ) {
+    for (let at = minuteNow(), isOver = false; !isOver;) {
       await clock.sleep(EVERY_MS - (clock.wallMs() % EVERY_MS), signal).catch(() => undefined);
       isOver = signal.aborted;
       if (!isOver)

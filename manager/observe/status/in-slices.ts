@@ -13,7 +13,7 @@ export async function findProblemsInSlices(
   clock: Pick<Clock, 'monotonicMs'>,
 ): Promise<Problem[]> {
   const search = problemSearch(context);
-  for (let sliceStartMs = clock.monotonicMs(); ; ) {
+  for (let sliceStartMs = clock.monotonicMs(); ;) {
     const step = search.next();
     if (step.done) return step.value;
     if (clock.monotonicMs() - sliceStartMs < SLICE_MS) continue;

@@ -20,7 +20,7 @@ export function nextTime(cron: CronExpression, zone: string, afterMs: number): n
 
 /** Returns the next time of an expression that matches every hour, by elapsed time. */
 function nextPassed(cron: CronExpression, zone: string, fromMs: number): number | undefined {
-  for (let startMs = fromMs; ; ) {
+  for (let startMs = fromMs; ;) {
     const offset = offsetAt(zone, startMs);
     const local = firstMatch(cron, startMs + offset);
     if (local === undefined) return undefined;

@@ -20,12 +20,7 @@ interface Ballot {
 
 /** Why a proposal was dropped. */
 export type DroppedProposal =
-  | 'no-leader'
-  | 'forwarding-disabled'
-  | 'transferring'
-  | 'removed'
-  | 'no-room'
-  | 'empty';
+  'no-leader' | 'forwarding-disabled' | 'transferring' | 'removed' | 'no-room' | 'empty';
 
 /** Why a membership change is not allowed now. */
 export type RefusedConfChange =

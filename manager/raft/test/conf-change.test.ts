@@ -75,8 +75,8 @@ const START: ConfState = { ...NO_MEMBERS, voters: [1] };
 /** Member 1 is never removed, so that there is always a voter. */
 const safeChanges = anyChanges.map((changes) => changes.filter(({ nodeId }) => nodeId !== 1));
 
-test('conf change: several changes through a joint configuration, same result as single steps', (t) => {
-  fc.assert(
+test('conf change: several changes through a joint configuration, same result as single steps', async (t) => {
+  await fc.assert(
     fc.property(safeChanges, safeChanges, fc.boolean(), (before, changes, autoLeave) => {
       const from = before.reduce((conf, change) => simpleChange(conf, [change]), START);
       const stepwise = changes.reduce((conf, change) => simpleChange(conf, [change]), from);
@@ -86,8 +86,8 @@ test('conf change: several changes through a joint configuration, same result as
   );
 });
 
-test('conf change: joint configuration, old and new voters all vote', (t) => {
-  fc.assert(
+test('conf change: joint configuration, old and new voters all vote', async (t) => {
+  await fc.assert(
     fc.property(safeChanges, safeChanges, (before, changes) => {
       const from = before.reduce((conf, change) => simpleChange(conf, [change]), START);
       const joint = enterJoint(from, changes, true);
@@ -101,10 +101,10 @@ test('conf change: joint configuration, old and new voters all vote', (t) => {
   );
 });
 
-test('conf change: any sequence, rejected or every old majority overlaps every new one', (t) => {
+test('conf change: any sequence, rejected or every old majority overlaps every new one', async (t) => {
   const anyTransition = fc.constantFrom('auto', 'joint-implicit', 'joint-explicit');
   const anyStep = fc.record({ transition: anyTransition, changes: fc.oneof(fc.constant([]), anyChanges) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 8 }), (steps) => {
       let conf = START;
       for (const step of steps) {
@@ -158,14 +158,14 @@ test('conf change: an invalid stored configuration is rejected', (t) => {
   t.deepEqual(restoreConf({ ...START, voters: [3, 1, 2] }).voters, [1, 2, 3]);
 });
 
-test('conf change: encoding and decoding returns the same change', (t) => {
+test('conf change: encoding and decoding returns the same change', async (t) => {
   const anyId = fc.maxSafeNat();
   const anyConfChange = fc.record({
     transition: fc.constantFrom('auto', 'joint-implicit', 'joint-explicit'),
     changes: fc.array(fc.record({ type: fc.constantFrom(...ALL_TYPES), nodeId: anyId }), { maxLength: 9 }),
     context: fc.uint8Array({ maxLength: 40 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anyConfChange, (change) => {
       t.deepEqual(decodeConfChange(encodeConfChange(change as ConfChange)), change as ConfChange);
     }),
@@ -178,8 +178,8 @@ test('conf change: leaving a joint configuration is encoded as empty data', (t) 
   t.false(isJoint(changeConf(conf, decodeConfChange(new Uint8Array()))));
 });
 
-test('conf change: invalid bytes are rejected', (t) => {
-  fc.assert(
+test('conf change: invalid bytes are rejected', async (t) => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 12 }), (bytes) => {
       try {
         const change = decodeConfChange(bytes);

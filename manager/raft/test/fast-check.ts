@@ -1,6 +1,6 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 // This package's tests import nothing of Shoal, so they fix their seed themselves.
 fc.configureGlobal({ seed: Number(process.env['SHOAL_PROPERTY_SEED'] ?? 1) });
 
-export { default } from 'fast-check';
+export * as default from 'fast-check';

@@ -184,12 +184,12 @@ test('flow: a slow follower does not delay the others', (t) => {
   t.is(network.applied(3).length, 50);
 });
 
-test('inflights: any sequence of additions and removals, count and size are correct', (t) => {
+test('inflights: any sequence of additions and removals, count and size are correct', async (t) => {
   const anyStep = fc.oneof(
     fc.record({ kind: fc.constant('add' as const), size: fc.nat({ max: 50 }) }),
     fc.record({ kind: fc.constant('free' as const), size: fc.nat({ max: 6 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 9 }),
       fc.nat({ max: 120 }),

@@ -16,12 +16,12 @@ import { entriesOf, singleMember } from './single.ts';
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
-test('entry list: any sequence of additions and removals, same content as a plain array', (t) => {
+test('entry list: any sequence of additions and removals, same content as a plain array', async (t) => {
   const anyStep = fc.record({
     kind: fc.constantFrom('extend', 'truncate', 'drop'),
     size: fc.nat({ max: 3000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 12 }), (steps) => {
       const list = new EntryList(5);
       let [model, offset]: [Entry[], number] = [[], 5];

@@ -47,8 +47,8 @@ function isMajority(count: number, of: number): boolean {
   return count * 2 > of;
 }
 
-test('quorum: an index counts exactly if a majority of each side has reached it', (t) => {
-  fc.assert(
+test('quorum: an index counts exactly if a majority of each side has reached it', async (t) => {
+  await fc.assert(
     fc.property(anyConf, anyIndices, (conf, indices) => {
       const has = (side: readonly PeerId[], index: number): boolean =>
         side.length === 0 ||
@@ -63,8 +63,8 @@ test('quorum: an index counts exactly if a majority of each side has reached it'
   );
 });
 
-test('quorum: the state of a vote agrees with all possible answers of the remaining voters', (t) => {
-  fc.assert(
+test('quorum: the state of a vote agrees with all possible answers of the remaining voters', async (t) => {
+  await fc.assert(
     fc.property(anyConf, anyVotes, (conf, votes) => {
       t.is(
         quorumVote(conf, (id) => votes[id]),
@@ -92,8 +92,8 @@ function oracle(conf: Voters, votes: readonly (boolean | undefined)[]): VoteResu
   return outcomes.has(true) ? 'won' : 'lost';
 }
 
-test('quorum: an empty outgoing configuration changes nothing', (t) => {
-  fc.assert(
+test('quorum: an empty outgoing configuration changes nothing', async (t) => {
+  await fc.assert(
     fc.property(anyVoters, anyIndices, (voters, indices) => {
       const reached = (id: PeerId): number => indices[id] as number;
       t.is(

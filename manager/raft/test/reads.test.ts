@@ -177,7 +177,7 @@ test('lease: a vote that the leader requested is granted during the lease', (t) 
   t.is(network.node(2).status().role, 'leader');
 });
 
-test('lease: late messages and clock differences within the margin, no second leader during the lease', (t) => {
+test('lease: late messages and clock differences within the margin, no second leader during the lease', async (t) => {
   const anyRound = fc.record({
     order: fc.shuffledSubarray([1, 2, 3], { minLength: 3, maxLength: 3 }),
     settles: fc.array(fc.boolean(), { minLength: 3, maxLength: 3 }),
@@ -189,7 +189,7 @@ test('lease: late messages and clock differences within the margin, no second le
     electionTicks: fc.integer({ min: 4, max: 8 }),
     draws: fc.array(fc.constantFrom(0, 0.5, 0.9), { minLength: 5, maxLength: 5 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anyHistory, ({ before, after, electionTicks, draws }) => {
       let drawn = 0;
       const random = (): number => {

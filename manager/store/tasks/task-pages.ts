@@ -26,7 +26,7 @@ export function* taskPages({ live, different, images: first }: SnapshotStart): G
   const sources = { live: writer.source(live), aside: writer.source(aside) };
   if (different !== undefined) aside.addBeforeImages(different);
   let images = first;
-  for (let last: TaskId | undefined, ended = false; !ended; ) {
+  for (let last: TaskId | undefined, ended = false; !ended;) {
     images = addNewBeforeImages(aside, images, live);
     const rows = live.rowsAfter(last, PAGE_ROWS);
     ended = rows.length < PAGE_ROWS;

@@ -110,7 +110,7 @@ export class TaskRows implements TaskTable {
 
   pageAfter(id: TaskId | undefined, max: number): readonly Task[] {
     const overlay = this.#currentOverlay();
-    for (let last = id; ; ) {
+    for (let last = id; ;) {
       const rows = this.#live.rowsAfter(last, max);
       const ended = rows.length < max;
       const end = ended ? undefined : this.#idOf(rows.at(-1) as number);
@@ -190,7 +190,7 @@ export class TaskRows implements TaskTable {
 
   /** Yields all tasks in order of id, in batches. Tasks that equal the live table are given as row numbers. */
   *#batches(): Generator<(number | Task)[]> {
-    for (let last: TaskId | undefined, ended = false; !ended; ) {
+    for (let last: TaskId | undefined, ended = false; !ended;) {
       const overlay = this.#currentOverlay();
       const rows = this.#live.rowsAfter(last, BATCH_ROWS);
       ended = rows.length < BATCH_ROWS;

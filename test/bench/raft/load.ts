@@ -15,7 +15,7 @@ export async function closedLoop(
   const untilMs = startedMs + ms;
   const tookUs: number[] = [];
   const writer = async (): Promise<void> => {
-    for (let beganMs = nowMs(); beganMs < untilMs; ) {
+    for (let beganMs = nowMs(); beganMs < untilMs;) {
       await write();
       const endedMs = nowMs();
       if (beganMs >= countFromMs) tookUs.push((endedMs - beganMs) * 1000);

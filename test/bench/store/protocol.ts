@@ -28,8 +28,7 @@ export interface NumberedQuestion {
 }
 
 export type NumberedAnswer =
-  | { readonly id: number; readonly answer: Answer }
-  | { readonly id: number; readonly failure: string };
+  { readonly id: number; readonly answer: Answer } | { readonly id: number; readonly failure: string };
 
 export interface Answer extends DecisionTimes {
   readonly tasks: number;

@@ -14,13 +14,13 @@ export function roundTrip<Domain, Name extends MessageName>(
   return converter.fromWire(decode(name, bytes));
 }
 
-/** Throws, with the smallest example, unless every value is unchanged after encoding and decoding. */
-export function assertRoundTrips<Domain, Name extends MessageName>(
+/** Rejects, with the smallest example, unless every value is unchanged after encoding and decoding. */
+export async function assertRoundTrips<Domain, Name extends MessageName>(
   name: Name,
   converter: Converter<Domain, Messages[Name]>,
   any: fc.Arbitrary<Domain>,
-): void {
-  fc.assert(
+): Promise<void> {
+  await fc.assert(
     fc.property(any, (value) => isDeepStrictEqual(roundTrip(name, converter, value), value)),
     { numRuns: 200 },
   );

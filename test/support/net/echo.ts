@@ -26,7 +26,7 @@ export function exchange(host: string, port: number, text: string): Promise<stri
   return new Promise((resolve) => {
     const chunks: Buffer[] = [];
     const socket = connect({ host, port, allowHalfOpen: true }, () => socket.end(text));
-    socket.on('data', (chunk) => chunks.push(chunk));
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk));
     socket.on('end', () => resolve(Buffer.concat(chunks).toString('latin1')));
     socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
   });

@@ -1,4 +1,4 @@
-import { connect, createServer } from 'node:http2';
+import { connect, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
 import test from 'ava';
 import { serveKv } from '../../bench/raft/kv-server.ts';
@@ -61,7 +61,7 @@ test("the server's frames are HTTP/2 as Node's own client reads it", async (t) =
 test("the client's frames are HTTP/2 as Node's own server reads it", async (t) => {
   const server = createServer();
   const seen = Promise.withResolvers<unknown>();
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers) => {
     seen.resolve([headers[':path'], headers[':method'], headers['content-type'], headers['te']]);
     stream.respond({ ':status': 200, 'grpc-status': '12' }, { endStream: true });
   });

@@ -5,7 +5,7 @@ import fc from '#test/support/fast-check.ts';
 
 const DNS_LABEL = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-test('previews: similar and hostile names of branches give distinct stacks that are labels of DNS', (t) => {
+test('previews: similar and hostile names of branches give distinct stacks that are labels of DNS', async (t) => {
   const names = [
     'Feat/x',
     'feat/x',
@@ -35,5 +35,5 @@ test('previews: similar and hostile names of branches give distinct stacks that 
       );
     },
   );
-  t.notThrows(() => fc.assert(holds));
+  await t.notThrowsAsync(fc.assert(holds));
 });

@@ -92,7 +92,7 @@ function unpacked(packed: string): readonly unknown[] {
 
 function chainOf(layers: readonly CacheLayer[], top: number): Descriptor[] {
   const chain: Descriptor[] = [];
-  for (let at = top; at !== -1; ) {
+  for (let at = top; at !== -1;) {
     const layer = layers[at];
     const { mediaType, size } = layer?.annotations ?? {};
     // A parent must precede its child in the list, which rules out cycles.

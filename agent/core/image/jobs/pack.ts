@@ -74,7 +74,7 @@ async function* copied(chunks: Iterable<Buffer>): AsyncGenerator<Buffer> {
   let piece = Buffer.allocUnsafe(PIECE_BYTES);
   let used = 0;
   for (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const length = chunk.copy(piece, used, at);
       at += length;
       used += length;

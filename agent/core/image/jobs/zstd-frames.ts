@@ -39,7 +39,7 @@ function* fieldsOfFrame(): Generator<Field, void, number> {
   if (magic !== FRAME_MAGIC) throw new Error('expected a frame, found other data');
   const descriptor = yield numberOf(1);
   yield dataOf(headerBytesAfter(descriptor));
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const header = yield numberOf(BLOCK_HEADER_BYTES);
     isLast = (header & 1) === 1;
     yield dataOf(((header >> 1) & 3) === RLE_BLOCK ? 1 : header >> 3);

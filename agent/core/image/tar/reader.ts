@@ -208,7 +208,7 @@ export function isTarHeader(block: Buffer): boolean {
 
 /** Reads pax records, `length key=value\n`. The length includes its own digits (POSIX pax, "Extended Header"). */
 function readPax(bytes: Buffer, into: Extended): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const space = bytes.indexOf(0x20, at);
     const length = space < 0 ? Number.NaN : Number(bytes.toString('latin1', at, space));
     const end = at + length;

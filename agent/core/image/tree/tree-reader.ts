@@ -109,7 +109,7 @@ export function* contentOf(
   const fd = openRegular(path);
   if (fd === undefined) throw changed(entry, 'removed or replaced');
   try {
-    for (let left = entry.size; left > 0; ) {
+    for (let left = entry.size; left > 0;) {
       const length = readSync(fd, buffer, 0, Math.min(buffer.length, left), null);
       if (length === 0) throw changed(entry, 'truncated');
       yield buffer.subarray(0, length);

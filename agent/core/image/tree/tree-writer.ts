@@ -127,7 +127,7 @@ export class TreeWriter implements TarSink {
   data(bytes: Buffer): void {
     const open = this.#open;
     if (!open) return;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += writeSync(open.fd, bytes, at, bytes.length - at, open.at + at);
     }
     this.#moved(open, bytes.length, false);

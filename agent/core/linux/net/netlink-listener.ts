@@ -89,7 +89,7 @@ export class NetlinkListener implements Disposable {
 
 /** Returns false if the last message is incomplete. */
 export function splitMessages(bytes: Buffer, hear: (message: Buffer) => void): boolean {
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= bytes.length;) {
     const length = bytes.readUInt32LE(at);
     if (length < HEADER_BYTES || at + length > bytes.length) return false;
     hear(bytes.subarray(at, at + length));

@@ -67,7 +67,7 @@ const TYPE_MASK = 0x3fff;
 /** Returns the values of the attributes from a position to the end of a message, by type. */
 export function attributesIn(message: Buffer, start: number): Map<number, Buffer> {
   const found = new Map<number, Buffer>();
-  for (let at = start; at + 4 <= message.length; ) {
+  for (let at = start; at + 4 <= message.length;) {
     const length = message.readUInt16LE(at);
     if (length < 4 || at + length > message.length) break;
     found.set(message.readUInt16LE(at + 2) & TYPE_MASK, message.subarray(at + 4, at + length));
@@ -93,7 +93,7 @@ const ACK_ATTRIBUTES_AT = HEADER_BYTES + 4 + HEADER_BYTES;
 export function explanationIn(answer: Buffer): string | undefined {
   if ((answer.readUInt16LE(6) & NLM_F_ACK_TLVS) === 0) return undefined;
   const end = answer.readUInt32LE(0);
-  for (let at = ACK_ATTRIBUTES_AT; at + 4 <= end; ) {
+  for (let at = ACK_ATTRIBUTES_AT; at + 4 <= end;) {
     const length = answer.readUInt16LE(at);
     if (length < 4) return undefined;
     if (answer.readUInt16LE(at + 2) === NLMSGERR_ATTR_MSG)

@@ -84,7 +84,7 @@ export async function* messagesOfDaemon(): AsyncGenerator<unknown> {
 export function sendToDaemon(message: unknown): boolean {
   const line = Buffer.from(`${JSON.stringify(message)}\n`);
   try {
-    for (let at = 0; at < line.length; ) at += writeSync(1, line, at);
+    for (let at = 0; at < line.length;) at += writeSync(1, line, at);
     return true;
   } catch (error) {
     if (!['EPIPE', 'ECONNRESET'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;

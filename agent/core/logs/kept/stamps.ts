@@ -45,7 +45,7 @@ export function firstStampIn(bytes: Buffer): Stamp | undefined {
 
 /** Returns the time of the last record that begins in a part of a log. */
 export function lastStampIn(bytes: Buffer): Stamp | undefined {
-  for (let end = bytes.length; end > 0; ) {
+  for (let end = bytes.length; end > 0;) {
     end = bytes.lastIndexOf(NEWLINE, end - 1);
     const stamp = stampAt(bytes, end + 1);
     if (stamp !== undefined) return stamp;

@@ -51,7 +51,7 @@ export function* readList<Item>(fd: number): Generator<Item, void, undefined> {
 
 function readExactly(fd: number, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length);
-  for (let at = 0; at < length; ) {
+  for (let at = 0; at < length;) {
     const count = readSync(fd, bytes, at, length - at, null);
     if (count === 0) throw new Error(PEER_ENDED);
     at += count;

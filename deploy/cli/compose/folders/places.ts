@@ -32,10 +32,7 @@ export interface FolderVolume {
 
 /** Absent from `Project.places`: small files, which travel as configs. */
 export type Place =
-  | InImage
-  | InVolume
-  | AroundVolumes
-  | { readonly kind: 'unusable'; readonly reason: string };
+  InImage | InVolume | AroundVolumes | { readonly kind: 'unusable'; readonly reason: string };
 
 interface Mounted {
   /** The other volumes that lie in the path, by their paths relative to it. */

@@ -122,7 +122,7 @@ function* contentOf(entry: Entry, onRead: (bytes: number) => void): Generator<Bu
   const fd = openSync(pathOf(entry.path), 'r');
   try {
     requireUnchanged(entry, fstatSync(fd));
-    for (let left = entry.stats.size; left > 0; ) {
+    for (let left = entry.stats.size; left > 0;) {
       const piece = Buffer.allocUnsafe(Math.min(left, READ_BYTES));
       const length = readSync(fd, piece);
       if (length === 0) requireUnchanged(entry, undefined);

@@ -185,6 +185,7 @@ releaseTest(
     });
     const delayed = wire.pipe(new PassThrough());
     const session = connect('https://web.test', {
+      // @ts-expect-error Node documents this pair of streams, but @types/node has only the pair of web streams.
       createConnection: () => Duplex.from({ readable: delayed, writable: wire }),
     });
     t.teardown(() => [agent.destroy(), session.on('error', () => undefined).destroy(), wire.destroy()]);

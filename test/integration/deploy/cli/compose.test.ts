@@ -49,10 +49,9 @@ test('compose: values arrive as they were written, whatever they look like in YA
       '',
     ],
     `0x${'f'.repeat(40)}`,
-    ...fc.sample(
-      fc.string({ unit: fc.constantFrom(...pieces), maxLength: 6 }),
-      sized({ short: 300, full: 5000 }),
-    ),
+    ...(await fc.sample(fc.string({ unit: fc.constantFrom(...pieces), maxLength: 6 }), {
+      numRuns: sized({ short: 300, full: 5000 }),
+    })),
   ].filter((value) => !value.startsWith('\n')); // Compose 2 prints such a value without its first character.
   const written = values.map((value) => value.replaceAll('$', '$$$$'));
   const web = {

@@ -79,7 +79,7 @@ test.serial(
     t.deepEqual(await read(), expected);
     const damages = [fc.nat(2), fc.nat(130), fc.nat(255), fc.boolean()] as const;
     await fc.assert(
-      fc.asyncProperty(...damages, async (spared, offset, byte, isCut) => {
+      fc.property(...damages, async (spared, offset, byte, isCut) => {
         let count = 0;
         relay.damage = (bytes) => {
           if (count++ !== spared || offset >= bytes.length) return bytes;

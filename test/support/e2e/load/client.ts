@@ -75,7 +75,7 @@ process.once('message', ({ hosts, site, perSecond, hasSlowPosts }: LoadOrder) =>
     await Promise.all(running);
     clearInterval(reports);
     report();
-    process.disconnect();
+    process.disconnect?.();
     process.exit();
   });
 });

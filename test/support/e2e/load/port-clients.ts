@@ -37,7 +37,7 @@ async function exchange(socket: Socket, more: string): Promise<void> {
   socket.on('error', fail).on('close', fail);
   try {
     socket.write(`GET / HTTP/1.1\r\nHost: load\r\n${more}\r\n`);
-    for (let text = ''; !text.endsWith('answer\n'); )
+    for (let text = ''; !text.endsWith('answer\n');)
       text += String((await Promise.race([once(socket, 'data'), ended.promise]))[0]);
   } finally {
     clearTimeout(timer);

@@ -115,7 +115,7 @@ class History {
     const { time } = this.#cluster.group;
     const before = spreadsOf(this.#view());
     this.#placements.areVoluntary = true;
-    for (const untilMs = time.nowMs + ms; time.nowMs < untilMs && !this.#cluster.violation; ) {
+    for (const untilMs = time.nowMs + ms; time.nowMs < untilMs && !this.#cluster.violation;) {
       this.#changeUse();
       await this.#cluster.run(this.#random.next() * PAUSE_MS_MAX);
     }

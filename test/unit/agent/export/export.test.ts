@@ -128,9 +128,9 @@ test('log export: waits as long as the collector asks, and counts the lines that
   await stop();
 });
 
-test('log position: after a restart at any line, exactly the rest is unsent, also of equal times and late lines', (t) => {
+test('log position: after a restart at any line, exactly the rest is unsent, also of equal times and late lines', async (t) => {
   const step = fc.record({ task: fc.constantFrom(0, 1, 2), afterMs: fc.constantFrom(0, 0, 1, 4_000) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), fc.nat(30), (steps, cut) => {
       let nowMs = 1e12;
       const lines = steps.map(({ task, afterMs }) => {
@@ -198,7 +198,7 @@ test('metric text: any value of a label is read as it was set', async (t) => {
     unit: fc.constantFrom('"', '\\', '\n', 'n', ' ', '}', ',b="', '# HELP ', 'é', '\r'),
   });
   await fc.assert(
-    fc.asyncProperty(text, text, fc.integer(), async (a, b, value) => {
+    fc.property(text, text, fc.integer(), async (a, b, value) => {
       gauge.reset?.();
       gauge.set(value, { a, b });
       t.deepEqual(parseMetrics(await metrics.scrape()).find(({ name }) => name === 'x')?.samples, [

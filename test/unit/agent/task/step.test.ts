@@ -14,7 +14,7 @@ function input(overrides: Partial<StepInput>): StepInput {
 
 function life(desired: StepInput['task']['desired']): TaskState[] {
   const seen: TaskState[] = [];
-  for (let observed: TaskState = TaskState.Assigned; ; ) {
+  for (let observed: TaskState = TaskState.Assigned; ;) {
     seen.push(observed);
     const step = nextStep(input({ observed, task: { desired, released: true } }));
     if (step.kind === 'rest') return seen;

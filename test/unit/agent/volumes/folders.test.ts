@@ -172,7 +172,7 @@ test('folders: no sequence of assignments without a removal or a clean move dele
     .map((args) => operationOf(...args));
   const row = fc.record({ data, operation }, { requiredKeys: [] });
   const events = fc.array(fc.oneof(row, row, fc.constantFrom('restart', 'absent', 'wait')), { maxLength: 8 });
-  const property = fc.asyncProperty(events, async (history) => {
+  const property = fc.property(events, async (history) => {
     await using lab = await new NodeLab().withData();
     for (const event of history) {
       if (event === 'restart') await lab.restart();

@@ -273,9 +273,9 @@ test('no route: disabled services, certificates of clients, encrypted networks, 
   for (const web of services) t.deepEqual(imported([web], { networks }).routes(), {});
 });
 
-test('rules: any text is read without an error', (t) => {
+test('rules: any text is read without an error', async (t) => {
   const parts = ['Host', 'PathPrefix', '(', ')', '`a.test`', '`/a`', '&&', '||', '!', ',', ' ', '`', '"'];
   const rules = fc.array(fc.oneof(fc.constantFrom(...parts, HOST), fc.string())).map((all) => all.join(''));
-  t.notThrows(() => fc.assert(fc.property(rules, (rule) => Array.isArray(parseRule(rule).scopes))));
+  await t.notThrowsAsync(fc.assert(fc.property(rules, (rule) => Array.isArray(parseRule(rule).scopes))));
   t.truthy(parseRule('('.repeat(100_000)).unsupported);
 });

@@ -70,10 +70,10 @@ test('--mount: unknown keys and a missing target are refused', (t) => {
   t.throws(() => mountOf('target=/a,bind-recursive=no'), { message: /must be "enabled", "disabled"/ });
 });
 
-test('words: any arguments come back from their quoted form', (t) => {
+test('words: any arguments come back from their quoted form', async (t) => {
   const quoted = (word: string): string => `"${word.replace(/["\\]/g, '\\$&')}"`;
   const word = fc.string({ unit: fc.constantFrom('a', ' ', '\n', '"', "'", '\\', '#') });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word), (words) => void t.deepEqual(parseWords(words.map(quoted).join(' ')), words)),
   );
 });

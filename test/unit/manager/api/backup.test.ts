@@ -123,7 +123,7 @@ test('backup without secrets: has no registry password of a service, its earlier
   await lab.call('POST', '/services/create', web(), headers);
   const { id, spec } = lab.view.services.byName('web') ?? t.fail();
   await lab.write({ kind: 'putService', service: { id, spec: { ...spec, labels: { a: 'b' } } } });
-  const [deployment = t.fail()] = fc.sample(anyDeployment, { numRuns: 1, seed: 1 });
+  const [deployment = t.fail()] = await fc.sample(anyDeployment, { numRuns: 1, seed: 1 });
   const changed = [{ name: 'web', serviceId: id, action: 'update', atMs: 0, before: spec }] as const;
   await lab.write({
     kind: 'putDeployment',

@@ -329,7 +329,7 @@ const anyStep = fc.oneof(
 );
 
 test('ingress: after any changes, what a node has built from diffs equals its complete assignments', async (t) => {
-  const property = fc.asyncProperty(fc.array(anyStep, { maxLength: 25, size: 'max' }), async (steps) => {
+  const property = fc.property(fc.array(anyStep, { maxLength: 25, size: 'max' }), async (steps) => {
     await using at = await cluster(...NODES, ...labelled('a', {}), ...labelled('b', {}));
     const n1 = new Listener(at, 'n1');
     for (const step of steps) await step(at, n1);

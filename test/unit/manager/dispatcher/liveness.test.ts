@@ -53,7 +53,7 @@ class Scene {
   }
 
   pass(ms: number): void {
-    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs; ) {
+    for (const untilMs = this.nowMs + ms; this.nowMs < untilMs;) {
       this.nowMs = Math.min(this.nowMs + 500, untilMs);
       for (const manager of this.managers) this.#hear(manager);
       this.liveness.sweep(this.nowMs);

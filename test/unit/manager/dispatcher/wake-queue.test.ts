@@ -13,7 +13,7 @@ function queueOf(length: number) {
   /** Returns the number of wakes after this time, and after as many turns as wake sessions. */
   const after = async (ms: number): Promise<number> => {
     await clock.advance(ms);
-    for (let before = -1; before < woken.length; ) {
+    for (let before = -1; before < woken.length;) {
       before = woken.length;
       for (let turn = 0; turn < 20; turn++) await nextTurn();
     }

@@ -222,7 +222,7 @@ test('spares: when managers fail one at a time, the leader keeps the quorum and 
     { maxLength: 25 },
   );
   await fc.assert(
-    fc.asyncProperty(events, async (history) => {
+    fc.property(events, async (history) => {
       await using at = await openTestStoreWith([
         ...managers.map((id) => node(id, { role: 'manager' })),
         ...others.map((id) => node(id, { role: 'worker', spare: '60' })),

@@ -38,17 +38,17 @@ function tablesOf(transactions: readonly Given[]): Tables {
   return tables;
 }
 
-test('log: decoding an entry returns the same transaction', (t) => {
+test('log: decoding an entry returns the same transaction', async (t) => {
   const property = fc.property(anyTransaction, (transaction) => {
     const logged = { ...transaction, atMs: 5, proposer: 6, serial: 7 };
     return isDeepStrictEqual(decodeEntry(entryOfTransactions([encodeTransaction(logged)])).transactions, [
       logged,
     ]);
   });
-  t.notThrows(() => fc.assert(property, runs));
+  await t.notThrowsAsync(fc.assert(property, runs));
 });
 
-test('apply: the same log gives every replica the same state, however entries are batched', (t) => {
+test('apply: the same log gives every replica the same state, however entries are batched', async (t) => {
   const property = fc.property(anyTransactions, fc.nat({ max: 3 }), (transactions, together) => {
     const [one, other] = [new StoreMachine(), new StoreMachine()];
     const entries = [];
@@ -60,10 +60,10 @@ test('apply: the same log gives every replica the same state, however entries ar
     for (const entry of entries) other.apply([{ ...entry, data: Uint8Array.from(entry.data) }]);
     return one.hash() === other.hash();
   });
-  t.notThrows(() => fc.assert(property, runs));
+  await t.notThrowsAsync(fc.assert(property, runs));
 });
 
-test('draft: a change has the same effect as in the log', (t) => {
+test('draft: a change has the same effect as in the log', async (t) => {
   const property = fc.property(anyTransactions, anyChange, (before, change) => {
     const tables = tablesOf(before as Given[]);
     const version = before.length;
@@ -80,14 +80,14 @@ test('draft: a change has the same effect as in the log', (t) => {
       stateHash(drafted) === stateHash(tables) && codeOf(outcome) === (refused as { code?: string })?.code
     );
   });
-  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
 });
 
 function codeOf(outcome: Outcome): string | undefined {
   return 'refused' in outcome ? outcome.refused.code : undefined;
 }
 
-test('apply: a refused transaction leaves rows and indexes unchanged', (t) => {
+test('apply: a refused transaction leaves rows and indexes unchanged', async (t) => {
   let refusals = 0;
   const property = fc.property(anyTransactions, anyTransaction, (before, transaction) => {
     const tables = tablesOf(before as Given[]);
@@ -97,7 +97,7 @@ test('apply: a refused transaction leaves rows and indexes unchanged', (t) => {
     refusals++;
     return isDeepStrictEqual(indexesOf(tables), indexesOf(untouched));
   });
-  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: sized({ short: 60, full: 300 }) }));
   t.true(refusals > 0);
 });
 
@@ -116,7 +116,7 @@ function indexesOf(tables: Tables): unknown {
   ];
 }
 
-test('tables: indexes and references always match the rows', (t) => {
+test('tables: indexes and references always match the rows', async (t) => {
   const property = fc.property(anyTransactions, (transactions) => {
     const tables = tablesOf(transactions as Given[]);
     const tasks = [...tables.tasks.all()];
@@ -154,10 +154,10 @@ test('tables: indexes and references always match the rows', (t) => {
       );
     }
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test('events: contain each row before and after its change', (t) => {
+test('events: contain each row before and after its change', async (t) => {
   const property = fc.property(anyTransactions, (transactions) => {
     const machine = new StoreMachine();
     const rows = new Map<string, unknown>();
@@ -177,5 +177,5 @@ test('events: contain each row before and after its change', (t) => {
     const found = TABLES.flatMap((table) => [...tables.all(table)].map(({ version }) => version));
     t.deepEqual([...rows.values()].map((row) => (row as { version: number }).version).sort(), found.sort());
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });

@@ -139,7 +139,7 @@ export class LargeWorld {
   /** Finishes all transactions and applies the whole log on every member. */
   async finish(): Promise<void> {
     this.#dropping = 0;
-    for (let before = -1; before < this.#log.length; ) {
+    for (let before = -1; before < this.#log.length;) {
       before = this.#log.length;
       this.#catchUp();
       await settlePromises();

@@ -27,24 +27,20 @@ function sandbox(): Sandbox {
 }
 
 test('snapshot: restores the same state, however the stream is cut', async (t) => {
-  const property = fc.asyncProperty(
-    anyTransactions,
-    fc.integer({ min: 1, max: 5000 }),
-    async (all, length) => {
-      const box = new Sandbox();
-      for (const { expects, changes } of all) box.try(changes as readonly Change[], expects);
-      const restored = await readSnapshot(pieces(await bytesOf(box.tables, box.version), length));
-      t.is(restored.version, box.version);
-      t.is(stateHash(restored.tables), stateHash(box.tables));
-      for (const { id, specVersion } of box.tables.services.all()) {
-        t.deepEqual(restored.tables.tasks.byService(id), box.tables.tasks.byService(id));
-        t.is(
-          restored.tables.tasks.revisionTaskCount(id, specVersion),
-          box.tables.tasks.revisionTaskCount(id, specVersion),
-        );
-      }
-    },
-  );
+  const property = fc.property(anyTransactions, fc.integer({ min: 1, max: 5000 }), async (all, length) => {
+    const box = new Sandbox();
+    for (const { expects, changes } of all) box.try(changes as readonly Change[], expects);
+    const restored = await readSnapshot(pieces(await bytesOf(box.tables, box.version), length));
+    t.is(restored.version, box.version);
+    t.is(stateHash(restored.tables), stateHash(box.tables));
+    for (const { id, specVersion } of box.tables.services.all()) {
+      t.deepEqual(restored.tables.tasks.byService(id), box.tables.tasks.byService(id));
+      t.is(
+        restored.tables.tasks.revisionTaskCount(id, specVersion),
+        box.tables.tasks.revisionTaskCount(id, specVersion),
+      );
+    }
+  });
   await fc.assert(property, { numRuns: sized({ short: 20, full: 60 }) });
 });
 

@@ -1,26 +1,26 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import fc from 'fast-check';
 import { parse } from 'yaml';
 import { shiftTimes } from '#manager/store/apply/times.ts';
 import { TABLES } from '#manager/store/schema.ts';
 import { anyChange } from '#test/support/arbitrary/changes.ts';
 import { anyRevision, anyService, anyTask } from '#test/support/arbitrary/objects.ts';
 import { anyVolume } from '#test/support/arbitrary/volumes.ts';
+import fc from '#test/support/fast-check.ts';
 
 const CLASSES: Record<string, string[]> = parse(readFileSync('test/data/stored-times.yaml', 'utf8'));
 
 /** Random rows of every table. Those of `put` changes lack the times that the store adds to each row. */
-function sampleRows(): [string, object][] {
+async function sampleRows(): Promise<[string, object][]> {
   const some = (rows: fc.Arbitrary<object>, numRuns: number) => fc.sample(rows, { seed: 1, numRuns });
-  const put = some(anyChange, 1_500).flatMap((change) =>
+  const put = (await some(anyChange, 1_500)).flatMap((change) =>
     Object.entries(change).filter(([key, row]) => TABLES.includes(key as never) && typeof row === 'object'),
   );
   const whole = { task: anyTask, revision: anyRevision, service: anyService, volume: anyVolume };
-  const others = Object.entries(whole).flatMap(([table, rows]) =>
-    some(rows, 40).map((row): [string, object] => [table, row]),
+  const others = await Array.fromAsync(Object.entries(whole), async ([table, rows]) =>
+    (await some(rows, 40)).map((row): [string, object] => [table, row]),
   );
-  return [...put.filter(([table]) => !(table in whole)), ...others];
+  return [...put.filter(([table]) => !(table in whole)), ...others.flat()];
 }
 
 function shifted(table: string, row: object): object {
@@ -44,8 +44,8 @@ function timesIn(value: unknown, path: string): [string, number][] {
   );
 }
 
-test('every stored time is listed as one that follows a step of the clock, or as one that stays', (t) => {
-  const rows = sampleRows();
+test('every stored time is listed as one that follows a step of the clock, or as one that stays', async (t) => {
+  const rows = await sampleRows();
   t.deepEqual(new Set(rows.map(([table]) => table)).symmetricDifference(new Set(TABLES)), new Set());
   const all = new Set<string>();
   const moved = new Set<string>();

@@ -14,8 +14,8 @@ import {
 } from '#proto/base/ip.ts';
 import fc from '#test/support/fast-check.ts';
 
-test('subnets: have the ends that the library computes, in both families', (t) => {
-  fc.assert(
+test('subnets: have the ends that the library computes, in both families', async (t) => {
+  await fc.assert(
     fc.property(fc.ipV4(), fc.nat(32), fc.ipV6(), fc.nat(126), (ip, bits, ip6, bits6) => {
       t.is(formatAddress(parseAddress(ip) ?? 0), ip);
       const pairs = [

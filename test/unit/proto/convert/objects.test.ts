@@ -26,52 +26,52 @@ import {
 import { assertRoundTrips } from '../../../support/arbitrary/round-trip.ts';
 import { anyReportedVolume, anyVolume } from '../../../support/arbitrary/volumes.ts';
 
-test('service: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Service', service, anyService));
+test('service: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Service', service, anyService));
 });
 
-test('revision: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Revision', revision, anyRevision));
+test('revision: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Revision', revision, anyRevision));
 });
 
-test('task: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Task', task, anyTask));
+test('task: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Task', task, anyTask));
 });
 
-test('node: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Node', node, anyNode));
+test('node: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Node', node, anyNode));
 });
 
-test('secret and config: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('StoredFile', secretOrConfig, anySecretOrConfig));
+test('secret and config: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('StoredFile', secretOrConfig, anySecretOrConfig));
 });
 
-test('attachment: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('ContainerAttachment', containerAttachment, anyAttachment));
+test('attachment: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('ContainerAttachment', containerAttachment, anyAttachment));
 });
 
-test('certificate and issuer: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('HostCertificate', hostCertificate, anyCertificate));
-  t.notThrows(() => assertRoundTrips('CertificateIssuer', certificateIssuer, anyIssuer));
+test('certificate and issuer: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('HostCertificate', hostCertificate, anyCertificate));
+  await t.notThrowsAsync(assertRoundTrips('CertificateIssuer', certificateIssuer, anyIssuer));
 });
 
-test('deployment: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Deployment', deployment, anyDeployment));
+test('deployment: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Deployment', deployment, anyDeployment));
 });
 
-test('volume: unchanged after encoding and decoding, as stored and as reported', (t) => {
-  t.notThrows(() => assertRoundTrips('Volume', volume, anyVolume));
-  t.notThrows(() => assertRoundTrips('ReportedVolume', reportedVolume, anyReportedVolume));
+test('volume: unchanged after encoding and decoding, as stored and as reported', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Volume', volume, anyVolume));
+  await t.notThrowsAsync(assertRoundTrips('ReportedVolume', reportedVolume, anyReportedVolume));
 });
 
-test('network: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Network', network, anyNetwork));
+test('network: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Network', network, anyNetwork));
 });
 
-test('cluster: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Cluster', cluster, anyCluster));
+test('cluster: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Cluster', cluster, anyCluster));
 });
 
-test('assignments: unchanged after encoding and decoding', (t) => {
-  t.notThrows(() => assertRoundTrips('Assignments', assignments, anyAssignmentDiff));
+test('assignments: unchanged after encoding and decoding', async (t) => {
+  await t.notThrowsAsync(assertRoundTrips('Assignments', assignments, anyAssignmentDiff));
 });

@@ -55,12 +55,12 @@ test('dockerignore: a malformed pattern is refused with its line', (t) => {
   }
 });
 
-test('dockerignore: a plain path matches itself and its content; any other text is parsed or refused', (t) => {
+test('dockerignore: a plain path matches itself and its content; any other text is parsed or refused', async (t) => {
   const path = fc.array(
     fc.stringMatching(/^[a-z0-9 ()+.$|-]{1,6}$/).filter((part) => !/^[.]+$|^ | $|^#/.test(part)),
     { minLength: 1, maxLength: 3 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(path, (parts) => {
       const patterns = patternsOf(parts.join('/'));
       t.true(patterns.matches(parts.join('/')));
@@ -68,7 +68,7 @@ test('dockerignore: a plain path matches itself and its content; any other text 
       t.false(patterns.matches(`${parts.join('/')}x`));
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), fc.string(), (line, name) => {
       try {
         patternsOf(line).matches(name);

@@ -136,7 +136,7 @@ for (const [text, message, line] of ERRORS) {
   });
 }
 
-test('Dockerfile parser: for any text it returns instructions with line numbers or throws DockerfileError', (t) => {
+test('Dockerfile parser: for any text it returns instructions with line numbers or throws DockerfileError', async (t) => {
   const piece = fc.oneof(
     fc.constantFrom(
       'FROM ',
@@ -161,7 +161,7 @@ test('Dockerfile parser: for any text it returns instructions with line numbers 
     ),
     fc.string({ maxLength: 6 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 25 }), (pieces) => {
       const text = pieces.join('');
       try {

@@ -67,7 +67,7 @@ test('ssh mount: its default target counts only the ssh mounts before it', (t) =
   );
 });
 
-test('--mount: any text gives a mount or a plain Error', (t) => {
+test('--mount: any text gives a mount or a plain Error', async (t) => {
   const pieces = [
     'type=',
     'cache',
@@ -83,7 +83,7 @@ test('--mount: any text gives a mount or a plain Error', (t) => {
     '${',
     '7',
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 10 }), (parts) => {
       try {
         t.is(mountsOf(parts.join('')).length, 1);

@@ -98,8 +98,8 @@ test('word expansion: supports another escape character, and can keep quotes and
   t.is(expandWord('$a ${b} ${c:-d}', new Map(), { escape: '\\', keepUnset: true }), '$a ${b} ${c:-d}');
 });
 
-test('word expansion: plain text is unchanged; any other text is expanded or causes an Error', (t) => {
-  fc.assert(
+test('word expansion: plain text is unchanged; any other text is expanded or causes an Error', async (t) => {
+  await fc.assert(
     fc.property(fc.stringMatching(/^[\p{L}\p{Nd} ._/:=-]{0,40}$/u), (text) => {
       t.is(expandWord(text, new Map(), BACKSLASH), text);
     }),
@@ -108,7 +108,7 @@ test('word expansion: plain text is unchanged; any other text is expanded or cau
     fc.constantFrom('$', '{', '}', ':', '-', '+', '?', '#', '%', '/', '\\', '"', "'", 'a', 'b', ' '),
     { maxLength: 20 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(any, (chars) => {
       try {
         expandWord(chars.join(''), new Map([['a', 'value']]), BACKSLASH);

@@ -129,8 +129,8 @@ test('image documents: the type of a manifest comes from the header, its mediaTy
   t.regex(manifestTypeOf(bytes({ layers: [] }), undefined), /image\.manifest/);
 });
 
-test('image documents: for any JSON the parsers return a document or throw a ShoalError', (t) => {
-  fc.assert(
+test('image documents: for any JSON the parsers return a document or throw a ShoalError', async (t) => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       for (const parse of [parseManifest, parseIndex, parseImageConfig]) {
         try {
@@ -144,7 +144,7 @@ test('image documents: for any JSON the parsers return a document or throw a Sho
   t.pass();
 });
 
-test("shell patterns: match like Go's path.Match", (t) => {
+test("shell patterns: match like Go's path.Match", async (t) => {
   t.true(matchesPattern('a*', 'abc'));
   t.false(matchesPattern('a*', 'a/b'));
   t.true(matchesPattern('me/*:1.?', 'me/app:1.2'));
@@ -152,7 +152,7 @@ test("shell patterns: match like Go's path.Match", (t) => {
   t.true(matchesPattern('[^a]x', 'bx'));
   t.true(matchesPattern('a\\*', 'a*'));
   t.false(matchesPattern('[a', '[a'), 'a malformed pattern matches nothing');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string(),
       fc.string(),

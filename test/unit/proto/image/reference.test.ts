@@ -83,8 +83,8 @@ const reference: fc.Arbitrary<Reference> = fc
     ...(digest !== undefined && { digest }),
   }));
 
-test('reference: the complete and the short form parse to the same reference', (t) => {
-  fc.assert(
+test('reference: the complete and the short form parse to the same reference', async (t) => {
+  await fc.assert(
     fc.property(reference, (wanted) => {
       t.deepEqual(parseReference(fullName(wanted)), wanted);
       t.deepEqual(parseReference(familiarName(wanted)), wanted);
@@ -92,9 +92,9 @@ test('reference: the complete and the short form parse to the same reference', (
   );
 });
 
-test('reference: for any text the parser returns a valid reference or throws a ShoalError', (t) => {
+test('reference: for any text the parser returns a valid reference or throws a ShoalError', async (t) => {
   const text = fc.oneof(fc.string(), fc.stringMatching(/^[a-zA-Z0-9:/@._[\]-]{0,80}$/));
-  fc.assert(
+  await fc.assert(
     fc.property(text, (typed) => {
       const parsed = tryParseReference(typed);
       if (parsed) t.deepEqual(tryParseReference(fullName(parsed)), parsed);

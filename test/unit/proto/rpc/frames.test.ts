@@ -14,10 +14,10 @@ function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {
   return [...pieces, bytes.subarray(at)].filter((piece) => piece.length > 0);
 }
 
-test('frames: complete and in order, however the stream is split', (t) => {
+test('frames: complete and in order, however the stream is split', async (t) => {
   const contents = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 });
   const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(contents, sizes, (sent, pieces) => {
       const reader = new FrameReader(40);
       const stream = Buffer.concat(sent.map(frameOf));

@@ -83,11 +83,11 @@ test('password: is trimmed; an empty or binary one is refused', (t) => {
   t.throws(() => parsePassword(secret(Uint8Array.of(0xff, 1))), { message: /is binary/ });
 });
 
-test('any text: parsers accept or refuse it, and an accepted URL has no credentials', (t) => {
+test('any text: parsers accept or refuse it, and an accepted URL has no credentials', async (t) => {
   const words = fc.constantFrom(
     ...'rest: s3: http:// / a : @ = , last 1 AWS_ACCESS_KEY_ID " \n \0'.split(' '),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: words }), (text) => {
       const { kind = 'folder', location = '' } = REPOSITORY.parse(text) ?? {};
       t.true(kind === 'folder' || !location.includes('@'));

@@ -69,7 +69,7 @@ test('moments: backups of 0.5.0 are matched by task and time', (t) => {
   );
 });
 
-test('moments: none has a part of a pause or a volume twice, and its time finds it again', (t) => {
+test('moments: none has a part of a pause or a volume twice, and its time finds it again', async (t) => {
   const pauses = fc.array(fc.tuple(fc.subarray(ALL, { minLength: 1 }), fc.subarray(ALL, { maxLength: 1 })));
   const property = fc.property(pauses, (drawn) => {
     const sets = setsOf(
@@ -87,5 +87,5 @@ test('moments: none has a part of a pause or a volume twice, and its time finds 
       t.deepEqual(momentAt(sets, ALL, moment.atMs), moment);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

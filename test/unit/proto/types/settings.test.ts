@@ -120,9 +120,9 @@ test('warnings: their number is limited', (t) => {
   t.is(labelWarnings('volume', labels).length, LABEL_WARNINGS_MAX);
 });
 
-test('warnings: a name that lacks one letter leads to its setting', (t) => {
+test('warnings: a name that lacks one letter leads to its setting', async (t) => {
   t.regex(labelWarnings('service', { 'shoal.name': '' }).join(), /is shoal\.names$/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...SETTINGS), fc.nat(), ({ kind, label }, number) => {
       const at = 'shoal.'.length + (number % (label.length - 'shoal.'.length));
       const typed = label.slice(0, at) + label.slice(at + 1);
@@ -134,9 +134,9 @@ test('warnings: a name that lacks one letter leads to its setting', (t) => {
   );
 });
 
-test('durations: a value is accepted exactly within its limits', (t) => {
+test('durations: a value is accepted exactly within its limits', async (t) => {
   const { parse } = duration('1s', '1h', '5m');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(70), fc.nat(70), (minutes, seconds) => {
       const ms = (minutes * 60 + seconds) * 1_000;
       t.is(parse(`${minutes}m${seconds}s`), ms >= 1_000 && ms <= 3_600_000 ? ms : undefined);
@@ -152,8 +152,8 @@ const texts = fc.oneof(
   { weight: 1, arbitrary: fc.string({ unit: 'binary' }) },
 );
 
-test('any stored value: it is read, or has a warning and reads as the default', (t) => {
-  fc.assert(
+test('any stored value: it is read, or has a warning and reads as the default', async (t) => {
+  await fc.assert(
     fc.property(texts, (text) => {
       for (const { kind, label } of SETTINGS) {
         const read = label.startsWith('shoal.http.')
@@ -181,11 +181,11 @@ const VALID = [
   { 'shoal.schedule': '@daily' },
 ];
 
-test('any labels of a service: controllers can read them, and accepted ones take effect', (t) => {
+test('any labels of a service: controllers can read them, and accepted ones take effect', async (t) => {
   const changes = fc.dictionary(fc.constantFrom(...SETTINGS.map(({ label }) => label)), texts, {
     maxKeys: 2,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...MODES), fc.constantFrom(...VALID), changes, (mode, valid, changed) => {
       const labels = { ...valid, ...changed };
       const spec: ServiceSpec = { name: 'web', mode, labels, task: { container: { image: 'nginx' } } };

@@ -82,7 +82,7 @@ test('template: too many nested blocks, and too long loops are refused', (t) => 
   t.throws(() => executeTemplate(nested('{{range $}}', 90), data), { message: /more than 100000 parts/ });
 });
 
-test('template: any text is either expanded or refused as an invalid argument', (t) => {
+test('template: any text is either expanded or refused as an invalid argument', async (t) => {
   const word = fc.constantFrom(
     '{{',
     '}}',
@@ -107,7 +107,7 @@ test('template: any text is either expanded or refused as an invalid argument', 
   const text = fc
     .array(fc.oneof(word, fc.string({ maxLength: 3 })), { maxLength: 12 })
     .map((all) => all.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(text, (template) => {
       try {
         return typeof executeTemplate(template, { Task: { Slot: '1' } }) === 'string';

@@ -108,7 +108,7 @@ export class LogSearch implements Disposable {
     this.#round ??= this.#runRound();
     const endMs = performance.now() + workMs;
     const records: FoundRecord[] = [];
-    for (let bytes = 0; bytes < STEP_BYTES; ) {
+    for (let bytes = 0; bytes < STEP_BYTES;) {
       const { done, value } = this.#round.next();
       if (done) {
         this.#round = undefined;

@@ -20,7 +20,7 @@ export interface Block extends LogPosition {
  */
 export function leadInOf(blocks: readonly Block[], index: number): number {
   let from = Math.max(0, index);
-  for (let bytes = 0; from > 0 && bytes < BLOCK_BYTES; ) bytes += blocks[--from]?.bytes ?? 0;
+  for (let bytes = 0; from > 0 && bytes < BLOCK_BYTES;) bytes += blocks[--from]?.bytes ?? 0;
   return from;
 }
 
@@ -68,7 +68,7 @@ export class TaskLog {
   blocks(): Block[] {
     const blocks: Block[] = [];
     for (const { name, start, end } of this.files())
-      for (let offset = start; offset < end; ) {
+      for (let offset = start; offset < end;) {
         const bytes = Math.min(end - offset, BLOCK_BYTES - (offset % BLOCK_BYTES));
         blocks.push({ name, offset, bytes });
         offset += bytes;

@@ -16,7 +16,7 @@ const FILES = {
 
 test('HAProxy accepts the configuration for any valid labels', async (t) => {
   const routes = fc.array(fc.tuple(routeKeys, fc.boolean()), { minLength: 1, maxLength: 40, size: 'max' });
-  const property = fc.asyncProperty(routes, async (all) => {
+  const property = fc.property(routes, async (all) => {
     await using lab = new PlanLab();
     await lab.check(
       all.map(([keys, hasFiles], at) => servedRoute(`s${at}`, [taskAt('a', 1)], keys, hasFiles ? FILES : {})),
@@ -30,10 +30,9 @@ test('HAProxy accepts the configuration for any valid labels', async (t) => {
 test('any value of a header reaches the task and the client as the text that it is', async (t) => {
   await using lab = new PlanLab();
   const tasks = [await lab.echoTask('web')];
-  const samples = fc.sample(
-    fc.array(headerValue, { minLength: 20, maxLength: 20 }),
-    sized({ short: 20, full: 300 }),
-  );
+  const samples = await fc.sample(fc.array(headerValue, { minLength: 20, maxLength: 20 }), {
+    numRuns: sized({ short: 20, full: 300 }),
+  });
   const routes = samples.map((values, at) => {
     const label = values.map((value, index) => `x-${index}: ${value}`).join(' | ');
     return servedRoute(`s${at}`, tasks, {

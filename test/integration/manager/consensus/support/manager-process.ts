@@ -54,7 +54,7 @@ let raftModules: RaftModules | undefined;
 /** Writes a whole line synchronously, even if the parent reads slowly, so that it is out before a kill. */
 function say(what: string, value: unknown): void {
   const line = Buffer.from(`${what} ${JSON.stringify(value)}\n`);
-  for (let at = 0; at < line.length; ) at += writeSome(line.subarray(at));
+  for (let at = 0; at < line.length;) at += writeSome(line.subarray(at));
 }
 
 function writeSome(bytes: Buffer): number {

@@ -88,8 +88,8 @@ for (const [kind, document] of Object.entries(GOOD) as [keyof typeof GOOD, objec
     t.notThrows(() => use(kind, document));
   });
 
-  test(`image documents: a damaged ${kind} is either refused with a reason or fully usable`, (t) => {
-    fc.assert(
+  test(`image documents: a damaged ${kind} is either refused with a reason or fully usable`, async (t) => {
+    await fc.assert(
       fc.property(damaged(document), (broken) => {
         try {
           use(kind, broken);

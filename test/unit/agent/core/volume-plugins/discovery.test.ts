@@ -42,7 +42,7 @@ test('spec files: give a socket, a TCP address or TLS settings', (t) => {
   });
 });
 
-test('spec files: an invalid one is named in the error, whatever it contains', (t) => {
+test('spec files: an invalid one is named in the error, whatever it contains', async (t) => {
   t.throws(() => read('p.spec', 'tcp://localhost'), {
     message: /p\.spec: found the address .*, expected unix/,
   });
@@ -51,7 +51,7 @@ test('spec files: an invalid one is named in the error, whatever it contains', (
     fc.json(),
     fc.string().map((rest) => `tcp://${rest}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom('p.spec', 'p.json'), text, (name, content) => {
       try {
         return typeof read(name, content) === 'object';

@@ -21,7 +21,7 @@ test('log line: held requests and dropped lines are recognised, and other lines 
     t.is(parseLogLine(line), undefined);
 });
 
-test('log line: a line that is cut or damaged gives counts that are whole numbers, or nothing', (t) => {
+test('log line: a line that is cut or damaged gives counts that are whole numbers, or nothing', async (t) => {
   const damage = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('\t', '-', '1e999', '0.5', '\\u00'));
   const property = fc.property(fc.nat(120), fc.nat(120), damage, (from, to, inserted) => {
     const line = parseLogLine(requestLine().slice(0, from) + inserted + requestLine().slice(to));
@@ -32,15 +32,15 @@ test('log line: a line that is cut or damaged gives counts that are whole number
       (value) => typeof value !== 'number' || (Number.isInteger(value) && value >= 0),
     );
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 3_000 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 3_000 }));
 });
 
-test("log line: a client's text is restored from its escaped bytes", (t) => {
+test("log line: a client's text is restored from its escaped bytes", async (t) => {
   const property = fc.property(fc.string({ unit: 'binary' }), (text) => {
     const json = JSON.stringify(Buffer.from(text).toString('latin1')).slice(1, -1);
     return clientText(json.replace(/[^ -~]/g, (byte) => `\\u00${byte.charCodeAt(0).toString(16)}`)) === text;
   });
-  t.notThrows(() => fc.assert(property));
+  await t.notThrowsAsync(fc.assert(property));
 });
 
 test('a request that is refused at the memory bound has status 503, although HAProxy 2.6 logs none', (t) => {

@@ -86,8 +86,8 @@ test('snapshots: are sorted by time across zones, without those of other program
   );
 });
 
-test('any JSON: is no backup and no summary', (t) => {
-  fc.assert(
+test('any JSON: is no backup and no summary', async (t) => {
+  await fc.assert(
     fc.property(fc.json(), (text) => {
       t.deepEqual(parseSnapshots(`[${text}]`), []);
       t.is(parseBackupLine(text), undefined);

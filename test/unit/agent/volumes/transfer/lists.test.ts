@@ -31,20 +31,20 @@ const name = fc.uint8Array().map((bytes) => Buffer.from(bytes).toString('latin1'
 const names = fc.array(name, { maxLength: 600, size: 'max' });
 const RUNS = { numRuns: 30 };
 
-test.serial('list: keeps any bytes of names, and leaves what follows it unread', (t) => {
+test.serial('list: keeps any bytes of names, and leaves what follows it unread', async (t) => {
   const property = fc.property(names, (list) => {
     writeFileSync(file, Buffer.concat([written(list), Buffer.from('rsync')]));
     const read = withFile('r', (fd) => [[...readList(fd)], readFileSync(fd, 'latin1')]);
     t.deepEqual(read, [list, 'rsync']);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test.serial('list: one that is cut off anywhere is never taken for a shorter one', (t) => {
+test.serial('list: one that is cut off anywhere is never taken for a shorter one', async (t) => {
   const property = fc.property(names, fc.nat(), (list, cut) => {
     const bytes = written(list);
     writeFileSync(file, bytes.subarray(0, cut % bytes.length));
     t.throws(() => withFile('r', (fd) => [...readList(fd)]));
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

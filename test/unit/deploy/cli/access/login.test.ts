@@ -36,7 +36,7 @@ function emptyConfig(t: ExecutionContext): { readonly DOCKER_CONFIG: string } {
   return { DOCKER_CONFIG: folder };
 }
 
-test('addresses get the default port; anything that is accepted reads the same again', (t) => {
+test('addresses get the default port; anything that is accepted reads the same again', async (t) => {
   t.deepEqual(['A.example', 'https://a.example:3443/', '[::1]'].map(parseLoginAddress), [
     'a.example:2443',
     'a.example:3443',
@@ -44,7 +44,7 @@ test('addresses get the default port; anything that is accepted reads the same a
   ]);
   for (const text of ['', '::1', 'a:0', 'a:65536', 'ann@a', 'http://a', 'a/b'])
     t.throws(() => parseLoginAddress(text), { message: /invalid address/ });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...Array.from('a1.:[]/-')) }), (text) => {
       const address = attempt(() => parseLoginAddress(text));
       return address === undefined || parseLoginAddress(address) === address;

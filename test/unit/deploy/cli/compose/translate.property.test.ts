@@ -90,8 +90,8 @@ function translateAll(all: object): Translation {
   );
 }
 
-test('translate: valid keys give specs that the managers accept, whose configs and secrets are in the stack', (t) => {
-  fc.assert(
+test('translate: valid keys give specs that the managers accept, whose configs and secrets are in the stack', async (t) => {
+  await fc.assert(
     fc.property(services(fc.constantFrom), (all) => {
       const { stack } = translateAll(all);
       const sent = [...(stack.Secrets ?? []), ...(stack.Configs ?? [])].map(({ Name }) => Name);
@@ -107,10 +107,10 @@ test('translate: valid keys give specs that the managers accept, whose configs a
   );
 });
 
-test('translate: any text gives a result, and no message has the value of a secret or variable', (t) => {
+test('translate: any text gives a result, and no message has the value of a secret or variable', async (t) => {
   const anyText = (...valid: string[]): fc.Arbitrary<string> =>
     fc.oneof(fc.constantFrom(...valid), fc.string(), fc.constantFrom('-5', '1e99', '1-99999', '{{.Node.X}}'));
-  fc.assert(
+  await fc.assert(
     fc.property(services(anyText), (all) => {
       const { problems, warnings, stack } = translateAll(all);
       t.is(stack.Services.length, Object.keys(all).length);
@@ -124,7 +124,7 @@ test('translate: any text gives a result, and no message has the value of a secr
   );
 });
 
-test("translate: a variable without Swarm's templates reaches the task as it is", (t) => {
+test("translate: a variable without Swarm's templates reaches the task as it is", async (t) => {
   const facts = {
     service: { id: 's', name: 's' },
     node: { id: 'n', hostname: 'n' },
@@ -133,7 +133,7 @@ test("translate: a variable without Swarm's templates reaches the task as it is"
   const text = fc.string({
     unit: fc.constantFrom('{{', '}}', '{', '-', ' ', '.', 'Name', 'end', '$', '\n', '/*'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(text, (A) => {
       const [entry = ''] = translatedService({ environment: { A } }).spec.task.container.env ?? [];
       t.is(expandTemplate(entry, facts, 'env'), `A=${A}`);
@@ -142,13 +142,13 @@ test("translate: a variable without Swarm's templates reaches the task as it is"
   );
 });
 
-test('messages: an error of Compose loses the value that it quotes', (t) => {
+test('messages: an error of Compose loses the value that it quotes', async (t) => {
   const starts = [
     'line 2: unterminated quoted value "',
     'unexpected character "$" in variable name "',
     'Invalid template: "',
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...starts), fc.string({ unit: 'binary-ascii' }), (start, text) => {
       t.false(
         readMessages(`failed to read .env: ${start}${text}${SECRET}\n${SECRET}`).error.includes(SECRET),

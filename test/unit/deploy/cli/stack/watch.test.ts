@@ -172,9 +172,9 @@ test('board: a log gets each state at once, and an activity only if it lasts', (
   t.is(text(), '  web  updating      0/2\n  web  updating      0/2  no node\n');
 });
 
-test('text from containers: no control character is left', (t) => {
+test('text from containers: no control character is left', async (t) => {
   const unit = fc.constantFrom(...'\u001b\u009b\u009d\u0007\r\n\b\u202e[]0;2Jam');
-  fc.assert(fc.property(fc.string({ unit }), (text) => !/[\p{Cc}\u202e]/u.test(harmless(text))));
+  await fc.assert(fc.property(fc.string({ unit }), (text) => !/[\p{Cc}\u202e]/u.test(harmless(text))));
   t.is(harmless('\u001b[31mred\u001b[0m\tü'), 'red  ü');
 });
 

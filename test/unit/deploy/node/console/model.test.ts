@@ -6,9 +6,9 @@ import { search } from '#deploy/console/model/search.ts';
 import { commandWords } from '#deploy/console/model/service/words.ts';
 import fc from '#test/support/fast-check.ts';
 
-test('address: names and parameters with any characters are read as they were written', (t) => {
+test('address: names and parameters with any characters are read as they were written', async (t) => {
   const text = fc.string({ minLength: 1, unit: 'grapheme' });
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (name, q) => {
       const address = parseAddress(hrefOf(['services', name], { q, tab: undefined, since: '' }));
       t.deepEqual(address, { segments: ['services', name], query: { q } });
@@ -18,8 +18,8 @@ test('address: names and parameters with any characters are read as they were wr
   );
 });
 
-test('address: any text is an address, and an empty one is the overview', (t) => {
-  fc.assert(fc.property(fc.string(), (text) => void parseAddress(`#/%${text}`)));
+test('address: any text is an address, and an empty one is the overview', async (t) => {
+  await fc.assert(fc.property(fc.string(), (text) => void parseAddress(`#/%${text}`)));
   for (const hash of ['', '#', '#/', '#/?q=a']) t.is(matchedName('', parseAddress(hash)), '');
 });
 
@@ -30,7 +30,7 @@ test('commandLine: a shell reads the same words', (t) => {
   t.is(commandLine(['shoal', 'service', 'scale', 'web=3']), 'shoal service scale web=3');
 });
 
-test('commandWords: quotes hold a word together, and any text is split or refused', (t) => {
+test('commandWords: quotes hold a word together, and any text is split or refused', async (t) => {
   t.deepEqual(commandWords(` sh -c "echo 'a  b' \\"$X\\"" a\\ b ''`), [
     'sh',
     '-c',
@@ -40,10 +40,10 @@ test('commandWords: quotes hold a word together, and any text is split or refuse
   ]);
   for (const open of ['"a', `a 'b`, 'a\\']) t.is(commandWords(open), undefined);
   const text = fc.string({ unit: fc.constantFrom(...`a '"\\$\n`) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text), (words) => void t.deepEqual(commandWords(commandLine(words)), words)),
   );
-  fc.assert(fc.property(text, (line) => void commandWords(line)));
+  await fc.assert(fc.property(text, (line) => void commandWords(line)));
 });
 
 test('format: sizes and times have their largest unit', (t) => {

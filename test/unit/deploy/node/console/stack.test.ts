@@ -45,10 +45,10 @@ test('layout: edges that need not cross do not', (t) => {
   t.deepEqual([...places.keys()], ['a', 'c', 'b', 'x', 'y']);
 });
 
-test('layout: in any graph, edges lead right, and no box covers another or a line', (t) => {
+test('layout: in any graph, edges lead right, and no box covers another or a line', async (t) => {
   const end = fc.constantFrom(...'abcdefghij');
   const anyEdges = fc.array(fc.record({ from: end, to: end }), { maxLength: 25 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyEdges, (edges) => {
       const { places, paths, height, columns } = layOut(edges, NONE);
       for (const { from, to, places: stops } of paths) {

@@ -6,8 +6,8 @@ import fc from '#test/support/fast-check.ts';
 const anyRole = fc.constantFrom(...ROLES);
 const anyProject = fc.constantFrom('a', 'b', 'unnamed');
 
-test('common rights have exactly the roles that both have', (t) => {
-  fc.assert(
+test('common rights have exactly the roles that both have', async (t) => {
+  await fc.assert(
     fc.property(anyRights, anyRights, anyRole, anyProject, (a, b, role, project) => {
       const common = commonRights(a, b);
       t.is(hasRole(common, role, project), hasRole(a, role, project) && hasRole(b, role, project));
@@ -16,8 +16,8 @@ test('common rights have exactly the roles that both have', (t) => {
   );
 });
 
-test('rights that include others have each of their roles', (t) => {
-  fc.assert(
+test('rights that include others have each of their roles', async (t) => {
+  await fc.assert(
     fc.property(anyRights, anyRights, anyRole, anyProject, (a, b, role, project) => {
       t.true(!includesRights(a, b) || !hasRole(b, role, project) || hasRole(a, role, project));
     }),

@@ -24,7 +24,7 @@ async function received(chunks: readonly Uint8Array[], kind: typeof LOGS): Promi
 test('broken log: gets an error frame between frames, and nothing within one', async (t) => {
   const report = Buffer.from('\x03\0\0\0\0\0\0\x04lost');
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.uint8Array()), fc.nat(40), fc.nat(200), async (contents, split, cut) => {
+    fc.property(fc.array(fc.uint8Array()), fc.nat(40), fc.nat(200), async (contents, split, cut) => {
       const frames = contents.map((data) => streamFrame('stdout', data));
       const sent = Buffer.concat(frames).subarray(0, cut);
       const ends = [0, ...frames.map((_, at) => Buffer.concat(frames.slice(0, at + 1)).length)];

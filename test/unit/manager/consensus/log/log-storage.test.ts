@@ -85,7 +85,7 @@ class Pair {
 /** Reads all entries from `lo` on in pages, as Raft does. */
 function paged(storage: LogStorage, lo: number, bytesMax = ALL): Entry[] {
   const read: Entry[] = [];
-  for (let at = lo; at <= storage.lastIndex(); ) {
+  for (let at = lo; at <= storage.lastIndex();) {
     const page = storage.entries(at, storage.lastIndex() + 1, bytesMax);
     read.push(...page);
     at += page.length;
@@ -133,7 +133,7 @@ function carryOut(pair: Pair, doing: Step): void {
   }
 }
 
-test('storage: any sequence of writes, replacements, deletions and restarts, same entries as a log in memory', (t) => {
+test('storage: any sequence of writes, replacements, deletions and restarts, same entries as a log in memory', async (t) => {
   const setting = fc.record({
     segmentBytes: fc.constantFrom(16 * 1024, 256 * 1024),
     memoryBytes: fc.constantFrom(1, 2_000, 20_000),
@@ -159,7 +159,7 @@ test('storage: any sequence of writes, replacements, deletions and restarts, sam
       }
     },
   );
-  t.notThrows(() => fc.assert(property, { numRuns: 80 }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: 80 }));
 });
 
 /** The content of a log as text that is fast to compare. */

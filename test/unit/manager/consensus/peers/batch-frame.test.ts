@@ -40,8 +40,8 @@ function read(frame: Uint8Array): Message[] {
   return (decodeFrame(frame).batch?.messages ?? []).map(messageFromWire);
 }
 
-test('batch frame: same bytes as the general encoder', (t) => {
-  fc.assert(
+test('batch frame: same bytes as the general encoder', async (t) => {
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       const plain = encodeFrame({ batch: { messages: messages.map(messageToWire) } });
       t.deepEqual(read(Buffer.from(encodeBatch(messages))), read(Buffer.from(plain)));

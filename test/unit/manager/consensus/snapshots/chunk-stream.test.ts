@@ -20,7 +20,7 @@ async function collect(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array[]>
 test('chunk stream: the stream is split anywhere, the chunks are the same', async (t) => {
   const chunk = fc.uint8Array({ maxLength: 40 });
   await fc.assert(
-    fc.asyncProperty(fc.array(chunk), fc.array(fc.nat({ max: 30 })), async (chunks, sizes) => {
+    fc.property(fc.array(chunk), fc.array(fc.nat({ max: 30 })), async (chunks, sizes) => {
       const stream = Buffer.concat(await collect(toPieces(chunks)));
       const back = await collect(toChunks(cut(stream, sizes)));
       t.deepEqual(

@@ -121,7 +121,7 @@ test('own certificate: what cannot serve the host is refused with the reason', a
   t.throws(() => check(usual, 'a.b.shop.test'), { message: /not for a.b.shop.test/ });
 });
 
-test('own certificate: damaged text is read or refused, and the error never quotes the key', (t) => {
+test('own certificate: damaged text is read or refused, and the error never quotes the key', async (t) => {
   const keyLine = leaf.key.split('\n')[1] ?? '';
   const isHandled = (at: number, length: number, inserted: string): boolean => {
     try {
@@ -130,7 +130,7 @@ test('own certificate: damaged text is read or refused, and the error never quot
       return codeOf(error) === 'INVALID_ARGUMENT' && !String(error).includes(keyLine);
     }
   };
-  t.notThrows(() =>
+  await t.notThrowsAsync(
     fc.assert(fc.property(fc.nat(usual.length), fc.nat(80), fc.string(), isHandled), { numRuns: 100 }),
   );
 });

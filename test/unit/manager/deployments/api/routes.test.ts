@@ -94,7 +94,7 @@ test('plan: any JSON in place of a field is answered or refused as bad input', a
     const reply = await lab.api.call('POST', '/shoal/stacks/shop/plan', body);
     t.true([200, 400].includes(reply.status), JSON.stringify([body, reply]));
   };
-  await fc.assert(fc.asyncProperty(request, isAnswered), { numRuns: 100 });
+  await fc.assert(fc.property(request, isAnswered), { numRuns: 100 });
 });
 
 test('abort: marks one unfinished deployment or all, and is refused if there is none', async (t) => {

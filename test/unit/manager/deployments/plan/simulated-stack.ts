@@ -104,7 +104,7 @@ export class SimulatedStack extends SimulatedCluster {
   /** Lets time pass until the last deployment has ended, and returns its result. */
   finish(): string {
     const untilMs = this.nowMs + 3_600_000;
-    for (this.settle(); this.status().result === undefined; ) {
+    for (this.settle(); this.status().result === undefined;) {
       assert(this.requeueAtMs < untilMs, `the deployment does not end: ${this.progress().summary}`);
       this.advance(this.requeueAtMs - this.nowMs);
     }

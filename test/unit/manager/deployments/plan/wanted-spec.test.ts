@@ -110,7 +110,7 @@ test('credentials stay with their image, and do not pass to the image of another
   });
 });
 
-test('whatever a service had, it is unchanged after a deployment has written its spec', (t) => {
+test('whatever a service had, it is unchanged after a deployment has written its spec', async (t) => {
   const property = fc.property(
     anyServiceSpec,
     anyServiceSpec,
@@ -124,5 +124,5 @@ test('whatever a service had, it is unchanged after a deployment has written its
       return isUnchanged({ spec: specToWrite({ spec: stored }, wanted) }, wanted);
     },
   );
-  t.notThrows(() => fc.assert(property));
+  await t.notThrowsAsync(fc.assert(property));
 });

@@ -58,7 +58,7 @@ test('Retry-After: seconds and dates are read; a short limit and a busy authorit
   t.deepEqual(failed(500, ''), ['unavailable', undefined, false]);
 });
 
-test('replies: any value in any field is read, and gives a failure that can be stored', (t) => {
+test('replies: any value in any field is read, and gives a failure that can be stored', async (t) => {
   const names = ['type', 'detail', 'subproblems', 'error', 'challenges', 'identifiers', 'suggestedWindow'];
   const data = fc.dictionary(fc.constantFrom(...names), fc.jsonValue({ maxDepth: 2 }));
   const after = fc.oneof(fc.string(), fc.bigInt({ min: 0n }).map(String));
@@ -72,5 +72,5 @@ test('replies: any value in any field is read, and gives a failure that can be s
     orderOf('url', reply, 0);
     return Number.isSafeInteger(failureAfter(undefined, errorOf(reply, 0), '', 0).retryAtMs);
   };
-  t.notThrows(() => fc.assert(fc.property(data, after, isRead)));
+  await t.notThrowsAsync(fc.assert(fc.property(data, after, isRead)));
 });

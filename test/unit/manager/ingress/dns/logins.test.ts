@@ -17,7 +17,7 @@ function filesOf(name: string, secret: string): string[] {
   ];
 }
 
-test('TSIG key: all formats give the same key, whatever its name and secret', (t) => {
+test('TSIG key: all formats give the same key, whatever its name and secret', async (t) => {
   const names = fc.constantFrom('shoal', 'key', 'secret', 'id', 'a_b-c.example.com');
   const check = (name: string, bytes: Uint8Array): void => {
     const secret = Buffer.from(bytes);
@@ -25,7 +25,7 @@ test('TSIG key: all formats give the same key, whatever its name and secret', (t
       t.deepEqual(parseKey(file), { name, algorithm: 'hmac-sha256', secret }, file);
   };
   check('shoal', Buffer.from(SECRET, 'base64'));
-  fc.assert(fc.property(names, fc.uint8Array({ minLength: 1, maxLength: 64 }), check));
+  await fc.assert(fc.property(names, fc.uint8Array({ minLength: 1, maxLength: 64 }), check));
 });
 
 test('TSIG key: an unusable file is refused with its fault', (t) => {
@@ -39,9 +39,9 @@ test('TSIG key: an unusable file is refused with its fault', (t) => {
   for (const [file, message] of faults) t.throws(() => parseKey(file), { message });
 });
 
-test('TSIG key: the error for a damaged file never quotes the secret', (t) => {
+test('TSIG key: the error for a damaged file never quotes the secret', async (t) => {
   const files = fc.constantFrom(...filesOf('shoal', SECRET));
-  fc.assert(
+  await fc.assert(
     fc.property(files, fc.nat(100), fc.nat(20), fc.string(), (file, from, count, text) => {
       try {
         t.true(parseKey(file.slice(0, from) + text + file.slice(from + count)).secret.length > 0);
@@ -67,8 +67,8 @@ test('DNS login: the server must have the form that the provider needs', (t) => 
     t.throws(open('hetzner', server), { message: /https:\/\/HOST/ });
 });
 
-test('TXT values: quoting keeps every text', (t) => {
-  fc.assert(
+test('TXT values: quoting keeps every text', async (t) => {
+  await fc.assert(
     fc.property(
       fc.string({ maxLength: 600, size: 'max' }),
       (text) => void t.is(plainValue('TXT', writtenValue('TXT', text)), text),

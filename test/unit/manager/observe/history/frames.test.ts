@@ -22,7 +22,7 @@ const minute = fc.record({
 
 test('roll-up: quarters have the sums, weighted means and peaks of their minutes, in any order of arrival', async (t) => {
   const arrivals = fc.uniqueArray(fc.tuple(fc.nat(59), minute, fc.boolean()), { selector: ([at]) => at });
-  const property = fc.asyncProperty(arrivals, async (minutes) => {
+  const property = fc.property(arrivals, async (minutes) => {
     using lab = new FramesLab();
     lab.now = 60;
     for (const [at, sample, compacts] of minutes) {
@@ -62,7 +62,7 @@ test('chart: a gap is no zero, and the minutes after the last quarter count once
   ]);
 });
 
-test('chart: any range has at most the requested points, or is refused with the reason', (t) => {
+test('chart: any range has at most the requested points, or is refused with the reason', async (t) => {
   const rangeOf = (query: Record<string, string>, now = 0) =>
     chartRangeOf(new URLSearchParams(query), (START + now) * MINUTE_MS + 1_234);
   const given = [
@@ -70,7 +70,7 @@ test('chart: any range has at most the requested points, or is refused with the 
     fc.integer({ min: 1, max: 1_000 }),
     fc.nat(99),
   ] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...given, (ago, points, now) => {
       const { from, until, step, isCut } = rangeOf({ since: `${ago}m`, points: String(points) }, now);
       t.true(Math.ceil((until - from) / step) <= points && from <= START + now - Math.min(ago, 43_200));

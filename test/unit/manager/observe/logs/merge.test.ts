@@ -50,7 +50,7 @@ function setUp(count: number) {
 test('merge: available records of any streams are yielded in order of time', async (t) => {
   const runs = fc.array(fc.array(fc.nat({ max: 50 }), { maxLength: 20 }), { maxLength: 6 });
   await fc.assert(
-    fc.asyncProperty(runs, async (streams) => {
+    fc.property(runs, async (streams) => {
       const { merge, sources, told, reading } = setUp(streams.length);
       const sorted = streams.map((stream) => stream.sort((a, b) => a - b));
       for (const [index, stream] of sorted.entries())

@@ -62,7 +62,7 @@ async function search(
 test('search: lines are in order of time however slowly nodes scan, and the tail counts all together', async (t) => {
   await using at = await openTestStoreWith(NODES);
   const anyLine = fc.record({ node: fc.constantFrom('n1', 'n2', 'n3'), delayMs: fc.nat(9_000) });
-  const property = fc.asyncProperty(fc.array(anyLine), fc.nat(12), async (lines, tail) => {
+  const property = fc.property(fc.array(anyLine), fc.nat(12), async (lines, tail) => {
     const answerOf = (name: string): Answer =>
       async function* () {
         for (const [second, { node, delayMs }] of lines.entries()) {

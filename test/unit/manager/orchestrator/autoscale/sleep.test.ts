@@ -207,12 +207,12 @@ test('sleep: a service that depends on a sleeping one starts', (t) => {
   t.is(sim.running(front).length, 1);
 });
 
-test('sleep: in any history, a service sleeps only after the idle time under one leader, and a request wakes it', (t) => {
+test('sleep: in any history, a service sleeps only after the idle time under one leader, and a request wakes it', async (t) => {
   const kinds = ['request', 'lost', 'leader', 'update', 'wait', 'wait'] as const;
   const step = fc.tuple(fc.constantFrom(...kinds), fc.integer({ min: 1, max: 5 }));
   const numRuns = sized({ short: 3, full: 20 });
   let sleeps = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), (steps) => {
       const { cluster, sim, web, isAsleep } = start({ 'shoal.autoscale.idle': '15s' });
       let disturbedMs = sim.nowMs;

@@ -120,10 +120,10 @@ const range = (min: number, max: number) =>
     .tuple(fc.integer({ min, max }), fc.integer({ min, max }))
     .map(([a, b]) => [Math.min(a, b), Math.max(a, b)]);
 
-test('next time: in UTC, it is the first later minute whose hour and minute are allowed', (t) => {
+test('next time: in UTC, it is the first later minute whose hour and minute are allowed', async (t) => {
   const expression = fc.tuple(range(0, 59), range(0, 23), fc.integer({ min: 1, max: 7 }));
   const startMs = fc.integer({ min: 0, max: 4e12 });
-  fc.assert(
+  await fc.assert(
     fc.property(expression, startMs, ([minutes, hours, step], afterMs) => {
       const cron = parseCron(`${minutes.join('-')}/${step} ${hours.join('-')} * * *`);
       let expectedMs = Math.floor(afterMs / MINUTE_MS) * MINUTE_MS;

@@ -14,9 +14,9 @@ function throughBytes(task: Task, words: StringTable): Task {
   return decodeTask(head, Buffer.from(bytes.subarray(0, length)), 0, length, words);
 }
 
-test('task body: decoding returns the encoded task, deeply frozen', (t) => {
+test('task body: decoding returns the encoded task, deeply frozen', async (t) => {
   const words = new StringTable();
-  fc.assert(
+  await fc.assert(
     fc.property(anyTask, (task) => {
       const read = throughBytes(task, words);
       t.deepEqual(read, task);
@@ -26,8 +26,8 @@ test('task body: decoding returns the encoded task, deeply frozen', (t) => {
   );
 });
 
-test('task body: its last byte tells whether the task has a kill for memory', (t) => {
-  fc.assert(
+test('task body: its last byte tells whether the task has a kill for memory', async (t) => {
+  await fc.assert(
     fc.property(anyTask, (task) => {
       const { bytes, length } = encodeBody(task, new StringTable());
       t.is(endsWithOomKill(bytes, length), task.status.oomKill !== undefined);
@@ -35,9 +35,9 @@ test('task body: its last byte tells whether the task has a kill for memory', (t
   );
 });
 
-test('task body: strings beyond the limit of the string table are written as text', (t) => {
+test('task body: strings beyond the limit of the string table are written as text', async (t) => {
   const words = new StringTable();
-  fc.assert(
+  await fc.assert(
     fc.property(anyTask, fc.string({ minLength: 65, maxLength: 3_000 }), (task, message) => {
       const long = { ...task, status: { ...task.status, message } };
       t.deepEqual(throughBytes(long, words), long);

@@ -41,8 +41,8 @@ function says(whole: unknown, part: unknown): boolean {
   return whole === part;
 }
 
-test('service spec: reading a spec and sending it back does not change it', (t) => {
-  fc.assert(
+test('service spec: reading a spec and sending it back does not change it', async (t) => {
+  await fc.assert(
     fc.property(anySpec, (spec) => {
       const read = viaJson(spec);
       return isDeepStrictEqual(viaJson(read), read);
@@ -52,8 +52,8 @@ test('service spec: reading a spec and sending it back does not change it', (t) 
   t.pass();
 });
 
-test('service spec: every field is converted, except for the credentials, which are never returned', (t) => {
-  fc.assert(
+test('service spec: every field is converted, except for the credentials, which are never returned', async (t) => {
+  await fc.assert(
     fc.property(anySpec, ({ networksForTasks: _, ...spec }) =>
       says(viaJson(spec), withAuth(spec, undefined)),
     ),

@@ -228,8 +228,8 @@ function textsIn(value: unknown): string[] {
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
 }
 
-test('any value: it is refused, or has no control character, and outside values of headers none that HAProxy interprets', (t) => {
-  fc.assert(
+test('any value: it is refused, or has no control character, and outside values of headers none that HAProxy interprets', async (t) => {
+  await fc.assert(
     fc.property(fc.constantFrom('', 'a', '/a', 'a/a', 'X-A: '), texts, (start, text) => {
       for (const { label, type } of Object.values(ROUTE_SETTINGS)) {
         const isFreeText = /(request|response)-headers|hsts/.test(label);
@@ -245,13 +245,13 @@ test('any value: it is refused, or has no control character, and outside values 
   );
 });
 
-test('any labels: each route is valid or has a problem', (t) => {
+test('any labels: each route is valid or has a problem', async (t) => {
   const keys = Object.values(ROUTE_SETTINGS).map(({ label }) => label.slice('shoal.http.'.length));
   const names = fc.tuple(
     fc.constantFrom('', 'a.', '__proto__.', '.'),
     fc.oneof(fc.constantFrom(...keys), texts),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(
         names.map((parts) => parts.join('')),
@@ -302,9 +302,9 @@ test('parseUsers: a problem names the line, and quotes nothing of it', (t) => {
   t.is(parseUsers('# nobody').problem, 'it has no line USER:HASH');
 });
 
-test('parseUsers: a damaged line gives a problem, or a user without characters that HAProxy interprets', (t) => {
+test('parseUsers: a damaged line gives a problem, or a user without characters that HAProxy interprets', async (t) => {
   const hashes = [BCRYPT, `$5$rounds=5000$salt$${'b'.repeat(43)}`, `$1$salt$${'c'.repeat(22)}`];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...hashes), fc.nat(70), fc.nat(3), texts, (hash, at, removed, inserted) => {
       const line = `ann:${hash}`;
       const { users, problem } = parseUsers(line.slice(0, at) + inserted + line.slice(at + removed));

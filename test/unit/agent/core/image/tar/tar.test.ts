@@ -85,8 +85,8 @@ const entry: fc.Arbitrary<TarEntry & { content: string }> = fc
     };
   });
 
-test('tar: a written archive is read again, in chunks of any size', (t) => {
-  fc.assert(
+test('tar: a written archive is read again, in chunks of any size', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(entry, { maxLength: 6 }),
       fc.integer({ min: 1, max: 2000 }),
@@ -265,7 +265,7 @@ for (const [what, bytes] of Object.entries(HOSTILE)) {
   });
 }
 
-test('tar: for damaged archives the reader throws only its documented errors', (t) => {
+test('tar: for damaged archives the reader throws only its documented errors', async (t) => {
   const damaged = fc
     .tuple(
       fc.array(entry, { minLength: 1, maxLength: 3 }),
@@ -278,7 +278,7 @@ test('tar: for damaged archives the reader throws only its documented errors', (
       if (hits.length % 2 === 0) resum(bytes);
       return bytes;
     });
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, (bytes) => {
       try {
         readAll(bytes, 333);
@@ -291,7 +291,7 @@ test('tar: for damaged archives the reader throws only its documented errors', (
   t.pass();
 });
 
-test('tar: for damaged sparse files the reader throws only its documented errors and never exceeds the file size', (t) => {
+test('tar: for damaged sparse files the reader throws only its documented errors and never exceeds the file size', async (t) => {
   const map = '2\n0\n5\n100\n7\n'.padEnd(512, '\0');
   const pax1 = { major: '1', minor: '0', realsize: '600', name: 'n' };
   const whole = [
@@ -302,7 +302,7 @@ test('tar: for damaged sparse files the reader throws only its documented errors
   ];
   const hits = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 6 });
   let unharmed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...whole), hits, (archived, damage) => {
       const bytes = Buffer.from(archived);
       for (const [at, value] of damage) bytes[at % bytes.length] = value;

@@ -26,7 +26,7 @@ function numbers(lines: readonly string[]): number[] {
   return lines.map((line) => Number.parseInt(line, 10));
 }
 
-test('shares: all services fit, and none at or below an even share loses anything', (t) => {
+test('shares: all services fit, and none at or below an even share loses anything', async (t) => {
   const anySizes = fc.array(fc.nat(1_000), { minLength: 1 });
   const property = fc.property(anySizes, fc.nat(3_000), fc.nat(1_200), (sizes, bytesMax, serviceBytesMax) => {
     const allowed = fairShareBytes(sizes, keptLogLimits({ bytesMax, serviceBytesMax }));
@@ -35,10 +35,10 @@ test('shares: all services fit, and none at or below an even share loses anythin
     t.true(allowed >= Math.min(serviceBytesMax, bytesMax / sizes.length) - 1e-6);
     t.true(allowed === serviceBytesMax || total >= bytesMax - 1e-6, 'no room is wasted');
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test('retention: each service keeps its newest lines without a gap, and noisy ones push out no quiet one', (t) => {
+test('retention: each service keeps its newest lines without a gap, and noisy ones push out no quiet one', async (t) => {
   const anyBurst = fc.record({
     service: fc.constantFrom('a', 'b', 'c'),
     count: fc.integer({ min: 1, max: 900 }),
@@ -67,7 +67,7 @@ test('retention: each service keeps its newest lines without a gap, and noisy on
       );
     }
   });
-  fc.assert(property, { numRuns: 5 });
+  await fc.assert(property, { numRuns: 5 });
 });
 
 test('retention: blocks are removed at their age, and their task with the last one', (t) => {

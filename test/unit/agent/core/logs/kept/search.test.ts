@@ -78,7 +78,7 @@ function short(lines: readonly string[]): string[] {
   return lines.map((line) => line.replace(/ü+/g, (run) => `ü${run.length}`));
 }
 
-test('search: finds the lines of all tasks in order, by range, text and tail, wherever they are stored', (t) => {
+test('search: finds the lines of all tasks in order, by range, text and tail, wherever they are stored', async (t) => {
   const anyQuery = fc.record(
     { since: fc.nat(30), length: fc.nat(30), tail: fc.nat(100), text: fc.constantFrom('1>', 'ü<2', 'begun') },
     { requiredKeys: [] },
@@ -104,10 +104,10 @@ test('search: finds the lines of all tasks in order, by range, text and tail, wh
       }
     },
   );
-  fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
+  await fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
 });
 
-test('follow: every line comes once, although files are rotated and compressed between any two blocks', (t) => {
+test('follow: every line comes once, although files are rotated and compressed between any two blocks', async (t) => {
   const property = fc.property(anyHistory, anyHistory, (before, during) => {
     using lab = new LogLab();
     const model = new Model(lab);
@@ -122,7 +122,7 @@ test('follow: every line comes once, although files are rotated and compressed b
     found.push(...lab.round(search));
     t.deepEqual(short(found), short(model.lines.map(({ text }) => text)));
   });
-  fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
+  await fc.assert(property, { numRuns: sized({ short: 8, full: 25 }) });
 });
 
 test('follow: finds a task that came and went between two rounds, and waits for the end of a line', (t) => {
@@ -191,7 +191,7 @@ test('search: zeros and cut records from a power loss hide no other line', (t) =
   t.deepEqual(lab.find(), [`${GAP_TEXT} one\n`, `${GAP_TEXT} two\n`]);
 });
 
-test('parser: any bytes give the same lines wherever they are cut', (t) => {
+test('parser: any bytes give the same lines wherever they are cut', async (t) => {
   const anyPart = fc.oneof(
     fc.string({ unit: 'binary-ascii' }),
     fc.constantFrom(
@@ -208,7 +208,7 @@ test('parser: any bytes give the same lines wherever they are cut', (t) => {
     const at = cut % (bytes.length + 1);
     t.deepEqual(parse(bytes.subarray(0, at), bytes.subarray(at)), parse(bytes));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('selection: names are those of services, stacks, slots and tasks', (t) => {

@@ -158,7 +158,7 @@ const anyStep = fc.record({
   agentSteps: fc.nat(6),
 });
 
-test('random requests, failures and lost nodes: data changes only by a complete operation, and all tasks run in the end', (t) => {
+test('random requests, failures and lost nodes: data changes only by a complete operation, and all tasks run in the end', async (t) => {
   const property = fc.property(fc.array(anyStep, { maxLength: 30, size: 'max' }), (steps) => {
     const { cluster, services } = start();
     for (const { action, node, volume, service, agentSteps } of steps) {
@@ -176,5 +176,5 @@ test('random requests, failures and lost nodes: data changes only by a complete 
       assert.deepEqual(writersOf(cluster.view, name), [cluster.volume(name).data?.nodeId], name);
     }
   });
-  t.notThrows(() => fc.assert(property, { numRuns: sized({ short: 5, full: 25 }) }));
+  await t.notThrowsAsync(fc.assert(property, { numRuns: sized({ short: 5, full: 25 }) }));
 });
