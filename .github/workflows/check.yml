@@ -17,4 +17,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: sudo env "PATH=$PATH" .ci/run

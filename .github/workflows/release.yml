@@ -14,7 +14,7 @@ jobs:
     needs: check
     runs-on: ubuntu-24.04
     # The archives contain Debian's programs.
-    container: node:24-bookworm
+    container: node:26-bookworm
     timeout-minutes: 30
     permissions:
       contents: write

@@ -6,13 +6,12 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const [major, minor] = process.versions.node.split('.').map(Number);
-const isRecent = major > 24 || (major === 24 && minor >= 12);
+const isRecent = Number.parseInt(process.versions.node, 10) >= 26;
 const args = process.argv.slice(2);
 const isInstall = args[0] === 'install';
 /** Starts the Node that the whole package brings on Linux. */
 const SCRIPT = fileURLToPath(new URL('shoal', import.meta.url));
-const TOO_OLD = `needs Node 24.12 or later, found ${process.version}`;
+const TOO_OLD = `needs Node 26 or later, found ${process.version}`;
 const GET_NODE = `install a newer Node${process.platform === 'darwin' ? ', as with "brew install node"' : ''} (https://nodejs.org/en/download)`;
 
 if (!isInstall && process.platform === 'linux' && existsSync(SCRIPT)) {

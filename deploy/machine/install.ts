@@ -4,7 +4,7 @@ import { Command } from 'commander';
 
 const LAUNCHER = join(import.meta.dirname, '../bin/shoal.mjs');
 
-/** The launcher carries the installation out, because a fresh clone has neither commander nor perhaps Node 24. */
+/** The launcher carries the installation out, because a fresh clone has neither commander nor perhaps Node 26. */
 export function installCommand(): Command {
   return new Command('install')
     .option('--prefix <directory>', 'the command becomes bin/shoal in this directory (default: ~/.local)')

@@ -22,6 +22,7 @@ const PROGRAMS: readonly LinuxProgram[] = [
   { name: 'xz', package: 'xz-utils' },
   { name: 'bzip2', package: 'bzip2' },
 ];
+const NODE_LIBRARIES = ['libstdc++6', 'libatomic1'];
 /** Search order. `bin` is first, because some packages put absolute symlinks to it into the other folders. */
 const FOLDERS = ['bin', 'sbin', 'usr/bin', 'usr/sbin'];
 const MULTIARCH = { amd64: 'x86_64-linux-gnu', arm64: 'aarch64-linux-gnu' } as const;
@@ -65,7 +66,7 @@ function unpackDebian(root: string, { debian }: Architecture): void {
     'APT::Sandbox::User=root',
   ].flatMap((option) => ['-o', option]);
   run('apt-get', '-q', ...options, 'update');
-  const packages = new Set([...PROGRAMS.map((program) => program.package), 'libstdc++6']);
+  const packages = new Set([...PROGRAMS.map((program) => program.package), ...NODE_LIBRARIES]);
   run(
     'apt-get',
     '-q',

@@ -95,14 +95,14 @@ test.after.always(() => rmSync(folder, { recursive: true, force: true }));
 
 test.serial('on a Mac with an old Node, the installation says so', async (t) => {
   await t.throwsAsync(asUser(`${AS_MAC} node -r ../old.cjs clone/deploy/bin/shoal.mjs install`), {
-    message: /needs Node 24\.12 .*brew install node/,
+    message: /needs Node 26 .*brew install node/,
   });
   t.false(existsSync(join(home, '.local')));
 });
 
 test.serial('a fresh clone installs with an old Node, and names the missing plugins', async (t) => {
   const output = await asUser('node -r ../old.cjs clone/deploy/bin/shoal.mjs install 2>&1');
-  t.regex(output, /gets its own Node 24.*export PATH=.*needs Docker Compose.*needs buildx/s);
+  t.regex(output, /gets its own Node 26.*export PATH=.*needs Docker Compose.*needs buildx/s);
   t.is(await asUser('.local/bin/shoal --version'), SHOAL_VERSION);
 });
 

@@ -16,7 +16,7 @@ test:
 
 .shoal:
   stage: deploy
-  image: node:24-trixie
+  image: node:26-trixie
   id_tokens:
     SHOAL_ID_TOKEN:
       aud: shoal:cluster.example.com

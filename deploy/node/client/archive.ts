@@ -35,7 +35,7 @@ export async function clientArchive(): Promise<Buffer> {
   const manifest = {
     ...compiledManifest(ROOT),
     bin: { shoal: LAUNCHER },
-    engines: { node: '>=24.12' },
+    engines: { node: '>=26' },
     dependencies,
     bundleDependencies: Object.keys(dependencies),
   };

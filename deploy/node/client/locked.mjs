@@ -1,4 +1,4 @@
-/** Provides npm packages exactly as the lock file names them. Runs on Node 20 too, which fetches Node 24 with it. */
+/** Provides npm packages exactly as the lock file names them. Runs on Node 20 too, which fetches Node 26 with it. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

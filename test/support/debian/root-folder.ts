@@ -7,7 +7,7 @@ import { uniqueName } from '../unique-name.ts';
 const CACHE = join(import.meta.dirname, '../../../node_modules/.cache/debian');
 const MIRROR = 'http://deb.debian.org/debian';
 /** What Shoal's package depends on or recommends: fetched, but not installed, because the servers reach no mirror. */
-const FETCHED = 'crun conmon nftables iproute2 catatonit conntrack procps haproxy';
+const FETCHED = 'libatomic1 crun conmon nftables iproute2 catatonit conntrack procps haproxy';
 
 /** Those, and what `cluster create` adds. */
 const NEEDED = `${FETCHED} rsync restic wireguard-tools wireguard-go apparmor`;

@@ -1,14 +1,19 @@
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '#deploy/local/lan.ts';
 import { bootstrap } from '../debian/root-folder.ts';
 
-const PACKAGES = 'wine,wine64,qemu-user,libc6-arm64-cross,libstdc++6-arm64-cross,dash,coreutils,base-files';
+const PACKAGES =
+  'wine,wine64,qemu-user,libc6-arm64-cross,libstdc++6-arm64-cross,libatomic1-arm64-cross,dash,coreutils,base-files';
 const BUILTIN_MARK = { text: 'Wine builtin DLL'.padEnd(32, '\0'), offset: 64 };
 
 /** Returns a root folder with Wine and QEMU. */
 export function emulatorRoot(): Promise<string> {
-  return bootstrap('trixie-emulators', 'trixie', ['--variant=extract', `--include=${PACKAGES}`]);
+  return bootstrap(`trixie-emulators-${hash('sha256', PACKAGES).slice(0, 8)}`, 'trixie', [
+    '--variant=extract',
+    `--include=${PACKAGES}`,
+  ]);
 }
 
 /** Returns where that root has this version of Node for another system. */
