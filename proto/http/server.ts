@@ -126,7 +126,7 @@ function handleRequests(server: Server, handler: Handler, limits: ServerLimits):
   });
   server.on('upgrade', (request, socket, early) => {
     if (socket.writableEnded) socket.on('error', () => undefined).resume();
-    else void handler.upgraded([request, socket, early]);
+    else void handler.upgraded([request, socket, early], limits.headersMsMax);
   });
   refuseClientErrors(server, limits);
 }
@@ -254,11 +254,11 @@ class Handler {
     });
   }
 
-  upgraded(event: UpgradeEvent): Promise<void> {
+  upgraded(event: UpgradeEvent, bodyMsMax: number): Promise<void> {
     const [request, socket] = event;
     const upgrade = new Upgrade(...event);
     return this.#answer(request, () => upgrade.response(), {
-      body: upgrade.body(),
+      body: upgrade.body(bodyMsMax),
       signal: closeSignal(socket),
       hijack: (contentType) => upgrade.accept(contentType, this.#opts.headers),
       upgrade: (protocol) =>

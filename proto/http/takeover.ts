@@ -1,5 +1,5 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
-import type { Duplex } from 'node:stream';
+import { type Duplex, PassThrough } from 'node:stream';
 import { invalid } from '../base/errors.ts';
 import type { UpgradeEvent } from './types.ts';
 
@@ -9,9 +9,6 @@ import type { UpgradeEvent } from './types.ts';
  */
 
 const PARSER_EVENTS = ['data', 'end', 'close', 'drain', 'timeout', 'error', 'resume', 'pause'];
-
-/** Maximum length of a chunk size line or trailer. */
-const LINE_BYTES_MAX = 4096;
 
 /**
  * Takes over the connection of a plain request, with status 200. Node has no API for this: the listeners of its parser
@@ -31,63 +28,40 @@ export function takeOver(
   return socket;
 }
 
-/** A request with an upgrade: its body, then the raw connection. */
+/**
+ * The connection of a request with an upgrade. Node delivers the body through the request, and only later bytes through
+ * the socket. If the body arrives after the headers, the socket is a stream around the real one.
+ */
 export class Upgrade {
   readonly #socket: Duplex;
   readonly #request: IncomingMessage;
-  #early: Buffer;
+  readonly #early: Buffer;
 
-  /** `early` holds the bytes that arrived with the request headers. */
+  /** `early` holds the bytes that arrived together with the request. */
   constructor(request: IncomingMessage, socket: Duplex, early: Buffer) {
     this.#request = request;
     this.#socket = socket;
     this.#early = early;
     // Otherwise a TLS socket closes its output when the client ends its input: allowHalfOpen is false there by default.
     socket.allowHalfOpen = true;
+    request.socket.allowHalfOpen = true;
     socket.on('error', () => socket.destroy());
   }
 
   /**
-   * Yields the body, up to the end given by Content-Length or chunked encoding. Later bytes belong to the raw connection.
+   * Yields the body, which must arrive within `msMax`. For an upgrade, Node reports neither a malformed chunk nor a closed
+   * connection: the request just never ends.
    */
-  body(): AsyncGenerator<Uint8Array> {
-    const { 'transfer-encoding': encoding, 'content-length': length = 0 } = this.#request.headers;
-    return encoding === undefined ? this.#bytes(Number(length)) : this.#chunked();
-  }
-
-  async *#bytes(length: number): AsyncGenerator<Uint8Array> {
-    let missing = length;
-    while (missing > 0) {
-      const chunk = this.#early.length > 0 ? this.#early : await nextChunk(this.#socket);
-      this.#early = chunk.subarray(missing);
-      missing -= Math.min(missing, chunk.length);
-      yield chunk.subarray(0, chunk.length - this.#early.length);
-    }
-  }
-
-  /** Decodes a chunked body (RFC 9112, section 7.1). Node does not decode it for requests that upgrade. */
-  async *#chunked(): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const size = (await this.#line()).split(';', 1)[0]?.trim() ?? '';
-      if (!/^[0-9a-f]{1,8}$/i.test(size)) throw invalid(`chunk size '${size}' is not a hexadecimal number`);
-      if (Number.parseInt(size, 16) === 0) break;
-      yield* this.#bytes(Number.parseInt(size, 16));
-      await this.#line();
-    }
-    while ((await this.#line()) !== '');
-  }
-
-  async #line(): Promise<string> {
-    let end = this.#early.indexOf('\r\n');
-    while (end < 0) {
-      if (this.#early.length > LINE_BYTES_MAX)
-        throw invalid(`a line of a chunked body is longer than ${LINE_BYTES_MAX} bytes`);
-      this.#early = Buffer.concat([this.#early, await nextChunk(this.#socket)]);
-      end = this.#early.indexOf('\r\n');
-    }
-    const line = this.#early.toString('latin1', 0, end);
-    this.#early = this.#early.subarray(end + 2);
-    return line;
+  async *body(msMax: number): AsyncGenerator<Uint8Array> {
+    // Destroying the request itself would close the connection before the response.
+    const body = this.#request.pipe(new PassThrough());
+    const fail = (reason: string): void => {
+      if (!this.#request.complete) body.destroy(invalid(reason));
+    };
+    const late = `the body of the request has a malformed chunk, or did not end within ${msMax / 1000} s`;
+    using _timer = setTimeout(fail, msMax, late).unref();
+    this.#socket.once('close', () => fail('the request ended within its body'));
+    yield* body;
   }
 
   /** Hands the connection to another protocol, with the bytes that have arrived after the body. */
@@ -110,28 +84,6 @@ export class Upgrade {
     response.once('finish', () => this.#socket.end());
     return response;
   }
-}
-
-function nextChunk(socket: Duplex): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void => {
-      socket.pause();
-      socket.off('data', onData);
-      socket.off('end', onEnd);
-      socket.off('close', onEnd);
-    };
-    const onData = (chunk: Buffer): void => {
-      stop();
-      resolve(chunk);
-    };
-    const onEnd = (): void => {
-      stop();
-      reject(invalid('the request ended within its body'));
-    };
-    socket.on('data', onData);
-    socket.on('end', onEnd);
-    socket.on('close', onEnd);
-  });
 }
 
 function head(status: string, headers: Readonly<Record<string, string>>): string {

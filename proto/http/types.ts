@@ -38,7 +38,7 @@ export interface RawRequest {
   readonly upgrade: (protocol: 'websocket' | 'h2c') => UpgradeEvent;
 }
 
-/** The arguments of the event `upgrade` of Node's server. `early` holds the bytes that arrived with the headers. */
+/** The arguments of the event `upgrade` of Node's server. `early` holds the bytes that arrived behind the request. */
 export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, early: Buffer];
 
 /** A request as its handler gets it. */

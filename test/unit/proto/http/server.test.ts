@@ -1,14 +1,16 @@
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs';
-import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { createServer, request as httpRequest, type IncomingMessage, type ServerOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
 import test from 'ava';
 import { ShoalError } from '#proto/base/errors.ts';
 import { type Log, nullLog } from '#proto/base/log.ts';
+import { memoize } from '#proto/base/memoize.ts';
 import { hasBody, skipBody } from '#proto/http/body.ts';
 import { type Route, route } from '#proto/http/router.ts';
 import { type ApiServer, serveApi } from '#proto/http/server.ts';
@@ -21,6 +23,8 @@ const path = join(folder, 'api.sock');
 let server: ApiServer;
 /** Rejects when the client of `/for-ever` has disconnected. */
 const gone = Promise.withResolvers<void>();
+/** Resolves when `/slow-echo` begins to read the body of the request with this name. */
+const reading = memoize(new Map(), (_name: string) => Promise.withResolvers<{ body: Promise<string> }>());
 
 const routes: Route[] = [
   route('GET /thing/{name}', 'engine', ({ ref, version }) => json({ name: ref, minor: version.minor })),
@@ -43,6 +47,15 @@ const routes: Route[] = [
     const client = request.hijack('application/vnd.docker.raw-stream');
     client.on('data', (data) => client.write(`<${data}>`));
     client.once('end', () => client.end('end'));
+    return { kind: 'hijacked' };
+  }),
+  route('POST /slow-echo', 'engine', async (request) => {
+    const body = text(request.body);
+    reading(String(request.headers['x-test'])).resolve({ body });
+    const start = await body;
+    const client = request.hijack('application/vnd.docker.raw-stream');
+    const input = await Array.fromAsync(client.iterator({ destroyOnReturn: false }));
+    setImmediate(() => client.end(start + input.join('')));
     return { kind: 'hijacked' };
   }),
   route('POST /refuse', 'engine', () => Promise.reject(new ShoalError('CONFLICT', 'not now'))),
@@ -204,9 +217,36 @@ test('upgrade: the body is not part of the raw input, also if it is chunked', as
 
 test('upgrade: a malformed chunked body is refused', async (t) => {
   const head = `POST /echo HTTP/1.1\r\n${UPGRADE}Content-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n`;
-  const socket = connect({ path, allowHalfOpen: true });
+  // Node's own checks of time never come, so the headers cannot be late.
+  const makeServer = (opts: ServerOptions) => createServer({ ...opts, connectionsCheckingInterval: 2 ** 30 });
+  const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0, makeServer } as const];
+  await using impatient = await serveApi(
+    { listen, routes, limits: { headersMsMax: 20 }, ...ADMINISTERED },
+    { log: nullLog },
+  );
+  const socket = connect(Number(impatient.addresses[0]?.split(':')[1]), '127.0.0.1');
   socket.write(`${head}nothing\r\n`);
-  t.regex(await text(socket), /^HTTP\/1\.1 400 [\s\S]*chunk size 'nothing' is not a hexadecimal number/);
+  t.regex(await text(socket), /^HTTP\/1\.1 400 .*has a malformed chunk/s);
+});
+
+test('upgrade: if the client disconnects within the body, the route gets an error', async (t) => {
+  const socket = connect(path);
+  socket.write(`POST /slow-echo HTTP/1.1\r\n${UPGRADE}Content-Length: 2\r\nX-Test: gone\r\n\r\n1`);
+  const { body } = await reading('gone').promise;
+  socket.destroy();
+  await t.throwsAsync(body, { message: 'the request ended within its body' });
+});
+
+test('upgrade: over TLS and after a late body, output goes on when the input has ended', async (t) => {
+  const { cert, key } = selfSignedPem();
+  const listen = [{ kind: 'tcp', host: '127.0.0.1', port: 0, tls: { cert, key } } as const];
+  await using secure = await serveApi({ listen, routes, ...ADMINISTERED }, { log: nullLog });
+  const socket = connectTls(Number(secure.addresses[0]?.split(':')[1]), '127.0.0.1', { ca: cert });
+  socket.write(`POST /slow-echo HTTP/1.1\r\n${UPGRADE}Content-Length: 2\r\nX-Test: tls\r\n\r\n1`);
+  await reading('tls').promise;
+  const input = 'x'.repeat(1_000_000);
+  socket.end(`2${input}`);
+  t.true((await text(socket)).endsWith(`\r\n\r\n12${input}`));
 });
 
 test('takeover: an unused body is not part of the raw input', async (t) => {
