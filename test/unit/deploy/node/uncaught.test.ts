@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import test from 'ava';
@@ -53,3 +54,18 @@ test.serial(
     t.deepEqual(process.listeners('uncaughtException'), others);
   },
 );
+
+test('uncaught error: a file that was left open does not end the process, but another invalid state does', (t) => {
+  const script = `
+    import { open } from 'node:fs/promises';
+    import { watchUncaught } from '#deploy/node/uncaught.ts';
+    watchUncaught({ error: (message) => console.log(message.split(',')[0]) });
+    await open('/dev/null').then(() => undefined);
+    setInterval(gc);
+    process.once('uncaughtException', () => setImmediate(() => new ReadableStream({ start: (c) => c.close() + c.close() })));`;
+  const args = ['--expose-gc', '--input-type=module', '--eval', script];
+  t.like(spawnSync(process.execPath, args, { encoding: 'utf8' }), {
+    stdout: 'a file was left open\nunexpected error\n',
+    status: 1,
+  });
+});
