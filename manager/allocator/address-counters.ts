@@ -39,9 +39,7 @@ export class AddressCounters {
   }
 
   #countersOf(id: NetworkId): NetworkCounters {
-    const counters = this.#networks.get(id) ?? new NetworkCounters();
-    this.#networks.set(id, counters);
-    return counters;
+    return this.#networks.getOrInsertComputed(id, () => new NetworkCounters());
   }
 }
 

@@ -53,8 +53,7 @@ export class Sessions {
     // A replaced session receives no more changes.
     if (this.#byNode.get(session.opts.nodeId) !== session) return;
     for (const id of after) {
-      const sessions = this.#byNetwork.get(id) ?? new Set();
-      this.#byNetwork.set(id, sessions.add(session));
+      this.#byNetwork.getOrInsertComputed(id, () => new Set()).add(session);
     }
   }
 }

@@ -129,8 +129,6 @@ export class Sessions {
   }
 
   #waiters(id: string): Set<(session: ClientSession) => void> {
-    const waiters = this.#waiting.get(id) ?? new Set();
-    this.#waiting.set(id, waiters);
-    return waiters;
+    return this.#waiting.getOrInsertComputed(id, () => new Set());
   }
 }

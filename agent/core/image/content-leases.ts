@@ -36,8 +36,7 @@ export class ImageUsers {
 
   /** Adding the same container twice has no further effect. */
   add(image: Digest, holder: string): void {
-    const holders = this.#containers.get(image) ?? new Set();
-    this.#containers.set(image, holders.add(holder));
+    this.#containers.getOrInsertComputed(image, () => new Set()).add(holder);
   }
 
   /** Returns true if this was the last container of the image. */

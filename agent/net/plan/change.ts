@@ -140,8 +140,7 @@ function sidesOf(fragments: Fragments, causes: readonly string[]): Map<Namespace
 
 function addTo(sides: Map<NamespaceId, Side>, cause: string, fragment: Fragment | undefined): void {
   for (const [id, part] of fragment ?? []) {
-    const side = sides.get(id) ?? new Side();
-    sides.set(id, side);
+    const side = sides.getOrInsertComputed(id, () => new Side());
     side.add(cause, part);
   }
 }

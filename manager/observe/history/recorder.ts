@@ -131,8 +131,7 @@ export class Recorder {
     for (const { serviceId, tasks } of services)
       for (const tallies of [this.#counts.requests, this.#minute.requests])
         for (const id of [serviceId, nodeId]) {
-          const tally = tallies.get(id) ?? new RequestTally();
-          tallies.set(id, tally);
+          const tally = tallies.getOrInsertComputed(id, () => new RequestTally());
           for (const counts of tasks) tally.add(counts);
         }
   }

@@ -159,8 +159,7 @@ export class ClusterReading implements Disposable {
     for (let attempt = 0; !this.#signal.aborted; attempt++) {
       const node = store.view().nodes.get(nodeId);
       if (node === undefined) return;
-      const position = this.#positions.get(nodeId) ?? new Position();
-      this.#positions.set(nodeId, position);
+      const position = this.#positions.getOrInsertComputed(nodeId, () => new Position());
       try {
         for await (const record of this.#records(node, position.resume({ ...this.#range, follow }))) {
           attempt = 0;

@@ -31,9 +31,7 @@ export class RouteBook {
   record(spec: ServiceSpec): void {
     for (const route of routesOf(spec))
       for (const host of route.hosts) {
-        const holders = this.#holders.get(host) ?? [];
-        holders.push({ spec, route });
-        this.#holders.set(host, holders);
+        this.#holders.getOrInsertComputed(host, () => []).push({ spec, route });
       }
   }
 

@@ -70,6 +70,5 @@ export class Transfers {
 
 function count(sourcesByTarget: Map<NodeId, Set<NodeId>>, { operation, data }: VolumeRow): void {
   if (!operation?.isAutomatic || !COUNTED.includes(operation.kind) || data?.nodeId === undefined) return;
-  const sources = sourcesByTarget.get(operation.nodeId) ?? new Set();
-  sourcesByTarget.set(operation.nodeId, sources.add(data.nodeId));
+  sourcesByTarget.getOrInsertComputed(operation.nodeId, () => new Set()).add(data.nodeId);
 }
