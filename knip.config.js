@@ -22,5 +22,5 @@ export default ({ production }) => ({
   // Programs of the machine, which deploy/setup installs.
   exclude: ['binaries'],
   // Started by their paths.
-  ignoreDependencies: ['oxlint', 'oxlint-tsgolint', 'protobufjs-cli', 'typescript7'],
+  ignoreDependencies: ['oxlint', 'oxlint-tsgolint', 'protobufjs-cli'],
 });

@@ -1,7 +1,8 @@
 import { dirname, join, normalize } from 'node:path';
 import test from 'ava';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
 import { readFiles } from './run/files.ts';
+import { parse, withoutComments } from './support/syntax.ts';
 
 /*
  * Checks the rules of ARCHITECTURE.md and CONTRIBUTING.md: which module may import which, which modules are pure, how
@@ -127,9 +128,7 @@ const MODULES: Readonly<Record<string, Module>> = {
 const RUNS_PROGRAMS = ['agent/core/linux', 'deploy', 'test'];
 
 const written = readFiles('*.ts').filter(({ path }) => !/^(proto\/gen|test\/data)\//.test(path));
-const sources = new Map(
-  written.map(({ path, text }) => [path, ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true)]),
-);
+const sources = new Map(written.map(({ path, text }) => [path, parse(path, text)]));
 
 /** A module sees its own files, and so does the enclosing module from which it has its `sees`. */
 function moduleOf(file: string): { name: string; module: Module & { sees: readonly string[] } } {
@@ -292,13 +291,7 @@ test('purity: pure modules keep no state at module level, except through proto/b
 test('purity: variables, mutable collections and changed constants count as state', (t) => {
   const text = `let a = 0; const b = new Map(); const c = []; const d = { n: 0 }; class E { static e = 0; }
     const F: ReadonlySet<number> = new Set([1]); const G = [1]; function f() { c.push(G[0]); d.n += 1; }`;
-  t.deepEqual(moduleState(ts.createSourceFile('', text, ts.ScriptTarget.Latest, true)), [
-    'a',
-    'b',
-    'c',
-    'd',
-    'e',
-  ]);
+  t.deepEqual(moduleState(parse('a.ts', text)), ['a', 'b', 'c', 'd', 'e']);
 });
 
 /** Returns the names of top-level variables and static fields that can change. */
@@ -373,15 +366,15 @@ test(`size: no file over ${FILE_LINES_MAX} lines, no function over ${FUNCTION_LI
 function functionsOf(source: ts.SourceFile): { name: string; lines: number }[] {
   const found: { name: string; lines: number }[] = [];
   const visit = (node: ts.Node): void => {
-    if (ts.isFunctionLike(node) && 'body' in node && node.body) {
+    if (ts.isFunctionLikeDeclaration(node) && node.body) {
       const from = source.getLineAndCharacterOfPosition(node.getStart(source)).line;
       const to = source.getLineAndCharacterOfPosition(node.getEnd()).line;
       found.push({
-        name: node.name?.getText(source) ?? `function at line ${from + 1}`,
+        name: ('name' in node && node.name?.getText(source)) || `function at line ${from + 1}`,
         lines: to - from + 1,
       });
     }
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
   visit(source);
   return found;
@@ -407,12 +400,7 @@ test('errors: each failure of the command line has a kind', (t) => {
 });
 
 function saysAny(node: ts.Node): boolean {
-  return node.kind === ts.SyntaxKind.AnyKeyword || (ts.forEachChild(node, saysAny) ?? false);
-}
-
-function withoutComments(source: ts.SourceFile): string {
-  const printer = ts.createPrinter({ removeComments: true });
-  return printer.printFile(source);
+  return node.kind === ts.SyntaxKind.AnyKeyword || (node.forEachChild(saysAny) ?? false);
 }
 
 /** Starts with "Of" or "Who", or has an indefinite person or a "who" clause as its subject. */

@@ -1,6 +1,7 @@
 import test from 'ava';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
 import { readFiles } from './run/files.ts';
+import { parse } from './support/syntax.ts';
 
 /** The terms that Docker's users search for, each with the words that it replaces in every context. */
 const TERMS: Readonly<Record<string, RegExp>> = {
@@ -36,7 +37,7 @@ const LUA_SCRIPT = 'agent/ingress/plan/before-3/cut-messages.ts';
 function findingsIn(path: string, text: string): string[] {
   const rules = RULES.filter(({ pattern }) => pattern.test(text));
   if (rules.length === 0) return [];
-  return literalsOf(ts.createSourceFile(path, text, ts.ScriptTarget.Latest))
+  return literalsOf(parse(path, text))
     .filter((literal) => literal.includes(' ') && literal !== CA_SUBJECT)
     .flatMap((literal) =>
       rules.flatMap(({ term, pattern }) => {
@@ -50,7 +51,7 @@ function literalsOf(source: ts.SourceFile): string[] {
   const literals: string[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node)) literals.push(node.text);
-    ts.forEachChild(node, visit);
+    node.forEachChild(visit);
   };
   visit(source);
   return literals;

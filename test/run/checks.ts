@@ -12,7 +12,7 @@ interface Check {
 const NODE = process.execPath;
 const BIOME = `node_modules/@biomejs/cli-linux-${process.arch === 'arm64' ? 'arm64' : 'x64'}/biome`;
 const KNIP = [NODE, 'node_modules/knip/bin/knip.js', '--no-progress'] as const;
-const TSC = [NODE, 'node_modules/typescript7/bin/tsc', '-p', '.'] as const;
+const TSC = [NODE, 'node_modules/typescript/bin/tsc', '-p', '.'] as const;
 const OUTPUT_BYTES_MAX = 64 << 20;
 
 /** Returns the checks, the longest first. The linters read only `paths`. */

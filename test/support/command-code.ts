@@ -3,9 +3,10 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { getCallSites } from 'node:util';
 import { Command } from 'commander';
-import ts from 'typescript';
+import * as ts from 'typescript/ast';
 import { pathOf, treeOf } from '#deploy/cli/help/tree.ts';
 import { loadProgram } from '#deploy/machine/program.ts';
+import { parse } from './syntax.ts';
 
 /* Finds the code that each command can run, by following names through the source of deploy/cli and deploy/machine. */
 
@@ -62,9 +63,7 @@ function argumentsAt({
 }
 
 function reachedFrom(roots: readonly ts.Node[]): Map<string, string> {
-  const reached = new Map(
-    roots.map((root) => [`${root.getSourceFile().fileName}#${root.pos}`, root.getText()]),
-  );
+  const reached = new Map(roots.map((root) => [`${fileOf(root)}#${root.pos}`, root.getText()]));
   const open = new Set(roots.flatMap(referencesIn));
   for (const key of open) {
     const declaration = declarationOf(key);
@@ -82,28 +81,31 @@ const referencesIn = cached((root: ts.Node): string[] => {
     .filter(ts.isIdentifier)
     .flatMap((name) => {
       const isMember =
-        (name.parent as ts.NamedDeclaration).name === name && !ts.isShorthandPropertyAssignment(name.parent);
+        'name' in name.parent && name.parent.name === name && !ts.isShorthandPropertyAssignment(name.parent);
       const { named, lazy } = importsOf(source);
       if (isMember) return lazy.map((file) => `${file}#${name.text}`).filter(isExported);
-      return named.get(name.text) ?? `${source.fileName}#${name.text}`;
+      return named.get(name.text) ?? `${fileOf(source)}#${name.text}`;
     });
 });
 
 const importsOf = cached((source: ts.SourceFile) => {
-  const fileOf = (path: ts.Node): string => {
+  const targetOf = (path: ts.Node): string => {
     const text = path.getText().slice(1, -1);
-    return text.startsWith('.') ? join(dirname(source.fileName), text) : '';
+    return text.startsWith('.') ? join(dirname(fileOf(source)), text) : '';
   };
   const named = nodesIn(source)
     .filter(ts.isImportSpecifier)
     .map(
       ({ name, propertyName = name, parent }) =>
-        [name.text, `${fileOf(parent.parent.parent.moduleSpecifier)}#${propertyName.text}`] as const,
+        [
+          name.text,
+          `${targetOf((parent.parent.parent as ts.ImportDeclaration).moduleSpecifier)}#${propertyName.text}`,
+        ] as const,
     );
   const lazy = nodesIn(source)
     .filter(ts.isCallExpression)
     .filter(({ expression }) => expression.kind === ts.SyntaxKind.ImportKeyword)
-    .flatMap((call) => call.arguments.map(fileOf));
+    .flatMap((call) => call.arguments.map(targetOf));
   return { named: new Map(named), lazy };
 });
 
@@ -111,10 +113,12 @@ const declarationOf = cached((key: string): ts.Declaration | undefined => {
   const [file = '', wanted] = key.split('#');
   if (!FOLLOWED.test(file)) return undefined;
   return sourceOf(file)
-    .statements.flatMap((statement): readonly ts.NamedDeclaration[] => {
-      if (ts.isVariableStatement(statement)) return statement.declarationList.declarations;
-      return ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement) ? [statement] : [];
-    })
+    .statements.flatMap(
+      (statement): readonly (ts.VariableDeclaration | ts.FunctionDeclaration | ts.ClassDeclaration)[] => {
+        if (ts.isVariableStatement(statement)) return statement.declarationList.declarations;
+        return ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement) ? [statement] : [];
+      },
+    )
     .find(({ name }) => name?.getText() === wanted);
 });
 
@@ -126,14 +130,18 @@ function isExported(key: string): boolean {
 }
 
 const sourceOf = cached((file: string) =>
-  ts.createSourceFile(file, readFileSync(join(DEPLOY, file), 'utf8'), ts.ScriptTarget.Latest, true),
+  parse(join(DEPLOY, file), readFileSync(join(DEPLOY, file), 'utf8')),
 );
+
+/** Returns the path of a node's file within deploy/. */
+function fileOf(node: ts.Node): string {
+  return relative(DEPLOY, node.getSourceFile().fileName);
+}
 
 /** Leaves out types, which run no code. */
 const nodesIn = cached((root: ts.Node): ts.Node[] => {
   const nodes = [root];
-  for (const node of nodes)
-    ts.forEachChild(node, (child) => void (ts.isTypeNode(child) || nodes.push(child)));
+  for (const node of nodes) node.forEachChild((child) => void (ts.isTypeNode(child) || nodes.push(child)));
   return nodes;
 });
 

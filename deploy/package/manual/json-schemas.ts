@@ -1,4 +1,4 @@
-import ts from 'typescript';
+import * as ts from 'typescript/sync';
 
 /** The part of JSON Schema that the declared types need. */
 export interface Schema {
@@ -27,19 +27,19 @@ const PRIMITIVES = [
 export class Schemas {
   /** The interfaces, by name. */
   readonly named = new Map<string, Schema>();
-  readonly #checker: ts.TypeChecker;
+  readonly #checker: ts.Checker;
   readonly #types = new Map<string, ts.Type>();
 
-  constructor(checker: ts.TypeChecker) {
+  constructor(checker: ts.Checker) {
     this.#checker = checker;
   }
 
   of(type: ts.Type): Schema {
     const checker = this.#checker;
-    if (type.isUnion())
-      return this.#union(type.types.filter(({ flags }) => !(flags & ts.TypeFlags.Undefined)));
-    if (type.isLiteral()) return { enum: [type.value] };
-    const parts = type.isIntersection() ? type.types : [type];
+    if (type.isUnionType())
+      return this.#union(type.getTypes().filter(({ flags }) => !(flags & ts.TypeFlags.Undefined)));
+    if (type.isStringLiteralType() || type.isNumberLiteralType()) return { enum: [type.value] };
+    const parts = type.isIntersectionType() ? type.getTypes() : [type];
     const primitive = PRIMITIVES.find(([flag]) => parts.some(({ flags }) => flags & flag));
     if (primitive !== undefined) return { type: primitive[1] };
     if (type.flags & ts.TypeFlags.Unknown) return {};
@@ -62,14 +62,12 @@ export class Schemas {
       type: 'object',
       ...(fields.length > 0 && { properties: Object.fromEntries(properties) }),
       ...(required.length > 0 && { required }),
-      ...(index && { additionalProperties: this.of(index.type) }),
+      ...(index && { additionalProperties: this.of(index.valueType) }),
     };
   }
 
   described(symbol: ts.Symbol): Pick<Schema, 'description'> {
-    const description = ts
-      .displayPartsToString(symbol.getDocumentationComment(this.#checker))
-      .replaceAll('\n', ' ');
+    const description = symbol.getDocumentationComment(this.#checker).replaceAll('\n', ' ');
     return description === '' ? {} : { description };
   }
 
@@ -83,12 +81,13 @@ export class Schemas {
   }
 
   #reference(type: ts.InterfaceType): Schema {
-    const { name } = type.symbol;
+    const symbol = type.getSymbol() as ts.Symbol;
+    const { name } = symbol;
     if ((this.#types.get(name) ?? type) !== type)
       throw new Error(`two types of the API are named ${name}: rename one`);
     if (!this.#types.has(name)) {
       this.#types.set(name, type);
-      this.named.set(name, { ...this.described(type.symbol), ...this.object(type) });
+      this.named.set(name, { ...this.described(symbol), ...this.object(type) });
     }
     return { $ref: `${REFERENCE}${name}` };
   }

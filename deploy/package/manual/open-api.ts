@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import ts from 'typescript';
+import * as ts from 'typescript/sync';
 import { OWN_ROUTES } from '#proto/api/routes.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { type Schema, Schemas } from './json-schemas.ts';
@@ -53,14 +53,10 @@ export function openApi(): OpenApi {
     lib: ['lib.esnext.d.ts'],
     types: [],
   };
-  const program = ts.createProgram([DECLARATIONS], options);
-  const checker = program.getTypeChecker();
-  const module = checker.getSymbolAtLocation(
-    program.getSourceFile(DECLARATIONS) as ts.SourceFile,
-  ) as ts.Symbol;
-  const routes = checker.getTypeOfSymbol(
-    checker.tryGetMemberInModuleExports('OWN_ROUTES', module) as ts.Symbol,
-  );
+  using compiler = new ts.API();
+  const { checker } = compiler.createProgram([DECLARATIONS], options).getProject();
+  const module = checker.getSymbolOfSourceFile(DECLARATIONS) as ts.Symbol;
+  const routes = checker.getTypeOfSymbol(checker.getMemberInModuleExports(module, 'OWN_ROUTES') as ts.Symbol);
   const schemas = new Schemas(checker);
   const paths: Record<string, Record<string, OpenApiOperation>> = {};
   for (const [line, { action }] of Object.entries(OWN_ROUTES)) {
@@ -101,7 +97,7 @@ function partsOf(
   };
   const raw = (part: string): Content | undefined => {
     const found = typeOf(part);
-    return found?.isStringLiteral() && found.value.includes('/') ? { [found.value]: {} } : undefined;
+    return found?.isStringLiteralType() && found.value.includes('/') ? { [found.value]: {} } : undefined;
   };
   const query = typeOf('query');
   const { properties = {}, required = [] } = query ? schemas.object(query) : {};
