@@ -64,7 +64,7 @@ export async function runDaemon(
   notifyServiceManager(`STOPPING=1\nSTATUS=Containers that keep running: ${containers}`, log);
 }
 
-/** Node calls its process MainThread. `process.title` would also hide the arguments from `ps`. */
+/** Node calls its process node-MainThread. `process.title` would also hide the arguments from `ps`. */
 function nameProcess(): void {
   try {
     writeFileSync('/proc/self/comm', 'shoald');

@@ -5,8 +5,8 @@ import type { Log } from '#proto/base/log.ts';
 const TASKS = '/proc/self/task';
 /** Nice value of this session. The kernel divides processor time between sessions first (sched(7)). */
 const SESSION = '/proc/self/autogroup';
-/** V8's name for its threads that collect garbage and compile. */
-const HELPER = 'V8Worker';
+/** Node's name for V8's threads that collect garbage and compile. */
+const HELPER = 'node-V8Worker';
 /** Nice value of the session; the Raft thread has the same. */
 const PRIORITY = -10;
 
