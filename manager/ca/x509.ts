@@ -3,7 +3,8 @@ import { invalid } from '#proto/base/errors.ts';
 
 /**
  * Loads the certificate library on first use: it is large, and most managers rarely sign. It requires reflect-metadata
- * to be loaded first.
+ * to be loaded first. It must use the same @peculiar/asn1-schema as the older copy that acme-client brings, which rules out
+ * version 3: both copies register their algorithms in one global container, and cannot read each other's schemas.
  */
 export async function loadX509(): Promise<typeof import('@peculiar/x509')> {
   await import('reflect-metadata');
