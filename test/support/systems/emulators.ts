@@ -6,6 +6,8 @@ import { bootstrap } from '../debian/root-folder.ts';
 
 const PACKAGES =
   'wine,wine64,qemu-user,libc6-arm64-cross,libstdc++6-arm64-cross,libatomic1-arm64-cross,dash,coreutils,base-files';
+/** The oldest release that the client accepts. */
+const NODE_VERSION = '26.0.0';
 const BUILTIN_MARK = { text: 'Wine builtin DLL'.padEnd(32, '\0'), offset: 64 };
 
 /** Returns a root folder with Wine and QEMU. */
@@ -16,9 +18,9 @@ export function emulatorRoot(): Promise<string> {
   ]);
 }
 
-/** Returns where that root has this version of Node for another system. */
+/** Returns where that root has Node for another system. */
 export function nodeFolderOf(system: 'win-x64' | 'linux-arm64'): string {
-  return `/opt/node-${system}-${process.versions.node}`;
+  return `/opt/node-${system}-${NODE_VERSION}`;
 }
 
 export async function fetchEmulators(): Promise<void> {
@@ -33,13 +35,7 @@ export async function fetchEmulators(): Promise<void> {
   for (const system of ['win-x64', 'linux-arm64'] as const) {
     const target = join(root, nodeFolderOf(system));
     if (existsSync(target)) continue;
-    await runCommand([
-      'npm',
-      'pack',
-      '--pack-destination',
-      folder,
-      `node-${system}@${process.versions.node}`,
-    ]);
+    await runCommand(['npm', 'pack', '--pack-destination', folder, `node-${system}@${NODE_VERSION}`]);
     await runCommand(['tar', '-xf', `${target}.tgz`, '-C', folder]);
     renameSync(join(folder, 'package'), target);
   }
