@@ -58,7 +58,7 @@ export function guestRoot(): Promise<string> {
 export function laptopRoot(): Promise<string> {
   return serverRoot(
     'trixie',
-    ',nodejs,npm,openssh-client,docker-cli,docker-compose,docker-buildx,curl',
+    ',nodejs,npm,libatomic1,openssh-client,docker-cli,docker-compose,docker-buildx,curl',
     'busybox git',
   );
 }
