@@ -328,6 +328,16 @@ test('programs: only agent/core/linux and deploy run programs', (t) => {
   }
 });
 
+test('C functions: only c-library.ts declares them and reads errno, which V8 overwrites at any time', (t) => {
+  const direct = written.filter(
+    ({ path, text }) => !within(path, 'test') && /\bkoffi\.errno\b|\.load\('libc\./.test(text),
+  );
+  t.deepEqual(
+    direct.map(({ path }) => path),
+    ['agent/core/linux/c-library.ts'],
+  );
+});
+
 test('imports: the chaos run, the simulation and the benchmarks do not load ava, which would end them', (t) => {
   const loaded = new Set(
     [...sources.keys()].filter((file) => /^test\/(\w+\/main|bench\/benches\/[\w-]+)\.ts$/.test(file)),

@@ -2,20 +2,20 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import koffi from 'koffi';
+import { lastErrno, libcFunction } from '#agent/core/linux/c-library.ts';
 
 /** linux/ext4.h: EXT4_IOC_SHUTDOWN, with EXT4_GOING_FLAGS_NOLOGFLUSH. */
 const SHUTDOWN = 0x8004587d;
 const NO_LOG_FLUSH = 2;
 
-const ioctl = koffi.load('libc.so.6').func('int ioctl(int, unsigned long, const uint32_t *)');
+const ioctl = libcFunction('int ioctl(int, unsigned long, const uint32_t *)');
 
 /** From now on nothing of the ext4 file system at this path reaches its disk, and every call on it fails. */
 export function cutPowerOf(path: string): void {
   const folder = openSync(path, 'r');
-  const result = ioctl(folder, SHUTDOWN, Uint32Array.of(NO_LOG_FLUSH)) as number;
+  const result = ioctl(folder, SHUTDOWN, Uint32Array.of(NO_LOG_FLUSH));
   closeSync(folder);
-  if (result !== 0) throw new Error(`cannot shut down ${path}: errno ${koffi.errno()}`);
+  if (result !== 0) throw new Error(`cannot shut down ${path}: errno ${lastErrno()}`);
 }
 
 /** An ext4 file system in a file of its own, which can lose what was not synced. */

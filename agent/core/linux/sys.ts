@@ -1,37 +1,36 @@
 /**
- * System calls that Node lacks, called through FFI. All prototypes are in this file, because a wrong one crashes
- * the process. setns and unshare act on the calling thread: never `await` between leaving a namespace and returning
- * to it.
+ * System calls that Node lacks, called through FFI. A wrong prototype crashes the process. setns and unshare act on
+ * the calling thread: never `await` between leaving a namespace and returning to it.
  */
 import { closeSync, openSync } from 'node:fs';
 import { constants } from 'node:os';
 import koffi from 'koffi';
+import { type CFunction, lastErrno, libcFunction } from './c-library.ts';
 
-const libc = koffi.load('libc.so.6');
 const native = {
-  mount: libc.func('int mount(const char*, const char*, const char*, unsigned long, const char*)'),
-  umount2: libc.func('int umount2(const char*, int)'),
-  mknod: libc.func('int mknod(const char*, unsigned int, unsigned long)'),
-  mkfifo: libc.func('int mkfifo(const char*, unsigned int)'),
-  lsetxattr: libc.func('int lsetxattr(const char*, const char*, const void*, size_t, int)'),
-  lgetxattr: libc.func('int64_t lgetxattr(const char*, const char*, _Out_ void*, size_t)'),
-  llistxattr: libc.func('int64_t llistxattr(const char*, _Out_ void*, size_t)'),
-  flock: libc.func('int flock(int, int)'),
-  syncfs: libc.func('int syncfs(int)'),
-  unshare: libc.func('int unshare(int)'),
-  setns: libc.func('int setns(int, int)'),
-  socket: libc.func('int socket(int, int, int)'),
-  bind: libc.func('int bind(int, const void*, uint32_t)'),
-  setsockopt: libc.func('int setsockopt(int, int, int, const void*, uint32_t)'),
-  connect: libc.func('int connect(int, const void*, uint32_t)'),
-  send: libc.func('int64_t send(int, const void*, size_t, int)'),
-  recv: libc.func('int64_t recv(int, _Out_ void*, size_t, int)'),
-  ioctl: libc.func('int ioctl(int, unsigned long, _Inout_ void*)'),
-  ioctlNumber: libc.func('int ioctl(int, unsigned long, unsigned long)'),
-  listen: libc.func('int listen(int, int)'),
-  accept4: libc.func('int accept4(int, void*, void*, int)'),
-  recvmsg: libc.func('int64_t recvmsg(int, _Inout_ void*, int)'),
-  sendmsg: libc.func('int64_t sendmsg(int, const void*, int)'),
+  mount: libcFunction('int mount(const char*, const char*, const char*, unsigned long, const char*)'),
+  umount2: libcFunction('int umount2(const char*, int)'),
+  mknod: libcFunction('int mknod(const char*, unsigned int, unsigned long)'),
+  mkfifo: libcFunction('int mkfifo(const char*, unsigned int)'),
+  lsetxattr: libcFunction('int lsetxattr(const char*, const char*, const void*, size_t, int)'),
+  lgetxattr: libcFunction('int64_t lgetxattr(const char*, const char*, _Out_ void*, size_t)'),
+  llistxattr: libcFunction('int64_t llistxattr(const char*, _Out_ void*, size_t)'),
+  flock: libcFunction('int flock(int, int)'),
+  syncfs: libcFunction('int syncfs(int)'),
+  unshare: libcFunction('int unshare(int)'),
+  setns: libcFunction('int setns(int, int)'),
+  socket: libcFunction('int socket(int, int, int)'),
+  bind: libcFunction('int bind(int, const void*, uint32_t)'),
+  setsockopt: libcFunction('int setsockopt(int, int, int, const void*, uint32_t)'),
+  connect: libcFunction('int connect(int, const void*, uint32_t)'),
+  send: libcFunction('int64_t send(int, const void*, size_t, int)'),
+  recv: libcFunction('int64_t recv(int, _Out_ void*, size_t, int)'),
+  ioctl: libcFunction('int ioctl(int, unsigned long, _Inout_ void*)'),
+  ioctlNumber: libcFunction('int ioctl(int, unsigned long, unsigned long)'),
+  listen: libcFunction('int listen(int, int)'),
+  accept4: libcFunction('int accept4(int, void*, void*, int)'),
+  recvmsg: libcFunction('int64_t recvmsg(int, _Inout_ void*, int)'),
+  sendmsg: libcFunction('int64_t sendmsg(int, const void*, int)'),
 };
 
 /** A failed system call with the name of its error, such as ENOENT or EBUSY. */
@@ -51,7 +50,7 @@ export class SyscallError extends Error {
 const errnoNames = new Map(Object.entries(constants.errno).map(([name, number]) => [number, name]));
 
 function checked(call: string, result: number, subject: string): number {
-  if (result < 0) throw new SyscallError(call, koffi.errno(), subject);
+  if (result < 0) throw new SyscallError(call, lastErrno(), subject);
   return result;
 }
 
@@ -82,19 +81,17 @@ export async function mountAsync(
   flags: number,
   data = '',
 ): Promise<void> {
-  await callAsync('mount', target, (done) => native.mount.async(source, target, type, flags, data, done));
+  await checkedAsync('mount', native.mount.async(source, target, type, flags, data), target);
 }
 
-type Done = (error: Error | null, result: number) => void;
-
-function callAsync(call: string, subject: string, begin: (done: Done) => void): Promise<number> {
-  return new Promise((resolve, reject) => {
-    begin((error, result) => {
-      if (error) reject(error);
-      else if (result < 0) reject(new SyscallError(call, koffi.errno(), subject));
-      else resolve(Number(result));
-    });
-  });
+async function checkedAsync(
+  call: string,
+  running: ReturnType<CFunction['async']>,
+  subject: string,
+): Promise<number> {
+  const { result, errno } = await running;
+  if (result < 0) throw new SyscallError(call, errno, subject);
+  return result;
 }
 
 const MNT_DETACH = 2;
@@ -106,14 +103,14 @@ export function unmountDetach(target: string): void {
 
 /** Like `unmountDetach`, on another thread, because the kernel waits for an RCU grace period. */
 export async function unmountDetachAsync(target: string): Promise<void> {
-  await callAsync('umount2', target, (done) => native.umount2.async(target, MNT_DETACH, done));
+  await checkedAsync('umount2', native.umount2.async(target, MNT_DETACH), target);
 }
 
 /** Writes a whole file system to its disk, on another thread. `path` is a folder in it. */
 export async function syncFileSystem(path: string): Promise<void> {
   const folder = openSync(path, 'r');
   try {
-    await callAsync('syncfs', path, (done) => native.syncfs.async(folder, done));
+    await checkedAsync('syncfs', native.syncfs.async(folder), path);
   } finally {
     closeSync(folder);
   }
@@ -162,7 +159,7 @@ const xattrBuffer = Buffer.alloc(65_536);
 export function getXattr(path: SysPath, name: string): Buffer | undefined {
   const length = Number(native.lgetxattr(cPath(path), name, xattrBuffer, xattrBuffer.length));
   if (length >= 0) return Buffer.from(xattrBuffer.subarray(0, length));
-  const errno = koffi.errno();
+  const errno = lastErrno();
   if (errno === constants.errno.ENODATA || errno === constants.errno.EOPNOTSUPP) return undefined;
   throw new SyscallError('lgetxattr', errno, `${path} ${name}`);
 }
@@ -170,7 +167,7 @@ export function getXattr(path: SysPath, name: string): Buffer | undefined {
 export function listXattrs(path: SysPath): string[] {
   const length = Number(native.llistxattr(cPath(path), xattrBuffer, xattrBuffer.length));
   if (length < 0) {
-    const errno = koffi.errno();
+    const errno = lastErrno();
     if (errno === constants.errno.EOPNOTSUPP) return [];
     throw new SyscallError('llistxattr', errno, path.toString());
   }
@@ -191,7 +188,7 @@ const LOCK_NB = 4;
  */
 export function tryLock(fd: number, kind: 'exclusive' | 'shared' = 'exclusive'): boolean {
   if (native.flock(fd, (kind === 'shared' ? LOCK_SH : LOCK_EX) | LOCK_NB) === 0) return true;
-  const errno = koffi.errno();
+  const errno = lastErrno();
   if (errno === constants.errno.EWOULDBLOCK) return false;
   throw new SyscallError('flock', errno, `descriptor ${fd}`);
 }
@@ -269,15 +266,13 @@ export const rawSocket = {
   },
   /** Like `send`, on another thread, for messages that the kernel processes before the call returns. */
   sendAside(fd: number, data: Uint8Array): Promise<number> {
-    return callAsync('send', `descriptor ${fd}`, (done) =>
-      native.send.async(fd, data, data.length, MSG_NOSIGNAL, done),
-    );
+    return checkedAsync('send', native.send.async(fd, data, data.length, MSG_NOSIGNAL), `descriptor ${fd}`);
   },
   /** Returns the number of bytes received, 0 at the end of the stream, or undefined if no data is available yet. */
   receive(fd: number, into: Uint8Array): number | undefined {
     const length = Number(native.recv(fd, into, into.length, MSG_DONTWAIT));
     if (length >= 0) return length;
-    const errno = koffi.errno();
+    const errno = lastErrno();
     if (errno === constants.errno.EAGAIN) return undefined;
     throw new SyscallError('recv', errno, `descriptor ${fd}`);
   },
@@ -288,7 +283,7 @@ export const rawSocket = {
   /** recvmsg(2); `message` is a `struct msghdr`. Returns false if no message has arrived yet. */
   receiveMessage(fd: number, message: Uint8Array): boolean {
     if (native.recvmsg(fd, message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) >= 0) return true;
-    const errno = koffi.errno();
+    const errno = lastErrno();
     if (errno === constants.errno.EAGAIN) return false;
     throw new SyscallError('recvmsg', errno, `descriptor ${fd}`);
   },
@@ -328,7 +323,7 @@ export function listenOn(fd: number): void {
 export function acceptOn(fd: number): number | undefined {
   const accepted = native.accept4(fd, null, null, SOCKET_CONSTANTS.NONBLOCK | SOCKET_CONSTANTS.CLOEXEC);
   if (accepted >= 0) return accepted;
-  const errno = koffi.errno();
+  const errno = lastErrno();
   if (errno === constants.errno.EAGAIN) return undefined;
   throw new SyscallError('accept4', errno, `descriptor ${fd}`);
 }
@@ -340,12 +335,12 @@ const FD_CLOEXEC_FLAG = 1;
 
 /** The newer mount calls (glibc 2.36, Linux 5.2), for option lists that exceed the one page of mount(2). */
 const newMount = lazily(() => ({
-  fsopen: libc.func('int fsopen(const char*, unsigned int)'),
-  fsconfig: libc.func('int fsconfig(int, unsigned int, const char*, const char*, int)'),
-  fsmount: libc.func('int fsmount(int, unsigned int, unsigned int)'),
-  moveMount: libc.func('int move_mount(int, const char*, int, const char*, unsigned int)'),
-  openTree: libc.func('int open_tree(int, const char*, unsigned int)'),
-  mountSetattr: libc.func('int mount_setattr(int, const char*, unsigned int, const void*, size_t)'),
+  fsopen: libcFunction('int fsopen(const char*, unsigned int)'),
+  fsconfig: libcFunction('int fsconfig(int, unsigned int, const char*, const char*, int)'),
+  fsmount: libcFunction('int fsmount(int, unsigned int, unsigned int)'),
+  moveMount: libcFunction('int move_mount(int, const char*, int, const char*, unsigned int)'),
+  openTree: libcFunction('int open_tree(int, const char*, unsigned int)'),
+  mountSetattr: libcFunction('int mount_setattr(int, const char*, unsigned int, const void*, size_t)'),
 }));
 
 function lazily<T>(make: () => T): () => T {
@@ -412,7 +407,7 @@ export function hasMountAttributes(): boolean {
     // The C library is older than the call.
     return false;
   }
-  return koffi.errno() !== constants.errno.ENOSYS;
+  return lastErrno() !== constants.errno.ENOSYS;
 }
 
 /** Calls ioctl(2) with a buffer that the kernel may read and write. */
@@ -432,13 +427,13 @@ const BPF_PROG_TYPE_SCHED_CLS = 3;
 /** Attempts, as in libbpf. The kernel fails with EAGAIN if the thread gets a signal while a program is verified. */
 const LOADS_MAX = 5;
 
-const bpfCall = lazily(() => libc.func('long syscall(long, int, const void*, unsigned int)'));
+const bpfCall = lazily(() => libcFunction('long syscall(long, int, const void*, unsigned int)'));
 
 function bpf(command: number, attributes: Buffer, length: number): number {
   const number = SYS_BPF[process.arch] ?? -1;
   for (let left = LOADS_MAX; ; left--) {
     const result = Number(bpfCall()(number, command, attributes, length));
-    if (result < 0 && left > 1 && koffi.errno() === constants.errno.EAGAIN) continue;
+    if (result < 0 && left > 1 && lastErrno() === constants.errno.EAGAIN) continue;
     return checked('bpf', result, 'program');
   }
 }
@@ -460,8 +455,8 @@ export function loadPacketProgram(instructions: Buffer): number {
 const MADV_DONTNEED = 4;
 
 const memory = lazily(() => ({
-  madvise: libc.func('int madvise(uintptr_t, size_t, int)'),
-  mallocTrim: libc.func('int malloc_trim(size_t)'),
+  madvise: libcFunction('int madvise(uintptr_t, size_t, int)'),
+  mallocTrim: libcFunction('int malloc_trim(size_t)'),
 }));
 
 /** Discards the pages of a mapping. Data that is not backed by a file is lost. */
@@ -479,11 +474,13 @@ export function trimAllocator(): void {
  * allocates memory meanwhile.
  */
 export function trimAllocatorAsync(): void {
-  memory().mallocTrim.async(0, () => undefined);
+  memory()
+    .mallocTrim.async(0)
+    .catch(() => undefined);
 }
 
 /** The C library has no function for keyctl(2). */
-const keyctl = libc.func('long syscall(long, long, const char*)');
+const keyctl = libcFunction('long syscall(long, long, const char*)');
 const KEYCTL_NUMBERS: Readonly<Record<string, number>> = { x64: 250, arm64: 219 };
 const KEYCTL_JOIN_SESSION_KEYRING = 1;
 

@@ -3,18 +3,19 @@
  * which is several times faster than passing buffers. All prototypes of this process are in this file and in sys.ts.
  */
 import koffi from 'koffi';
+import { lastErrno, libcFunction } from '../../core/linux/c-library.ts';
 import { SyscallError } from '../../core/linux/sys.ts';
 
 /** Node's own OpenSSL. Loading a second copy of the library would crash the process. */
 const program = koffi.load(null);
 
 export const native = {
-  read: program.func('int64_t read(int, uintptr_t, size_t)'),
-  write: program.func('int64_t write(int, uintptr_t, size_t)'),
-  poll: program.func('int poll(uintptr_t, unsigned long, int)'),
-  sendmsg: program.func('int64_t sendmsg(int, uintptr_t, int)'),
-  recvmsg: program.func('int64_t recvmsg(int, uintptr_t, int)'),
-  mmap: program.func('void* mmap(void*, size_t, int, int, int, int64_t)'),
+  read: libcFunction('int64_t read(int, uintptr_t, size_t)'),
+  write: libcFunction('int64_t write(int, uintptr_t, size_t)'),
+  poll: libcFunction('int poll(uintptr_t, unsigned long, int)'),
+  sendmsg: libcFunction('int64_t sendmsg(int, uintptr_t, int)'),
+  recvmsg: libcFunction('int64_t recvmsg(int, uintptr_t, int)'),
+  mmap: libcFunction<bigint>('void* mmap(void*, size_t, int, int, int, int64_t)'),
   aes256Gcm: program.func('void* EVP_aes_256_gcm()'),
   newContext: program.func('void* EVP_CIPHER_CTX_new()'),
   freeContext: program.func('void EVP_CIPHER_CTX_free(void*)'),
@@ -26,11 +27,6 @@ export const native = {
   openUpdate: program.func('int EVP_DecryptUpdate(void*, uintptr_t, uintptr_t, uintptr_t, int)'),
   openFinal: program.func('int EVP_DecryptFinal_ex(void*, uintptr_t, uintptr_t)'),
 };
-
-/** Returns the error number of the system call that was made last. */
-export function lastError(): number {
-  return koffi.errno();
-}
 
 /** Memory at an address that never changes. */
 export interface FixedMemory {
@@ -54,8 +50,8 @@ const MAP_FAILED = 2n ** 64n - 1n;
 
 /** Maps a file into memory until the process ends. */
 export function mapFile(descriptor: number, length: number): ArrayBuffer {
-  const pointer: unknown = native.mmap(null, length, PROT_READ_WRITE, MAP_SHARED, descriptor, 0);
+  const pointer = native.mmap(null, length, PROT_READ_WRITE, MAP_SHARED, descriptor, 0);
   if (BigInt(koffi.address(pointer)) === MAP_FAILED)
-    throw new SyscallError('mmap', koffi.errno(), `descriptor ${descriptor}`);
+    throw new SyscallError('mmap', lastErrno(), `descriptor ${descriptor}`);
   return koffi.view(pointer, length);
 }

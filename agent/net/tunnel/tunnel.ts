@@ -1,7 +1,8 @@
 import { closeSync } from 'node:fs';
 import { messageOf } from '#proto/base/errors.ts';
+import { lastErrno } from '../../core/linux/c-library.ts';
 import type { TunnelConfig, TunnelNetwork } from './config.ts';
-import { lastError, native } from './native.ts';
+import { native } from './native.ts';
 import { Opener } from './opener.ts';
 import { DATAGRAM, datagramLabel, FRAME, MEMORY_BYTES } from './packet-format.ts';
 import type { Source } from './poller.ts';
@@ -201,7 +202,7 @@ export class Tunnel implements Disposable {
         this.#send(network, length);
         continue;
       }
-      if (lastError() !== EBADFD) return;
+      if (lastErrno() !== EBADFD) return;
       this.#close(network.wanted.vni);
       return this.#listSources();
     }

@@ -1,7 +1,8 @@
 import { closeSync } from 'node:fs';
 import { constants } from 'node:os';
+import { lastErrno } from '../../core/linux/c-library.ts';
 import { rawSocket, SOCKET_CONSTANTS } from '../../core/linux/sys.ts';
-import { type FixedMemory, fixedMemory, lastError, native } from './native.ts';
+import { type FixedMemory, fixedMemory, native } from './native.ts';
 
 /*
  * A UDP socket that sends and receives many datagrams per system call (UDP_SEGMENT and UDP_GRO). Numbers and structures:
@@ -86,7 +87,7 @@ export class BatchSocket implements Disposable {
     const message = this.#sending;
     to.copy(message.name.bytes);
     if (message.send(this.descriptor, 0, length, length > size ? size : 0)) return true;
-    if (length <= size || isBusy(lastError())) return false;
+    if (length <= size || isBusy(lastErrno())) return false;
     // The device cannot segment a batch, or the path MTU is too small: send datagrams singly, which allows fragments.
     let isSent = true;
     for (let at = 0; at < length; at += size)

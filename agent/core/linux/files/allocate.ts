@@ -1,10 +1,10 @@
-import koffi from 'koffi';
+import { libcFunction } from '../c-library.ts';
 import { SyscallError } from '../sys.ts';
 
-const fallocate = koffi.load('libc.so.6').func('int posix_fallocate64(int, int64_t, int64_t)');
+const fallocate = libcFunction('int posix_fallocate64(int, int64_t, int64_t)');
 
 /** Gives a file disk space without writing it. */
 export function allocate(fd: number, bytes: number): void {
-  const errno: number = fallocate(fd, 0, bytes);
+  const errno = fallocate(fd, 0, bytes);
   if (errno !== 0) throw new SyscallError('posix_fallocate', errno, `descriptor ${fd}`);
 }

@@ -1,15 +1,14 @@
 import { closeSync, constants, fstatSync, openSync, readSync, type Stats } from 'node:fs';
 import { constants as os } from 'node:os';
-import koffi from 'koffi';
 import { refused, type ShoalError } from '#proto/base/errors.ts';
+import { lastErrno, libcFunction } from '../c-library.ts';
 import { SyscallError, type SysPath } from '../sys.ts';
 
-const libc = koffi.load('libc.so.6');
 /** The C library has no function for openat2(2). Its number is the same on all processors. */
-const syscall = libc.func('long syscall(long, long, const void*, const void*, size_t)');
+const syscall = libcFunction('long syscall(long, long, const void*, const void*, size_t)');
 const SYS_OPENAT2 = 437;
 /** libc's close: on a worker thread, Node's own close warns about descriptors that Node did not open. */
-const close = libc.func('int close(int)');
+const close = libcFunction('int close(int)');
 
 const AT_FDCWD = -100;
 const O_PATH = 0o10000000;
@@ -83,7 +82,7 @@ function openat2(from: number, path: SysPath, flags: number, resolve: number): n
   for (let left = TRIES_MAX; ; left--) {
     const fd = Number(syscall(SYS_OPENAT2, from, name, how, how.length));
     if (fd >= 0) return fd;
-    const errno = koffi.errno();
+    const errno = lastErrno();
     if (errno !== os.errno.EAGAIN || left === 1) throw new SyscallError('openat2', errno, path.toString());
   }
 }

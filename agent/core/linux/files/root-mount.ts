@@ -1,13 +1,12 @@
 import { closeSync, openSync } from 'node:fs';
-import koffi from 'koffi';
+import { lastErrno, libcFunction } from '../c-library.ts';
 import { SyscallError } from '../sys.ts';
 import { Handle } from './handle.ts';
 
-const libc = koffi.load('libc.so.6');
-const unshare = libc.func('int unshare(int)');
-const setns = libc.func('int setns(int, int)');
+const unshare = libcFunction('int unshare(int)');
+const setns = libcFunction('int setns(int, int)');
 /** Older C libraries have no function for open_tree(2). Its number is the same on all processors. */
-const syscall = libc.func('long syscall(long, long, const char*, unsigned long)');
+const syscall = libcFunction('long syscall(long, long, const char*, unsigned long)');
 const SYS_OPEN_TREE = 428;
 
 const AT_FDCWD = -100;
@@ -36,7 +35,7 @@ export function openRootMount(namespace: Handle): Handle {
   return Handle.open(`/proc/self/fd/${stack.adopt(tree, closeSync)}`);
 }
 
-function checked(call: string, result: unknown): number {
-  if (Number(result) < 0) throw new SyscallError(call, koffi.errno(), 'root of a mount namespace');
-  return Number(result);
+function checked(call: string, result: number): number {
+  if (result < 0) throw new SyscallError(call, lastErrno(), 'root of a mount namespace');
+  return result;
 }

@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { writeSync } from 'node:fs';
 import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
-import koffi from 'koffi';
 import { maybeParseJson } from '#proto/base/json.ts';
+import { libcFunction } from '../c-library.ts';
 import { preloads } from './detached.ts';
 
 const ERROR_CHARS_MAX = 1000;
@@ -71,7 +71,7 @@ const PR_SET_PDEATHSIG = 1;
 
 /** In a helper: chooses whether the kernel kills it when the daemon ends. */
 export function endWithDaemon(ends: boolean): void {
-  const prctl = koffi.load('libc.so.6').func('int prctl(int, unsigned long)');
+  const prctl = libcFunction('int prctl(int, unsigned long)');
   prctl(PR_SET_PDEATHSIG, ends ? constants.signals.SIGKILL : 0);
 }
 

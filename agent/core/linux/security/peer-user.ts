@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
-import koffi from 'koffi';
+import { libcFunction } from '../c-library.ts';
 import { maybeReadText } from '../files/maybe-read.ts';
 
-const getsockopt = koffi.load('libc.so.6').func('int getsockopt(int, int, int, _Out_ void*, _Inout_ void*)');
+const getsockopt = libcFunction('int getsockopt(int, int, int, _Out_ void*, _Inout_ void*)');
 const SOL_SOCKET = 1;
 const SO_PEERCRED = 17;
 

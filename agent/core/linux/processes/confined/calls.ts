@@ -1,15 +1,14 @@
-import koffi from 'koffi';
+import { lastErrno, libcFunction } from '../../c-library.ts';
 import { SyscallError } from '../../sys.ts';
 
 /* System calls that only a launcher makes: they change its process for good. */
 
-const libc = koffi.load('libc.so.6');
 const native = {
-  unshare: libc.func('int unshare(int)'),
-  pivotRoot: libc.func('int pivot_root(const char*, const char*)'),
-  setHostname: libc.func('int sethostname(const char*, size_t)'),
-  fcntl: libc.func('int fcntl(int, int, long)'),
-  execve: libc.func('int execve(const char*, const char**, const char**)'),
+  unshare: libcFunction('int unshare(int)'),
+  pivotRoot: libcFunction('int pivot_root(const char*, const char*)'),
+  setHostname: libcFunction('int sethostname(const char*, size_t)'),
+  fcntl: libcFunction('int fcntl(int, int, long)'),
+  execve: libcFunction('int execve(const char*, const char**, const char**)'),
 };
 
 export const CLONE = {
@@ -22,7 +21,7 @@ export const CLONE = {
 const F_SETFD = 2;
 
 function check(call: string, result: number, subject: string): void {
-  if (result < 0) throw new SyscallError(call, koffi.errno(), subject);
+  if (result < 0) throw new SyscallError(call, lastErrno(), subject);
 }
 
 /** Moves this thread into new namespaces; a new PID namespace is for its later children only. */
