@@ -15,6 +15,7 @@ import {
 import { type BoundFile, boundFilesOf, derivedName } from './relative-binds.ts';
 import { shownPath } from './secrets-and-configs.ts';
 import { checkSocket } from './socket-advice.ts';
+import { checkTarget } from './targets.ts';
 import { readBytes, readMode, splitOnce } from './values.ts';
 
 /** A mount, and the service in whose `volumes` it is written. */
@@ -65,15 +66,6 @@ function translatedMount(context: ServiceContext, { owner, mount }: OwnedMount):
     );
   if (place !== undefined) return { mounts: folderMountsOf(context, mount, path, place), files: [] };
   return { mounts: kind === 'file' ? [] : [emptyFolderOf(mount)], files: boundFilesOf(context, mount, path) };
-}
-
-/** Managers accept any target, as in Swarm, and each task would then fail. A template may yield an absolute path. */
-function checkTarget({ refuse }: ServiceContext, key: string, target: string): void {
-  if (target.startsWith('{{') || (target.startsWith('/') && posix.normalize(target) !== '/')) return;
-  const hint = /^[a-z]:/i.test(target)
-    ? ': Compose reads a single letter as a drive of Windows, so give the volume a longer name'
-    : '';
-  refuse(key, `expected an absolute path below / as the target, found ${JSON.stringify(target)}${hint}`);
 }
 
 function isWithin(path: string, folder: string): boolean {

@@ -21,7 +21,7 @@ type DataSection = 'secrets' | 'configs';
 /** A reference to a secret or config: the object's name, and the fields that say where the task gets it. */
 export interface DataUse {
   readonly name: string;
-  readonly target: Json;
+  readonly target: Json & { readonly File?: Json & { readonly Name: string } };
 }
 
 const MODE_DEFAULT = 0o444;
@@ -100,6 +100,15 @@ export function dataUsesOf(context: ServiceContext, section: DataSection): DataU
   }));
 }
 
+/** Returns the paths in the container of those that are files. */
+export function filePathsOf(section: DataSection, uses: readonly DataUse[]): string[] {
+  return uses.flatMap(({ target: { File } }) => (File ? pathOf(section, File.Name) : []));
+}
+
+function pathOf(section: DataSection, target = ''): string {
+  return posix.resolve(section === 'secrets' ? '/run/secrets' : '/', target);
+}
+
 function variableOf({ refuse }: ServiceContext, reference: ComposeDataReference): Json | undefined {
   const Name = reference['x-shoal-environment'];
   if (typeof Name === 'string' && /^[^=\s]+$/.test(Name)) return { Environment: { Name } };
@@ -112,7 +121,11 @@ function variableOf({ refuse }: ServiceContext, reference: ComposeDataReference)
 }
 
 /** The default target is written as `docker stack deploy` writes it, because templates refer to a file by its target. */
-function fileOf(context: ServiceContext, section: DataSection, reference: ComposeDataReference): Json {
+function fileOf(
+  context: ServiceContext,
+  section: DataSection,
+  reference: ComposeDataReference,
+): DataUse['target'] {
   const { source, target = source, uid = '0', gid = '0' } = reference;
   const isDefault = section === 'secrets' && target === `/run/secrets/${source}`;
   const Mode = readMode(context, `${section}.mode`, reference.mode) ?? MODE_DEFAULT;
@@ -132,8 +145,9 @@ function originOf(
 ): Json | undefined {
   const { project, name } = context;
   const { references } = project.running.services.get(serviceNameOf(project, name)) ?? {};
-  const pathOf = (given = ''): string => posix.resolve(section === 'secrets' ? '/run/secrets' : '/', given);
-  const running = references?.[section].find(({ File }) => pathOf(File?.Name) === pathOf(target));
+  const running = references?.[section].find(
+    ({ File }) => pathOf(section, File?.Name) === pathOf(section, target),
+  );
   const path = entryOf(project.model[section], reference.source)?.file ?? '';
   const file = project.paths.get(path);
   const isGiven = (reference.uid ?? reference.gid ?? reference.mode) !== undefined;

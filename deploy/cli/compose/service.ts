@@ -11,9 +11,11 @@ import { mountsOf } from './mounts.ts';
 import { type AttachmentJson, attachmentsOf, nameLabelOf } from './networks.ts';
 import { loopbackLabelOf, type PortJson, portsOf } from './ports.ts';
 import { type MountJson, type ServiceContext, serviceNameOf, withStackLabel } from './project.ts';
+import type { BoundFile } from './relative-binds.ts';
 import { resourcesOf } from './resources.ts';
 import { routeLabelsOf } from './route-labels.ts';
-import { type DataUse, dataUsesOf } from './secrets-and-configs.ts';
+import { type DataUse, dataUsesOf, filePathsOf } from './secrets-and-configs.ts';
+import { checkTargetsFit } from './targets.ts';
 import { compareText } from './values.ts';
 
 /** What the tasks of a service hold on their node. */
@@ -32,6 +34,7 @@ export function serviceOf(context: ServiceContext): {
 } {
   const { project, service } = context;
   const { mounts, files } = mountsOf(context);
+  const { secrets, configs } = checkedDataUsesOf(context, mounts, files);
   const claims = {
     mounts,
     ports: portsOf(context),
@@ -61,11 +64,8 @@ export function serviceOf(context: ServiceContext): {
         ...containerOf(context),
         Mounts: filled(mounts),
         Devices: filled(claims.devices),
-        Secrets: referencesOf('SecretName', dataUsesOf(context, 'secrets')),
-        Configs: referencesOf('ConfigName', [
-          ...dataUsesOf(context, 'configs'),
-          ...files.map(({ use }) => use),
-        ]),
+        Secrets: referencesOf('SecretName', secrets),
+        Configs: referencesOf('ConfigName', configs),
       },
       Resources: resourcesOf(context),
       RestartPolicy: restartPolicyOf(context),
@@ -82,6 +82,17 @@ export function serviceOf(context: ServiceContext): {
     configs: files.map(({ config }) => config),
     startsFirstIfRoom: overlaps && reserves && leavesOrderOpen(context),
   };
+}
+
+function checkedDataUsesOf(
+  context: ServiceContext,
+  mounts: readonly MountJson[],
+  files: readonly BoundFile[],
+): { secrets: DataUse[]; configs: DataUse[] } {
+  const secrets = dataUsesOf(context, 'secrets');
+  const configs = [...dataUsesOf(context, 'configs'), ...files.map(({ use }) => use)];
+  checkTargetsFit(context, mounts, [...filePathsOf('secrets', secrets), ...filePathsOf('configs', configs)]);
+  return { secrets, configs };
 }
 
 /** A start-first task that shares another's namespaces stays as long as that one, so it could not make room. */

@@ -103,6 +103,33 @@ test('volumes_from: ro counts beside other modes, and an unknown mode is refused
     t.deepEqual(placesOf(withMode(mode).problems), ['web volumes_from']);
 });
 
+test('targets: two mounts at one path are refused, however the path is spelled', (t) => {
+  const volumes = [{ type: 'volume', target: '/data' }];
+  const problemsOf = (tmpfs: string[]) =>
+    translated({ services: { web: { image: 'web', volumes, tmpfs } } }).problems.map(
+      ({ Message }) => Message,
+    );
+  for (const path of ['/data', '/data/', '/run/../data:size=1m'])
+    t.deepEqual(problemsOf([path]), [
+      'expected one mount at /data, found 2: remove one, or change its target',
+    ]);
+  t.deepEqual(problemsOf(['/data/tmp', '/database']), []);
+});
+
+test('targets: nothing can be mounted inside a mounted file, a secret or a config', (t) => {
+  const data = { key: { content: 'x' } };
+  const problemsOf = (service: object) =>
+    placesOf(
+      translated({ services: { web: { image: 'web', ...service } }, secrets: data, configs: data }).problems,
+    );
+  const key = [{ source: 'key' }];
+  t.deepEqual(problemsOf({ secrets: key, tmpfs: ['/run/secrets/key/x'] }), ['web volumes']);
+  t.deepEqual(problemsOf({ configs: key, secrets: [{ source: 'key', target: '/key/x' }] }), ['web volumes']);
+  t.deepEqual(problemsOf({ secrets: key, configs: key, tmpfs: ['/run', '/keys'] }), []);
+  const { problems } = withBind(localFile('text'), {}, [{ type: 'volume', target: '/etc/app/x' }]);
+  t.regex(problems[0]?.Message ?? '', /above \/etc\/app\/x, but \/etc\/app is a mounted file/);
+});
+
 test('tmpfs: options are translated, and a mode for another owner is left out', (t) => {
   const { spec, warnings } = translatedService({
     tmpfs: ['/a:size=1m,mode=770,exec', '/b:uid=1000,mode=0700'],
