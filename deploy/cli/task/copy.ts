@@ -1,15 +1,13 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createReadStream, lstatSync, readdirSync, readlinkSync } from 'node:fs';
-import { mkdtemp, rm, stat, statfs } from 'node:fs/promises';
+import { lstatSync } from 'node:fs';
+import { lstat, mkdtemp, realpath, rm, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { Command } from 'commander';
 import { ApiError, callApi, requestOf } from '#proto/api/client.ts';
 import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
-import { nameOf, pathOf } from '#proto/image/tar-entry.ts';
-import { EMPTY_FILE_ENTRY, headerOf, paddingOf, TAR_END } from '#proto/image/tar-writer.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { printable } from '../printable.ts';
@@ -17,6 +15,7 @@ import { withProgress } from '../progress/waiting.ts';
 import { withProjectOptions } from '../stack/project-options.ts';
 import { type ChoiceOpts, chooseTask, indexOption, nodeOption } from './choose.ts';
 import { moveOrMerge } from './merge.ts';
+import { packed } from './pack.ts';
 
 /** The bit of a folder in Go's file modes, which the Engine API reports. */
 const FOLDER_MODE = 2 ** 31;
@@ -46,6 +45,10 @@ export function copyCommand(): Command {
     .addOption(nodeOption())
     .addHelpText('after', NOTE)
     .action(async (source: string, target: string, opts: ChoiceOpts, command: Command) => {
+      if (source === '' || target === '')
+        throw invalid(
+          `the ${source === '' ? 'source' : 'target'} is empty: give a path, or . for the current directory`,
+        );
       const [from, to] = [inTask(source), inTask(target)];
       const remote = from ?? to;
       if (remote === undefined || (from && to))
@@ -65,6 +68,19 @@ function inTask(argument: string): { readonly name: string; readonly path: strin
   return name === undefined || path === undefined ? undefined : { name, path };
 }
 
+/** Such a path must be a directory, or a link to one, which is then followed. */
+function namesFolder(path: string): boolean {
+  return /\/\.?$/.test(path);
+}
+
+async function isLocalFolder(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isDirectory() ?? false;
+}
+
+function noFolder(source: string): ShoalError {
+  return refused(`${source} is not a directory: to copy a file, leave out the last slash`);
+}
+
 /** Returns the path that the copy of `source` gets. */
 function placeOf(source: string, target: string, isFolder: boolean): string {
   if (/(^|\/)\.$/.test(source)) return target;
@@ -74,10 +90,13 @@ function placeOf(source: string, target: string, isFolder: boolean): string {
 
 /** Unpacks into a new folder first: a broken copy changes nothing, and the task chooses no path outside the target. */
 async function download({ client, id }: Archive, source: string, target: string): Promise<void> {
-  const path = resolve('/', source);
+  const named = resolve('/', source);
+  const path = (namesFolder(source) && (await folderAt({ client, id }, named))) || named;
   if (path === '/')
     throw invalid('cannot copy the root directory: use "docker export" with the id of the task');
-  const isFolder = (await stat(target).catch(() => undefined))?.isDirectory() ?? false;
+  const isFolder = await isLocalFolder(target);
+  if (!isFolder && !(await isLocalFolder(dirname(target))))
+    throw refused(`${dirname(target)} is not a directory on this machine: create it first`);
   const place = placeOf(source, target, isFolder);
   const staging = await mkdtemp(join(isFolder ? target : dirname(target), '.shoal-cp-'));
   try {
@@ -98,7 +117,9 @@ async function download({ client, id }: Archive, source: string, target: string)
         (error: unknown) => error,
       );
     if (unpacked.status === 'rejected') throw await explained(unpacked.reason, dirname(staging));
-    await moveOrMerge(join(staging, basename(path)), place);
+    const copy = join(staging, basename(path));
+    if (namesFolder(source) && !(await lstat(copy)).isDirectory()) throw noFolder(source);
+    await moveOrMerge(copy, place);
   } finally {
     await rm(staging, { recursive: true, force: true });
   }
@@ -114,9 +135,7 @@ async function explained(error: Error, folder: string): Promise<Error> {
 }
 
 async function upload(archive: Archive, source: string, target: string): Promise<void> {
-  const from = resolve(source);
-  if (lstatSync(from, { throwIfNoEntry: false }) === undefined)
-    throw new ShoalError('NOT_FOUND', `${source} does not exist on this machine`);
+  const from = await localPathOf(source);
   const folder = await folderAt(archive, resolve('/', target));
   const place = resolve('/', placeOf(source, folder ?? target, folder !== undefined));
   await callApi(archive.client, 'PUT /containers/{id}/archive', {
@@ -124,6 +143,15 @@ async function upload(archive: Archive, source: string, target: string): Promise
     query: { path: dirname(place), noOverwriteDirNonDir: true },
     content: { type: 'application/x-tar', data: packed(from, basename(place) || '.') },
   });
+}
+
+async function localPathOf(source: string): Promise<string> {
+  const path = resolve(source);
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined)
+    throw new ShoalError('NOT_FOUND', `${source} does not exist on this machine`);
+  if (!namesFolder(source)) return path;
+  if (!(await isLocalFolder(path))) throw noFolder(source);
+  return await realpath(path);
 }
 
 /** Returns the folder that a path names, also through a link; undefined if there is none. */
@@ -145,35 +173,6 @@ async function folderAt(
     if (error instanceof ApiError) return undefined;
     throw error;
   }
-}
-
-/** Yields an archive of `path` under the name `name`, with files that belong to root. */
-async function* packed(path: string, name: string): AsyncGenerator<Uint8Array> {
-  yield* membersOf(nameOf(path), nameOf(name));
-  yield TAR_END;
-}
-
-/** Only GNU's tar can rename. Sockets and devices are left out. Both names are in latin1 form. */
-async function* membersOf(path: string, name: string): AsyncGenerator<Uint8Array> {
-  const [file, stats] = [pathOf(path), lstatSync(pathOf(path))];
-  const entry = { ...EMPTY_FILE_ENTRY, name, mode: stats.mode & 0o7777, mtime: stats.mtimeMs / 1000 };
-  if (stats.isSymbolicLink())
-    yield headerOf({ ...entry, type: 'symlink', linkName: readlinkSync(file, 'latin1') });
-  else if (stats.isFIFO()) yield headerOf({ ...entry, type: 'fifo' });
-  else if (stats.isDirectory()) {
-    yield headerOf({ ...entry, type: 'directory' });
-    for (const child of readdirSync(file, 'latin1')) yield* membersOf(`${path}/${child}`, `${name}/${child}`);
-  } else if (stats.isFile()) {
-    yield headerOf({ ...entry, size: stats.size });
-    if (stats.size > 0) yield* contentOf(file, stats.size);
-  }
-}
-
-async function* contentOf(file: Buffer, size: number): AsyncGenerator<Uint8Array> {
-  const content = createReadStream(file, { end: size - 1 });
-  yield* content as AsyncIterable<Buffer>;
-  if (content.bytesRead < size) throw refused(`${file.toString()} has shrunk while it was copied: try again`);
-  yield paddingOf(size);
 }
 
 async function success(tar: ChildProcessWithoutNullStreams): Promise<void> {

@@ -1,7 +1,16 @@
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  linkSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -175,14 +184,40 @@ async function files({ t, cluster }: Lab): Promise<void> {
   mkdirSync(at('up'));
   writeFileSync(at('up/data'), content);
   symlinkSync('./data', at('up/link'));
+  linkSync(at('up/data'), at('up/same'));
   await cluster.shoal('m1', ['service', 'cp', at('up'), 'shop_web:/www/a&b']);
   await cluster.shoal('m1', ['service', 'cp', 'shop_web.1:/www/a&b', cluster.folder]);
   t.true(readFileSync(at('a&b/data')).equals(content));
   t.is(readlinkSync(at('a&b/link')), './data');
+  t.is(statSync(at('a&b/same')).ino, statSync(at('a&b/data')).ino);
   await cluster.shoal('m1', ['service', 'cp', 'shop_web:/www/.', at('up')]);
   t.is(readFileSync(at('up/index.html'), 'utf8'), 'version 1\n');
   const refused = await cluster.try('m1', 'cp', at('up'), 'shop_web.1:/missing/folder');
   t.regex(refused.err, /Could not find the file \/missing/);
+  await filePaths(t, cluster, at);
+}
+
+async function filePaths(
+  t: ExecutionContext,
+  cluster: E2eCluster,
+  at: (path: string) => string,
+): Promise<void> {
+  const copy = (...paths: string[]) => cluster.tryShoal('m1', ['service', 'cp', ...paths], {}, at('up'));
+  symlinkSync('a&b', at('to-folder'));
+  t.is((await copy(at('to-folder/.'), 'shop_web:/www/followed')).code, 0);
+  for (const [source, target, message] of [
+    ['', 'shop_web:/www/followed', /the source is empty/],
+    ['index.html/', 'shop_web:/www/followed', /index.html\/ is not a directory/],
+    ['shop_web:/www/index.html/', at('copy'), /index.html\/ is not a directory/],
+    ['shop_web:/www/index.html', at('copy/index.html'), /copy is not a directory on this machine/],
+  ] as const)
+    t.regex((await copy(source, target)).err, message);
+  t.false(existsSync(at('copy')));
+  t.deepEqual(await cluster.lines('m1', 'exec', 'shop_web.1', 'ls', '/www/followed'), [
+    'data',
+    'link',
+    'same',
+  ]);
 }
 
 async function ports({ t, cluster, start }: Lab): Promise<void> {

@@ -28,7 +28,7 @@ test('a download replaces files without a second copy, and keeps the others', as
 test('a download replaces no directory by a file, and follows no link in the target', async (t) => {
   const at = withFiles(t, 'new/dump', 'old/dump');
   symlinkSync(at('old'), at('link'));
-  await t.throwsAsync(moveOrMerge(at('new/dump'), at('old')));
-  await t.throwsAsync(moveOrMerge(at('new'), at('link')));
+  await t.throwsAsync(moveOrMerge(at('new/dump'), at('old')), { message: /the directory .*old by a file/ });
+  await t.throwsAsync(moveOrMerge(at('new'), at('link')), { message: /or link .*link by a directory/ });
   t.is(readFileSync(at('old/dump'), 'utf8'), 'old/dump');
 });
