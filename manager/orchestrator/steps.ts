@@ -39,6 +39,11 @@ export function repeatsUnasked(view: StoreView, service: Service): boolean {
   return settingsOf(service.spec).runsOnce && mayBeDataStep(view, service);
 }
 
+/** Whether a service that is no job may be a step, which runs when the service is created. */
+export function mayBeScript(view: StoreView, service: Service): boolean {
+  return !isJob(service.spec.mode) && mayEnd(service.spec) && mayBeDataStep(view, service);
+}
+
 /** Returns how long a task may take to finish its work on data; 0 if it is no step. */
 export function stepMsMaxOf(view: StoreView, service: Service, task: Task): number {
   if (!mayBeDataStep(view, service)) return 0;

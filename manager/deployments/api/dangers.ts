@@ -12,12 +12,13 @@ import { joinersOf } from '../../orchestrator/dependencies/partners.ts';
 import { hasFirstStart, keepsData } from '../../orchestrator/lifecycle.ts';
 import { normalTaskOf } from '../../orchestrator/normal-spec.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
+import { mayBeScript } from '../../orchestrator/steps.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isTie } from '../control/places/shared-volumes.ts';
 import { hasVolume, volumeMountsOf } from '../control/volumes.ts';
 import { isPublishedBy } from '../plan/conflicts.ts';
 import { changesTasks, isUnchangedButScaled } from '../plan/wanted-spec.ts';
-import type { Outline } from './outline.ts';
+import { createdServicesOf, type Outline } from './outline.ts';
 import { hiddenFolders, leftFolders } from './places.ts';
 
 /** A range of ports can have thousands. */
@@ -49,6 +50,16 @@ export function dangersOf(
     problemAt(stack, { service: spec.name }, removalText(spec, wanted)),
   );
   return [...ofChanged, ...ofRemoved, ...undoneChanges(view, deployment)];
+}
+
+/** The tasks of a removed service are gone, so a rollback cannot tell a finished script from a worker, and starts it. */
+export function repeatedScripts(after: StoreView, outline: Outline): StackProblem[] {
+  const { stack, spec } = outline.deployment;
+  const message =
+    'the removed service is created again, and starts. If it is a migration or seed script, it runs again on the present data: check first that it is safe to repeat';
+  return createdServicesOf(after, outline)
+    .filter((service) => spec.restores !== undefined && mayBeScript(after, service))
+    .map((service) => problemAt(stack, { service: service.spec.name }, message));
 }
 
 /** The rest of the plan compares with the present state, so it cannot show what is undone of the deployments ahead. */

@@ -31,11 +31,11 @@ import { newObstacles } from '../forecast/volumes.ts';
 import { stepsLeftRunning } from '../plan/running-steps.ts';
 import { awaitedSteps } from '../plan/spared.ts';
 import { changesTasks } from '../plan/wanted-spec.ts';
-import { dangersOf } from './dangers.ts';
+import { dangersOf, repeatedScripts } from './dangers.ts';
 import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
-import { type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
+import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
 
@@ -84,12 +84,7 @@ export async function planStack(
     ...backupsOf(before, outline, isIdle),
     ...(Routes.length > 0 && { Routes }),
     ...(Places.length > 0 && { Places }),
-    Dangers: [
-      ...(prepared.dangers ?? []),
-      ...dangersOf(before, stack, outline),
-      ...rotationDangers(before, prepared, objects),
-      ...routeDangers(before, prepared),
-    ],
+    Dangers: allDangersOf(before, copy.view(), prepared, outline),
     ...noticeFields([
       ...notices,
       ...dataNotices(before, outline, isIdle),
@@ -104,6 +99,21 @@ export async function planStack(
     Unchanged: isIdle,
     ...expiryOf(prepared),
   };
+}
+
+function allDangersOf(
+  before: StoreView,
+  after: StoreView,
+  prepared: PreparedStack,
+  outline: Outline,
+): StackProblem[] {
+  return [
+    ...(prepared.dangers ?? []),
+    ...dangersOf(before, prepared.stack, outline),
+    ...repeatedScripts(after, outline),
+    ...rotationDangers(before, prepared, outline.objects),
+    ...routeDangers(before, prepared),
+  ];
 }
 
 /** The forecast has all projects, and only an administrator's plan may name the volumes of others. */
@@ -229,14 +239,10 @@ function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string
   ]);
 }
 
-function repeatNotes(after: StoreView, { writes, deployment }: Outline): string[] {
-  const names = writes.flatMap(({ id, before, spec }) => {
-    const service = before ? undefined : after.services.get(id);
-    // The forecast's spec lacks the dependencies.
-    return service && repeatsUnasked(after, { ...service, spec })
-      ? shortName(deployment.stack, spec.name)
-      : [];
-  });
+function repeatNotes(after: StoreView, outline: Outline): string[] {
+  const names = createdServicesOf(after, outline)
+    .filter((service) => repeatsUnasked(after, service))
+    .map(({ spec }) => shortName(outline.deployment.stack, spec.name));
   if (names.length === 0) return [];
   return [
     `restarted after a failure, unlike with Compose: ${names.join(', ')}. For a step that must not run twice, write restart: "no"`,

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { forecast } from '#manager/deployments/forecast/forecast.ts';
-import type { StackRemovalView } from '#proto/api/stacks.ts';
+import type { StackPlanView, StackRemovalView } from '#proto/api/stacks.ts';
 import { removalLines } from '#proto/text/plans/stack-plan-lines.ts';
 import { StackLab, service, volume } from './stack-lab.ts';
 
@@ -20,6 +20,27 @@ test('the first plan names the services without restart that a failure would mak
   );
   await lab.deploy(request);
   t.notRegex(String((await lab.plan(request)).Warnings), /restarted/);
+});
+
+test('the plan of a rollback names the removed script that it would run again, but no job or server', async (t) => {
+  await using lab = await StackLab.open();
+  const Labels = { 'shoal.names': 'compose' };
+  const container = { Mounts: [volume('shop_data', 'shop')], Healthcheck: { Test: ['CMD', 'true'] } };
+  const dependent = { Labels: { ...Labels, 'shoal.depends-on': 'db' } };
+  const db = service('db', { Labels, container });
+  const others = [service('seed', dependent), service('worker', dependent), service('cache', { Labels })];
+  const job = service('migrate', { ...dependent, Mode: { ReplicatedJob: {} } });
+  const request = { Services: [db, job, ...others], MayEnd: ['shop_seed', 'shop_cache'] };
+  t.deepEqual((await lab.plan(request)).Dangers, []);
+  await lab.deploy(request);
+  await lab.deploy({ Services: [db] });
+  const { body } = await lab.api.call('POST', '/shoal/stacks/shop/rollback?dry-run=1');
+  const { Dangers } = body as StackPlanView;
+  t.deepEqual(
+    Dangers.map(({ Service }) => Service),
+    ['seed'],
+  );
+  t.regex(Dangers[0]?.Message ?? '', /runs again on the present data/);
 });
 
 test('the plan of a removal names the migration that it would stop', async (t) => {
