@@ -21,7 +21,7 @@ export function reachedFiles(files: readonly SourceFile[], changed: readonly str
 }
 
 /** A call of Linux's C library, or a test's own comment that begins `Needs Linux:`. */
-const OF_LINUX = /^import koffi from |^\/[/*] Needs Linux: /m;
+const OF_LINUX = /^import koffi\b|^\/[/*] Needs Linux: /m;
 
 /** Returns the paths of the files that work only on Linux, or may load one that does. */
 export function linuxFiles(files: readonly SourceFile[]): Set<string> {
