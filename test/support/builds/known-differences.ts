@@ -150,9 +150,10 @@ const WITH_CLASSIC_BUILDER: Rules = {
       .split(',')
       .every((field) => peer.includes(field)),
   'Wildcards below a link': ({ shoal, peer }, given) =>
-    (peer === 'none' || peer.includes('no source files were specified')) &&
-    !shoal.startsWith('refused') &&
-    hasWildcardBelowLink(given),
+    hasWildcardBelowLink(given) &&
+    (shoal.startsWith('refused')
+      ? peer === 'built' && shoal.includes('with more than one source file')
+      : peer === 'none' || peer.includes('no source files were specified')),
   'The group of new directories below a set-gid directory': ({ shoal, peer }) =>
     shoal === 'directory 2755 0:200' && peer === 'directory 2755 0:0',
   'A destination that ends in `/.`': ({ subject, shoal, peer }, { dockerfile }) =>
