@@ -1,4 +1,4 @@
-export const SHOAL_VERSION = '0.6.0';
+export const SHOAL_VERSION = '0.7.0';
 
 /**
  * The version reported to Docker clients: that of the Docker Engine whose API Shoal follows, because tools compare it,

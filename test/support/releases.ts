@@ -12,6 +12,7 @@ export const RELEASE_COMMITS = {
   '0.3.0': 'b04ff6df',
   '0.4.0': 'f92fe164',
   '0.5.0': 'f03949a6',
+  '0.6.0': '593723b3',
 } as const;
 
 type Release = keyof typeof RELEASE_COMMITS;
