@@ -138,7 +138,7 @@ export const SCHEMA = {
     rows: DeploymentRows,
     since: DEPLOYMENTS,
     waitsFor: 'managers',
-    notifies: [],
+    notifies: ['dispatcher'],
   },
   certificate: {
     converter: hostCertificate,
@@ -154,8 +154,14 @@ export const SCHEMA = {
     waitsFor: 'managers',
     notifies: ['dispatcher'],
   },
-  project: { converter: project, rows: RowTable<Project>, since: ACCESS, waitsFor: 'managers', notifies: [] },
-  owner: { converter: owner, rows: OwnerRows, since: ACCESS, waitsFor: 'managers', notifies: [] },
+  project: {
+    converter: project,
+    rows: RowTable<Project>,
+    since: ACCESS,
+    waitsFor: 'managers',
+    notifies: ['dispatcher'],
+  },
+  owner: { converter: owner, rows: OwnerRows, since: ACCESS, waitsFor: 'managers', notifies: ['dispatcher'] },
   ssoProvider: {
     converter: ssoProvider,
     rows: RowTable<SsoProvider>,

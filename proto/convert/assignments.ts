@@ -15,6 +15,7 @@ import type {
   RoutePort,
   RouteTarget,
   ServiceInfo,
+  ServiceNames,
   StartPhase,
 } from '../types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
@@ -144,6 +145,13 @@ const loopbackPorts: Converter<readonly LoopbackPort[], string> = {
   fromWire: (label) => LOOPBACK_PORTS.parse(label) ?? [],
 };
 
+const serviceNames = messageConverter<ServiceNames, wire.ServiceInfoNames>('names of a service', {
+  networkId: id<NetworkId>(),
+  aliases: list(text),
+  arePrivate: flag,
+  reserved: list(text),
+});
+
 const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   id: id<ServiceId>(),
   name: text,
@@ -155,6 +163,10 @@ const service = messageConverter<ServiceInfo, wire.ServiceInfo>('service', {
   createdAtMs: optional(uint64),
   hasComposeNames: optional(flag),
   loopbackPorts: optional(loopbackPorts),
+  stack: optional(text),
+  oneOffOf: optional(text),
+  names: optional(optionalList(serviceNames)),
+  isRemoved: optional(flag),
 });
 
 const routeTarget = messageConverter<RouteTarget, wire.RouteTarget>('route target', {

@@ -123,11 +123,27 @@ export interface ServiceInfo {
   readonly proxyProtocol?: ProxyVersion;
   /** The labels that define the service's HTTP routes and its canaries' share of requests; absent without routes. */
   readonly routeLabels?: LabelMap;
-  /** Present with `routeLabels` or `loopbackPorts`: of two services with one route or port, the older one gets the requests. */
+  /** If two services have the same route, port or alias, the older one gets the requests. */
   readonly createdAtMs?: number;
   /** The service has the label `shoal.names=compose`. */
   readonly hasComposeNames?: boolean;
   readonly loopbackPorts?: readonly LoopbackPort[];
+  readonly stack?: string;
+  /** The name of the service whose one-off task this is. The task resolves names as that service's tasks do. */
+  readonly oneOffOf?: string;
+  readonly names?: readonly ServiceNames[];
+  /** The service is removed, and its tasks are stopping. */
+  readonly isRemoved?: boolean;
+}
+
+/** The DNS names of a service on one network that hold even while it has no task. */
+export interface ServiceNames {
+  readonly networkId: NetworkId;
+  readonly aliases: readonly string[];
+  /** Only the service's own stack resolves the aliases. */
+  readonly arePrivate: boolean;
+  /** Names that belong to the service's stack although they may have no address, so that no other stack answers for them. */
+  readonly reserved: readonly string[];
 }
 
 /** `starting`: the task's container was started or is about to be, and is not yet healthy. */

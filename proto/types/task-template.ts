@@ -27,6 +27,12 @@ export function taskNameOf({ service, node, task }: TemplateFacts): string {
   return `${service.name}.${slotOf({ node, task })}.${task.id}`;
 }
 
+/** Returns the service's name in the name of a task's container; undefined if the name has another form. */
+export function serviceOfTaskName(name: string): string | undefined {
+  const parts = name.split('.');
+  return parts.length === 3 ? parts[0] : undefined;
+}
+
 function slotOf({ node, task }: Pick<TemplateFacts, 'node' | 'task'>): string {
   return task.slot === 0 ? node.id : String(task.slot);
 }

@@ -1,89 +1,28 @@
 import { isIpv6, withoutPrefixLength } from '#proto/base/ip.ts';
-import type { EndpointInfo } from '#proto/types/assignments.ts';
-import type { PortConfig } from '#proto/types/specs.ts';
+import type { EndpointInfo, ServiceInfo, ServiceNames } from '#proto/types/assignments.ts';
+import { serviceOfTaskName } from '#proto/types/task-template.ts';
 import type { LocalNetwork } from '../../core/networks/node-network.ts';
 import { balancedEndpoints, namedEndpoints, replicaOf } from './balancing.ts';
 import { type MeshContext, planContextOf } from './context.ts';
 import { bothFamilies, type DualStack, ipv4For } from './ipv6.ts';
+import {
+  type Claim,
+  type Meaning,
+  type NamedServers,
+  NetworkNames,
+  type OwnAnswer,
+} from './network-names.ts';
 import type { PlanInput } from './plan.ts';
 import { type PortServer, portNumber } from './ports.ts';
 import { gatewayAddressOf } from './sandbox.ts';
 import type { AttachmentRecord, SandboxRecord } from './sandbox-record.ts';
 import { addressesOn, groupByService, type ServiceGroup, virtualAddress } from './services.ts';
 
-/** The SRV data of a name: its named ports and its targets, which are the tasks of a service or one container. */
-interface NamedServers {
-  /** The ports that a query can select by name. Any other port must be given by number. */
-  readonly ports: readonly PortConfig[];
-  readonly servers: readonly Omit<PortServer, 'port'>[];
-}
-
 export interface DirectoryInput {
   readonly groups: ReadonlyMap<string, ServiceGroup>;
   readonly sandboxes: ReadonlyMap<string, SandboxRecord>;
   readonly locals: ReadonlyMap<string, LocalNetwork>;
   readonly mesh?: MeshContext;
-}
-
-/** What the names of a service mean to its own tasks. */
-interface OwnNames {
-  /** In lower case. */
-  readonly names: ReadonlySet<string>;
-  /** Returns the task's answer, given that for all other containers. */
-  answer(common: ReadonlySet<string>): Iterable<string>;
-}
-
-/** The names on one network. */
-class NetworkNames {
-  readonly #services = new Map<string, Set<string>>();
-  readonly #containers = new Map<string, Set<string>>();
-  readonly #servers = new Map<string, NamedServers>();
-  readonly names = new Map<string, string>();
-  /** By the address of the task that asks. */
-  readonly own = new Map<string, OwnNames>();
-
-  /**
-   * Adds a service name. It takes precedence over containers of the same name, because tasks often use the service's
-   * name as hostname.
-   */
-  addService(name: string, addresses: readonly string[]): void {
-    add(this.#services, name, addresses);
-  }
-
-  addContainer(name: string, addresses: readonly string[]): void {
-    add(this.#containers, name, addresses);
-  }
-
-  /** Expects `name` in lower case. `asker` is the address of the container that asks. */
-  addressesOf(name: string, asker: string): Iterable<string> | undefined {
-    const common = this.#services.get(name) ?? this.#containers.get(name);
-    const own = this.own.get(asker);
-    return common && own?.names.has(name) ? own.answer(common) : common;
-  }
-
-  /** Sets the targets and named ports for SRV queries of a name. The first call wins. */
-  addServers(name: string, servers: NamedServers): void {
-    const key = name.toLowerCase();
-    if (!this.#servers.has(key)) this.#servers.set(key, servers);
-  }
-
-  /** Expects `name` in lower case. */
-  serversOf(name: string): NamedServers | undefined {
-    return this.#servers.get(name);
-  }
-
-  /** Sets the name for reverse lookups of an address. The first call wins. */
-  call(address: string, name: string | undefined): void {
-    if (name !== undefined && !this.names.has(address)) this.names.set(address, name);
-  }
-}
-
-function add(map: Map<string, Set<string>>, name: string, addresses: readonly string[]): void {
-  if (name === '') return;
-  const key = name.toLowerCase();
-  const known = map.get(key) ?? new Set();
-  for (const address of addresses) known.add(address);
-  map.set(key, known);
 }
 
 /**
@@ -94,6 +33,7 @@ export class Directory {
   readonly #input: DirectoryInput;
   readonly #askers = new Map<string, SandboxRecord>();
   readonly #networks = new Map<string, NetworkNames>();
+  #servicesByName: ReadonlyMap<string, ServiceInfo> | undefined;
 
   constructor(input: DirectoryInput) {
     this.#input = input;
@@ -112,10 +52,8 @@ export class Directory {
 
   /** Returns the addresses of a name; an empty list if a known name has none, undefined if the name is unknown. */
   addressesOf(asker: SandboxRecord, name: string): readonly string[] | undefined {
-    return this.#find(asker, name, (names, key, { overlay, address }) => {
-      const found = names.addressesOf(key, withoutPrefixLength(address));
-      return found && withIpv6(overlay, found);
-    });
+    const found = this.#find(asker, name);
+    return found && withIpv6(found.on.overlay, found.meaning.addresses);
   }
 
   /**
@@ -123,37 +61,62 @@ export class Directory {
    * if the service has no such port, undefined if the name is unknown.
    */
   serversOf(asker: SandboxRecord, name: string, port: string, protocol: string): PortServer[] | undefined {
-    const found = this.#find(asker, name, (names, key, { overlay }) => {
-      const named = names.serversOf(key);
-      const servers = named?.servers.map((one) => ({ ...one, addresses: withIpv6(overlay, one.addresses) }));
-      return named && servers && { ports: named.ports, servers };
-    });
-    if (found === undefined) return undefined;
-    const number = portNumber(found.ports, port, protocol);
-    return number === undefined ? [] : found.servers.map((server) => ({ ...server, port: number }));
+    const found = this.#find(asker, name);
+    if (found?.meaning.servers === undefined) return undefined;
+    const { ports, servers } = found.meaning.servers;
+    const number = portNumber(ports, port, protocol);
+    if (number === undefined) return [];
+    return servers.map((one) => ({
+      ...one,
+      addresses: withIpv6(found.on.overlay, one.addresses),
+      port: number,
+    }));
+  }
+
+  /** A name of the asker's own stack, on any of its networks, comes before all others. */
+  #find(asker: SandboxRecord, name: string): Found | undefined {
+    const service = this.#serviceOf(asker);
+    const stack = (service?.oneOffOf === undefined ? service : this.#serviceNamed(service.oneOffOf))?.stack;
+    const own = stack === undefined ? [] : this.#findAll(asker, name, stack);
+    // On a network of one node, the stack's service may have no task although it has some on the asker's next network.
+    if (own.length > 0) return own.find(({ meaning }) => meaning.addresses.length > 0) ?? own[0];
+    const [other] = this.#findAll(asker, name);
+    // The stack's `db` may have been removed with the asker, which would then write its last data to another stack's.
+    if (stack !== undefined && service?.isRemoved && other?.meaning.kind === 'alias') return undefined;
+    return other;
   }
 
   /** Looks a name up on each network of the container, both as given and without the suffix `.<network name>`. */
-  #find<T>(
-    asker: SandboxRecord,
-    name: string,
-    find: (names: NetworkNames, key: string, on: AttachmentRecord) => T | undefined,
-  ): T | undefined {
+  #findAll(asker: SandboxRecord, name: string, stack?: string): Found[] {
     const wanted = name.toLowerCase();
-    for (const on of asker.attachments) {
+    return asker.attachments.flatMap((on) => {
       const names = this.#namesOf(on.networkId);
-      const lookUp = (key: string) => find(names, on.links?.[key] ?? key, on);
-      const found = lookUp(wanted) ?? lookUp(withoutSuffix(wanted, this.#networkName(on)));
-      if (found !== undefined) return found;
-    }
-    return undefined;
+      const lookUp = (key: string) =>
+        names.meaningOf(on.links?.[key] ?? key, withoutPrefixLength(on.address), stack);
+      const meaning = lookUp(wanted) ?? lookUp(withoutSuffix(wanted, this.#networkName(on)));
+      return meaning === undefined ? [] : { on, meaning };
+    });
+  }
+
+  /** A task on networks of its own node has no endpoint, so its name is the only link to its service. */
+  #serviceOf({ names: [name = ''] }: SandboxRecord): ServiceInfo | undefined {
+    return this.#serviceNamed(serviceOfTaskName(name) ?? '');
+  }
+
+  #serviceNamed(name: string): ServiceInfo | undefined {
+    this.#servicesByName ??= new Map(
+      this.#input.groups
+        .values()
+        .flatMap(({ service }) => (service ? [[service.name, service] as const] : [])),
+    );
+    return this.#servicesByName.get(name);
   }
 
   /** Returns the reverse name of an address, as `name.network`. */
   nameOf(asker: SandboxRecord, address: string): string | undefined {
     for (const on of asker.attachments) {
       const known = on.overlay === undefined ? address : ipv4For(on.overlay, address);
-      const name = this.#namesOf(on.networkId).names.get(known);
+      const name = this.#namesOf(on.networkId).reverse.get(known);
       if (name !== undefined) return `${name}.${this.#networkName(on)}`;
     }
     return undefined;
@@ -173,9 +136,7 @@ export class Directory {
   }
 
   #namesOf(networkId: string): NetworkNames {
-    const known = this.#networks.get(networkId) ?? this.#computeNames(networkId);
-    this.#networks.set(networkId, known);
-    return known;
+    return this.#networks.getOrInsertComputed(networkId, () => this.#computeNames(networkId));
   }
 
   #computeNames(networkId: string): NetworkNames {
@@ -184,37 +145,70 @@ export class Directory {
     // As in Docker, containers on the default bridge cannot resolve each other's names.
     if (local?.name === 'bridge') return names;
     const known = new Map<string, EndpointInfo>();
-    for (const group of this.#input.groups.values()) addGroup(names, networkId, group, known);
-    for (const sandbox of this.#input.sandboxes.values()) {
-      for (const on of sandbox.attachments) {
-        const address = withoutPrefixLength(on.address);
-        if (on.networkId !== networkId) continue;
-        const all = [
-          ...(on.withoutIpv4 ? [] : [address]),
-          ...(on.ipv6 ? [withoutPrefixLength(on.ipv6.address)] : []),
-        ];
-        // A task's aliases already belong to its service.
-        const own = known.has(address) ? sandbox.names : [...sandbox.names, ...on.aliases];
-        const servers = [{ name: sandbox.names[0] ?? address, addresses: all }];
-        for (const name of own) {
-          if (!known.get(address)?.names.includes(name)) names.addContainer(name, all);
-          names.addServers(name, { ports: [], servers });
-        }
-        for (const each of all) names.call(each, sandbox.names[0]);
-      }
+    for (const group of this.#input.groups.values()) {
+      addReserved(names, networkId, group.service);
+      if (local === undefined) addGroup(names, networkId, group, known);
     }
+    for (const sandbox of this.#input.sandboxes.values())
+      for (const on of sandbox.attachments.filter((each) => each.networkId === networkId)) {
+        const endpoint = known.get(withoutPrefixLength(on.address));
+        const service = endpoint
+          ? this.#input.groups.get(endpoint.serviceId)?.service
+          : this.#serviceOf(sandbox);
+        addSandbox(names, { sandbox, on, endpoint, service });
+      }
     return names;
   }
 }
 
+interface Found {
+  readonly on: AttachmentRecord;
+  readonly meaning: Meaning;
+}
+
+/** A container of this node on one network. */
+interface LocalContainer {
+  readonly sandbox: SandboxRecord;
+  readonly on: AttachmentRecord;
+  /** Absent on a network of this node, and until the managers have sent it. */
+  readonly endpoint: EndpointInfo | undefined;
+  readonly service: ServiceInfo | undefined;
+}
+
+function addSandbox(names: NetworkNames, { sandbox, on, endpoint, service }: LocalContainer): void {
+  const address = withoutPrefixLength(on.address);
+  const all = [
+    ...(on.withoutIpv4 ? [] : [address]),
+    ...(on.ipv6 ? [withoutPrefixLength(on.ipv6.address)] : []),
+  ];
+  const servers = { ports: [], servers: [{ name: sandbox.names[0] ?? address, addresses: all }] };
+  // The aliases of an endpoint already belong to its service.
+  for (const name of endpoint ? sandbox.names : [...sandbox.names, ...on.aliases]) {
+    const addresses = endpoint?.names.includes(name) ? [] : all;
+    names.add(name, { kind: 'container', service, addresses, servers });
+  }
+  for (const each of all) names.call(each, sandbox.names[0]);
+}
+
+/** Keeps the names of a service for its stack, whether or not they have addresses. */
+function addReserved(names: NetworkNames, networkId: string, service: ServiceInfo | undefined): void {
+  const { aliases = [], reserved = [] } = namesOn(networkId, service) ?? {};
+  for (const name of [...aliases, ...reserved])
+    for (const key of [name, `tasks.${name}`])
+      names.add(key, { kind: 'container', service, addresses: [], isPrivate: true });
+}
+
+function namesOn(networkId: string, service: ServiceInfo | undefined): ServiceNames | undefined {
+  return service?.names?.find((names) => names.networkId === networkId);
+}
+
 /** Returns the addresses; on an overlay network with IPv6, also the IPv6 addresses derived from them. */
-function withIpv6(overlay: DualStack | undefined, addresses: Iterable<string>): string[] {
-  const all = [...addresses];
+function withIpv6(overlay: DualStack | undefined, addresses: readonly string[]): readonly string[] {
   return overlay === undefined
-    ? all
+    ? addresses
     : bothFamilies(
         overlay,
-        all.filter((address) => !isIpv6(address)),
+        addresses.filter((address) => !isIpv6(address)),
       );
 }
 
@@ -244,25 +238,32 @@ function addGroup(
   for (const endpoint of onNetwork) {
     const addresses = addressesOn(networkId, endpoint.networks);
     for (const name of heldNames(endpoint, replicas.get(replicaOf(endpoint))))
-      names.addContainer(name, addresses);
+      names.add(name, { kind: 'container', service, addresses });
     for (const address of addresses) {
       known.set(address, endpoint);
       names.call(address, endpoint.names[0]);
     }
   }
   const vip = virtualAddress(networkId, service);
-  if (service === undefined || (vip === undefined && onNetwork.length === 0)) return;
-  const servers = { ports: service.endpoint.ports, servers: serversOn(networkId, onNetwork) };
+  const isOnNetwork = vip !== undefined || onNetwork.length > 0 || namesOn(networkId, service) !== undefined;
+  if (service !== undefined && isOnNetwork)
+    addService(names, service, { networkId, endpoints: onNetwork, vip });
+}
+
+function addService(names: NetworkNames, service: ServiceInfo, onNetwork: ServiceOnNetwork): void {
+  const { networkId, endpoints, vip } = onNetwork;
+  const servers = { ports: service.endpoint.ports, servers: serversOn(networkId, endpoints) };
   const active = servers.servers.flatMap(({ addresses }) => addresses);
-  const targets = vip === undefined ? active : [vip];
-  const all = [service.name, ...aliasesOf(networkId, group)];
-  if (service.hasComposeNames) addOwnNames(names, all, { networkId, endpoints: onNetwork, vip });
-  for (const name of all) {
-    for (const [key, addresses] of [[`tasks.${name}`, active] as const, [name, targets] as const]) {
-      names.addService(key, addresses);
-      names.addServers(key, servers);
-    }
-  }
+  const ownAnswers = service.hasComposeNames ? ownAnswersOf(onNetwork) : undefined;
+  const add = (name: string, kind: Claim['kind'], isPrivate: boolean): void => {
+    const claim = { kind, service, servers, isPrivate };
+    names.add(`tasks.${name}`, { ...claim, addresses: active });
+    names.add(name, { ...claim, addresses: vip === undefined ? active : [vip], ownAnswers });
+  };
+  add(service.name, 'service', false);
+  const ofTasks = aliasesOf(networkId, endpoints);
+  const { aliases = [], arePrivate = false } = namesOn(networkId, service) ?? {};
+  for (const alias of ofTasks.union(new Set(aliases))) add(alias, 'alias', arePrivate && !ofTasks.has(alias));
   if (vip !== undefined) names.call(vip, service.name);
 }
 
@@ -286,11 +287,15 @@ interface ServiceOnNetwork {
   readonly vip: string | undefined;
 }
 
-function addOwnNames(names: NetworkNames, all: readonly string[], service: ServiceOnNetwork): void {
-  const keys = new Set(all.map((name) => name.toLowerCase()));
-  for (const task of service.endpoints)
-    for (const address of addressesOn(service.networkId, task.networks))
-      names.own.set(address, { names: keys, answer: (common) => ownAnswer(task, common, service) });
+function ownAnswersOf(service: ServiceOnNetwork): ReadonlyMap<string, OwnAnswer> {
+  return new Map(
+    service.endpoints.flatMap((task) =>
+      addressesOn(service.networkId, task.networks).map((address): [string, OwnAnswer] => [
+        address,
+        (common) => ownAnswer(task, common, service),
+      ]),
+    ),
+  );
 }
 
 /**
@@ -300,9 +305,9 @@ function addOwnNames(names: NetworkNames, all: readonly string[], service: Servi
  */
 function ownAnswer(
   task: EndpointInfo,
-  common: ReadonlySet<string>,
+  common: readonly string[],
   { networkId, endpoints, vip }: ServiceOnNetwork,
-): Iterable<string> {
+): readonly string[] {
   const addressesOf = ({ networks }: EndpointInfo): string[] => addressesOn(networkId, networks);
   const isPeer = (other: EndpointInfo): boolean => replicaOf(other) !== replicaOf(task);
   const own = addressesOf(task);
@@ -311,7 +316,7 @@ function ownAnswer(
       ? [...own, ...namedEndpoints(endpoints).filter(isPeer).flatMap(addressesOf)]
       : own;
   const isAlone = (task.active || task.standby) && !balancedEndpoints(endpoints).some(isPeer);
-  return isAlone ? [...common].flatMap((address) => (address === vip ? own : address)) : common;
+  return isAlone ? common.flatMap((address) => (address === vip ? own : address)) : common;
 }
 
 /** Returns the tasks to which the service's names lead. */
@@ -322,8 +327,8 @@ function serversOn(networkId: string, endpoints: readonly EndpointInfo[]): Named
   }));
 }
 
-/** Returns the aliases of a service on a network, collected from the network attachments of its tasks. */
-function aliasesOf(networkId: string, group: ServiceGroup): Set<string> {
-  const attachments = group.endpoints.flatMap((endpoint) => endpoint.networks);
+/** Returns the aliases that tasks have on a network. During an update, they differ from those of their service's spec. */
+function aliasesOf(networkId: string, endpoints: readonly EndpointInfo[]): Set<string> {
+  const attachments = endpoints.flatMap((endpoint) => endpoint.networks);
   return new Set(attachments.filter((on) => on.networkId === networkId).flatMap((on) => on.aliases ?? []));
 }

@@ -35,6 +35,7 @@ import { dangersOf, repeatedScripts } from './dangers.ts';
 import { backupsOf, dataNotices, fileWriteNotes } from './data-plan.ts';
 import { fieldChanges, stackHider } from './fields.ts';
 import { forecastStack } from './forecast.ts';
+import { clashWarnings } from './name-clashes.ts';
 import { createdServicesOf, type Outline, outlineOf, putOf, type ServiceWrite } from './outline.ts';
 import { placeLines } from './places.ts';
 import { routeDangers, routePlans } from './routes-plan.ts';
@@ -88,7 +89,12 @@ export async function planStack(
     ...noticeFields([
       ...notices,
       ...dataNotices(before, outline, isIdle),
-      ...[...warnings, ...warningsOf(before, outline, nowMs), ...broken].map(asWarning),
+      ...[
+        ...warnings,
+        ...warningsOf(before, outline, nowMs),
+        ...clashWarnings(before, outline),
+        ...broken,
+      ].map(asWarning),
       ...[
         ...repeatNotes(copy.view(), outline),
         ...unwritten,

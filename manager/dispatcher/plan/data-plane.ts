@@ -115,7 +115,7 @@ function sharedIngressFile(view: StoreView, key: string): SharedRow<IngressFile>
 
 function sharedService(view: StoreView, id: ServiceId): SharedRow<ServiceInfo> | undefined {
   const service = view.services.get(id);
-  return service && ofService(service, serviceInfo(service));
+  return service && ofService(service, serviceInfo(view, service));
 }
 
 function sharedEndpoint(view: StoreView, id: EndpointId): SharedRow<EndpointInfo> | undefined {

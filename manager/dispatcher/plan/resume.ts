@@ -1,6 +1,8 @@
 import type { AgentMessageKnown } from '#proto/gen/shoal.ts';
 import { revisionKey } from '#proto/types/assignments.ts';
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId } from '#proto/types/ids.ts';
+import { SHOAL_VERSION } from '#proto/types/version.ts';
+import { managersRun } from '../../store/releases.ts';
 import type { StoreView } from '../../store/view.ts';
 import type { SentState } from './assignments.ts';
 import { ingressSettingsOf } from './ingress/nodes.ts';
@@ -37,7 +39,9 @@ export class Resumptions {
       known.epoch === view.cluster?.epoch &&
       this.#allChangedAt <= sent.version &&
       sent.version <= view.version &&
-      // A manager of an older release has sent nothing of routes, and other nodes than ingress nodes must get no keys.
+      // The rows from a manager of the previous release lack the newer fields.
+      managersRun(view, SHOAL_VERSION) &&
+      // Only ingress nodes may get the keys of certificates.
       sent.isIngressNode === (ingressSettingsOf(view, view.nodes.get(nodeId)) !== undefined) &&
       [nodeId, ...sent.networks].every((id) => (this.#changedAt.get(id) ?? 0) <= sent.version);
     // The node will receive the keys and endpoints of the networks that it claims, so check its claim against the store.

@@ -44,6 +44,7 @@ import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
+import { namesOf } from './service-names.ts';
 
 /*
  * Converts stored rows into the rows sent to nodes, one by one. Pure.
@@ -204,9 +205,9 @@ export function networkInfo(network: Network): NetworkInfo {
   };
 }
 
-/** Returns a service with its virtual IPs and ports; undefined until they are allocated. */
-export function serviceInfo(service: Service): ServiceInfo | undefined {
-  const { id, spec, endpoint } = service;
+/** Returns a service with its virtual IPs, ports and names; undefined until they are allocated. */
+export function serviceInfo(view: StoreView, service: Service): ServiceInfo | undefined {
+  const { id, spec, endpoint, createdAtMs } = service;
   if (endpoint === undefined) return undefined;
   const { affinity, prefer, proxyProtocol } = settingsOf(spec);
   const routeLabels = routeLabelsOf(service);
@@ -215,11 +216,14 @@ export function serviceInfo(service: Service): ServiceInfo | undefined {
     id,
     name: spec.name,
     endpoint,
+    createdAtMs,
+    ...namesOf(view, service),
+    ...(service.pendingDelete && { isRemoved: true }),
     ...(affinity === 'client' && { clientAffinity: true }),
     ...(prefer === 'local' && { preferLocal: true }),
     ...(proxyProtocol === undefined ? {} : { proxyProtocol }),
-    ...(routeLabels && { routeLabels, createdAtMs: service.createdAtMs }),
-    ...(loopbackPorts && { loopbackPorts, createdAtMs: service.createdAtMs }),
+    ...(routeLabels && { routeLabels }),
+    ...(loopbackPorts && { loopbackPorts }),
     ...(hasComposeNames(service) && { hasComposeNames: true }),
   };
 }

@@ -38,6 +38,7 @@ import {
   serviceInfo,
   shortContainerId,
 } from './rows.ts';
+import { servicesRenamedBy, servicesWithProjectNames } from './service-names.ts';
 import { changedVolumes } from './volumes/changed.ts';
 
 /*
@@ -108,6 +109,11 @@ function touches(event: StoreEvent, view: StoreView): ChangedRow[] {
       return clusterTouches(event);
     case 'attachment':
       return attachmentTouches(event);
+    case 'deployment':
+      return serviceRows(servicesRenamedBy(event, view));
+    case 'project':
+    case 'owner':
+      return serviceRows(servicesWithProjectNames(view));
     case 'volume':
     case 'secret':
     case 'config':
@@ -252,7 +258,7 @@ function balancingTouches(
   { id, row, previous }: RowEvent<'service', Service>,
   view: StoreView,
 ): ChangedRow[] {
-  if (sameValue(serviceFields(previous), serviceFields(row))) return [];
+  if (sameValue(serviceFields(view, previous), serviceFields(view, row))) return [];
   const scopes = serviceScopes([previous, row]);
   const moved =
     !sameValue(reach(previous), reach(row)) ||
@@ -270,10 +276,10 @@ function balancingTouches(
   ];
 }
 
-function serviceFields(service: Service | undefined): object | undefined {
+function serviceFields(view: StoreView, service: Service | undefined): object | undefined {
   return (
     service && {
-      ...serviceInfo(service),
+      ...serviceInfo(view, service),
       ...reach(service),
       hasCheck: hasTrafficCheck(service),
       keepsHostnames: keepsHostnames(service),
@@ -284,6 +290,12 @@ function serviceFields(service: Service | undefined): object | undefined {
 /** Returns the fields of a service that decide which nodes need it. */
 function reach(service: Service | undefined): { published: boolean; networks: NetworkId[] } | undefined {
   return service && { published: isPublished(service), networks: [...networksOfService(service)].sort() };
+}
+
+function serviceRows(services: readonly Service[]): ChangedRow[] {
+  return services.flatMap((service) =>
+    serviceScopes([service]).map((scope) => ({ scope, topic: 'services', id: service.id }) as const),
+  );
 }
 
 function serviceScopes(services: readonly (Service | undefined)[]): NodeScope[] {

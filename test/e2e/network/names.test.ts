@@ -1,6 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { daemonPid } from '#deploy/local/daemon.ts';
 import { bridgeName, runCommand } from '#deploy/local/lan.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { runningContainers, runningTasks } from '#test/support/e2e/e2e-tasks.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
@@ -29,6 +30,36 @@ test.serial(
       await reachesTheMachine(t, cluster);
       await asksOutside(t, cluster);
       await outlivesUnreachableNameservers(t, cluster);
+    });
+  },
+);
+
+test.serial(
+  "names: a short name leads to the asker's own stack, also while its service is stopped",
+  async (t) => {
+    await withSharedPair(t, async (cluster) => {
+      await buildWebImage(cluster, 'm1', '1');
+      await cluster.docker('m1', 'network', 'create', '-d', 'overlay', 'shared');
+      for (const name of ['old_db', 'shop_db', 'shop_store']) {
+        const [stack, alias] = name.split('_');
+        await cluster.docker(
+          ...['m1', 'service', 'create', '-d', '-q', '--name', name, '--label', `${STACK_LABEL}=${stack}`],
+          ...['--network', `name=shared,alias=${alias}`, '--constraint', 'node.hostname==m1'],
+          ...['--stop-grace-period', '1s', 'web:1'],
+        );
+      }
+      await waitFor('all tasks run', async () => (await runningContainers(cluster, 'm1')).length === 3);
+      const own = await addresses(cluster, 'shop_db');
+      t.is(own.length, 1);
+      t.deepEqual(await addresses(cluster, 'db'), own);
+      const reach = (name: string) => say(cluster, `wget -qO- http://${name}/ 2>/dev/null || echo refused`);
+      await waitFor(
+        'both answer',
+        async () => `${await reach('db')}${await reach('old_db')}` === 'version 1version 1',
+      );
+      await cluster.docker('m1', 'service', 'scale', '-d', 'shop_db=0');
+      await waitFor('the task has ended', async () => (await runningContainers(cluster, 'm1')).length === 2);
+      t.deepEqual([await reach('db'), await reach('old_db')], ['refused', 'version 1']);
     });
   },
 );

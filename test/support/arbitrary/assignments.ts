@@ -154,6 +154,12 @@ export const anyAssignmentDiff = object<AssignmentDiff>(
           loopbackPorts: fc.constant(LOOPBACK_PORTS.parse('127.0.0.1:8080:80,[::1]:53:53/udp/host') ?? []),
           routeLabels: textMap,
           createdAtMs: count,
+          stack: text,
+          oneOffOf: text,
+          isRemoved: flag,
+          names: shortList(
+            object({ networkId: anyId<'network'>(), aliases: texts, arePrivate: flag, reserved: texts }, {}),
+          ),
         },
       ),
     ),

@@ -102,6 +102,22 @@ test('bridges: names and aliases resolve, but not on the default bridge', (t) =>
   t.is(plain.addressesOf(asker, 'name-c'), undefined);
 });
 
+test('bridges: the tasks of two stacks do not merge under one alias', (t) => {
+  const cluster = new Cluster([1]);
+  const tasks = ['old_db', 'shop_db', 'shop_web'].map((name, index): SandboxRecord => {
+    const [stack = '', alias = ''] = name.split('_');
+    const names = [{ networkId: BRIDGE.id as never, aliases: [alias], arePrivate: false, reserved: [] }];
+    const endpoint = { mode: 'dnsrr', ports: [], vips: [] } as const;
+    cluster.services.set(name as never, { id: name as never, name, stack, names, endpoint });
+    const container = containerOnBridge('abc'[index] ?? '', `172.18.0.${index + 2}`);
+    const attachments = container.attachments.map((on) => ({ ...on, aliases: [alias] }));
+    return { ...container, names: [`${name}.1.task`], attachments };
+  });
+  const [foreign, , web] = tasks as [SandboxRecord, SandboxRecord, SandboxRecord];
+  t.deepEqual(directoryOf(cluster.stateFor(1), tasks).addressesOf(web, 'db'), ['172.18.0.3']);
+  t.deepEqual(directoryOf(cluster.stateFor(1), [foreign, web]).addressesOf(web, 'db'), []);
+});
+
 test('links: an alias that only one container can resolve', (t) => {
   const asker = containerOnBridge('b', '172.18.0.2');
   const [on] = asker.attachments;

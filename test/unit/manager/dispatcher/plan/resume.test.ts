@@ -1,8 +1,15 @@
 import test from 'ava';
 import { Resumptions } from '#manager/dispatcher/plan/resume.ts';
 import type { NetworkId, NodeId } from '#proto/types/ids.ts';
+import { engineVersionOf } from '#proto/types/version.ts';
 import type { TestStore } from '../../../../support/local-log.ts';
-import { createOverlay, nodeReady, placeTask, service } from '../../../../support/store-changes.ts';
+import {
+  createOverlay,
+  descriptionOf,
+  nodeReady,
+  placeTask,
+  service,
+} from '../../../../support/store-changes.ts';
 import { cluster, Listener } from '../listener.ts';
 
 /** Returns a cluster whose node n1 has a task on net1 and has lost its manager. */
@@ -37,6 +44,22 @@ for (const [what, change] of Object.entries(MISSED))
     t.false(n1.resume());
     t.deepEqual(n1.known, new Listener(at, 'n1').known);
   });
+
+test('resume: a manager runs the previous release, sends the complete assignments', async (t) => {
+  const description = { ...descriptionOf('m1'), engine: { version: engineVersionOf('0.6.0') } };
+  const spec = { role: 'manager', availability: 'active' } as const;
+  const node = {
+    id: 'm1' as NodeId,
+    spec,
+    role: 'manager',
+    description,
+    status: { state: 'ready' },
+  } as const;
+  await using at = await cluster(nodeReady('n1'), { kind: 'putNode', node });
+  const n1 = new Listener(at, 'n1');
+  n1.lose();
+  t.false(n1.resume());
+});
 
 test('resume: an agent that names a network without a container of its node does not resume', async (t) => {
   const { at } = await withLostAgent();
