@@ -147,7 +147,7 @@ export const NO_ATTACHABLE_NETWORKS: AttachableNetworks = {
 /** Settings of a task's container that `docker run` does not offer. */
 export interface TaskExtras {
   /** The task's project and stack when it was created. Absent for containers of releases before 0.4.0. */
-  readonly origin?: { readonly project: string; readonly stack?: string };
+  readonly origin?: { readonly project: string; readonly projectId?: string; readonly stack?: string };
   readonly attachments: readonly ClusterAttachment[];
   /** True if the task's service publishes ports through the routing mesh. */
   readonly mesh: boolean;

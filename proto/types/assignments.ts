@@ -45,6 +45,8 @@ export interface AssignedTask {
   readonly routePorts?: readonly RoutePort[];
   /** The project of the task's service; absent for the default project. */
   readonly project?: string;
+  /** See access/project-id.ts; absent for the default project. Counts only when the task's container is created. */
+  readonly projectId?: string;
   /** The task in whose namespaces this one runs. */
   readonly joinedTaskId?: TaskId;
   /**

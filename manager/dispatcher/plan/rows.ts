@@ -2,6 +2,7 @@ import { ConditionKind } from '#proto/base/conditions.ts';
 import { LIMITS } from '#proto/base/limits.ts';
 import { memoize } from '#proto/base/memoize.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
 import type {
   AssignedSecretOrConfig,
@@ -78,10 +79,11 @@ export function assignedHostnameOf(view: StoreView, task: Task): Pick<AssignedTa
 }
 
 /** Nodes record the project with the task's output, which outlives the service. */
-export function ownerOf(view: StoreView, { serviceId }: Task): Pick<AssignedTask, 'project'> {
+export function ownerOf(view: StoreView, { serviceId }: Task): Pick<AssignedTask, 'project' | 'projectId'> {
   const service = view.services.get(serviceId);
   const project = service && projectOf(view, 'service', service);
-  return project === undefined || project === DEFAULT_PROJECT ? {} : { project };
+  if (project === undefined || project === DEFAULT_PROJECT) return {};
+  return { project, projectId: projectIdOf(view, project) };
 }
 
 /** Returns how long a stopping task waits for open connections, according to the current labels of its service. */

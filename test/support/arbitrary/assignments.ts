@@ -72,6 +72,7 @@ const assignedTask = object<AssignedTask>(
       { loopbackPorts: [{ protocol: 'tcp', targetPort: 80, publishMode: 'ingress' }] },
     ),
     project: text,
+    projectId: text,
     routePorts: shortList(fc.record({ route: text, port: uint32 }, { noNullPrototype: true })),
   },
 );
