@@ -43,6 +43,7 @@ const VERBS: Readonly<Record<string, string>> = { GET: 'read', HEAD: 'read', PUT
 const FILLER = /^(shoal|access|json|\{.*\}|)$/;
 /** The commands' words, where the paths have others. */
 const RENAMED: Readonly<Record<string, string>> = {
+  backup: 'backup.read',
   grpc: 'build',
   'container.attach.ws.read': 'container.attach',
   'exec.ws.read': 'exec.start',

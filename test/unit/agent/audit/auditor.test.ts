@@ -138,7 +138,7 @@ test('actions: are named after the object and the verb', (t) => {
     'PUT /containers/{id}/archive': 'container.archive.write',
     'POST /shoal/access/users': 'user.create',
     'DELETE /shoal/access/credentials/{id}': 'credential.remove',
-    'GET /shoal/backup': 'backup.read',
+    'POST /shoal/backup': 'backup.read',
     'GET /containers/{id*}/json': 'container.read',
   };
   for (const [line, name] of Object.entries(names)) t.is(actionName({ line: line as RequestLine }), name);
