@@ -237,17 +237,13 @@ export function requireCluster({ cluster }: StoreView): Cluster {
 }
 
 /**
- * Names the changed settings that a manager before 0.4.0 would store, but misapply: it would still use workers' image tags,
- * apply counts without their limits, and expect a heartbeat every 100 ms from agents that send one every 5 s.
+ * Names the changed settings that a manager before 0.4.0 would store, but misapply: it would apply counts without their
+ * limits, and expect a heartbeat every 100 ms from agents that send one every 5 s.
  */
 function newerSettings(spec: ClusterSpec, stored: ClusterSpec): string[] {
-  const refusesImages = (one: ClusterSpec): boolean => swarmSettingsOf(one).workerImages === 'refuse';
   const known = numberWarnings(stored);
   const added = numberWarnings(spec).filter((warning) => !known.includes(warning));
-  return [
-    ...(refusesImages(spec) && !refusesImages(stored) ? [`${SWARM_SETTINGS.workerImages.label}=refuse`] : []),
-    ...added.map((warning) => `a number beyond its limit (${warning})`),
-  ];
+  return added.map((warning) => `a number beyond its limit (${warning})`);
 }
 
 /** Throws FAILED_PRECONDITION if the labels turn DNS or the address hook on, and a manager would ignore that as the leader. */

@@ -14,7 +14,7 @@ const LOAD_PER_NODE = 20;
 
 releaseTest('root rotation: no request fails, no node is lost, and a stopped node returns', async (t) => {
   await withCluster(t, { managers: 3, workers: 2 }, async (cluster) => {
-    await buildWebImage(cluster, 'w1', '1');
+    await buildWebImage(cluster, 'm1', '1');
     await cluster.kill('w2');
     await waitFor('w2 is down', async () => (await stateOf(cluster, 'w2')) === 'down');
     const tasks = await createWeb(cluster, 4, ['--publish', `${PORT}:80`]);

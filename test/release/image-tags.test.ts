@@ -57,6 +57,7 @@ async function tagsOfWorkers(t: ExecutionContext, cluster: E2eCluster): Promise<
   const deploy = { placement: { constraints: ['node.hostname==m1'] } };
   const app = { image: OF_WORKER, command: 'sleep 600', stop_grace_period: '1ms', deploy };
   writeFileSync(file, JSON.stringify({ services: { app } }));
+  await cluster.shoal('m1', ['swarm', 'update', '--worker-images', 'warn']);
   await build(cluster, 'w1', OF_WORKER, 'a');
   t.regex((await cluster.try('m2', ...createArgs('warned', OF_WORKER))).err, WARNING);
   await cluster.docker('m1', 'stack', 'deploy', '-d', '-c', file, 'stack');

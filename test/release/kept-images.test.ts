@@ -26,6 +26,7 @@ async function prune(cluster: E2eCluster, ...nodes: readonly string[]): Promise<
 
 test('kept images: two nodes keep what a service without tasks uses, until the use ends', async (t) => {
   await withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
+    await cluster.shoal('m1', ['swarm', 'update', '--worker-images', 'warn']);
     const first = await build(cluster, 'a');
     await cluster.docker('m1', 'service', 'create', '-d', '--name', 'app', '--replicas', '0', IMAGE);
     await prune(cluster, 'w2');

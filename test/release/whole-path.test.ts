@@ -35,6 +35,7 @@ test('whole path: an image is built, served by all nodes, updated and rolled bac
 
 /** Builds both versions on one worker: all other nodes fetch them from it. */
 async function builds(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
+  await cluster.shoal('m1', ['swarm', 'update', '--worker-images', 'warn']);
   for (const version of ['1', '2']) await buildWebImage(cluster, 'w1', version);
   const images = await cluster.lines('w1', 'images', '--format', '{{.Repository}}:{{.Tag}}', 'web');
   t.deepEqual(images.sort(), ['web:1', 'web:2']);

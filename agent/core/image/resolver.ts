@@ -130,17 +130,25 @@ export class Resolver {
       const tag = built.find(({ holderId }) => holderId === opts.via) ?? bestTag(built);
       if (tag) return { tag };
     }
-    const known = once(async () =>
-      bestTag([...(await trusted()), ...(await this.#tagsOf('worker', wanted, opts)).tags]),
-    );
+    const known = once(async () => [
+      ...(await trusted()),
+      ...(await this.#tagsOf('worker', wanted, opts)).tags,
+    ]);
+    const usable = async (): Promise<KnownTag | undefined> =>
+      bestTag((await known()).filter((tag) => wanted.digest !== undefined || this.#accepts(tag)));
     try {
-      return { registry: await this.#askRegistry(wanted, known, opts) };
+      return { registry: await this.#askRegistry(wanted, usable, opts) };
     } catch (error) {
       opts.signal?.throwIfAborted();
-      const tag = await known();
+      // A refused tag only explains the failure. It neither shortens the wait for the registry, nor hides a usable tag.
+      const tag = (await usable()) ?? bestTag(await known());
       if (tag === undefined) throw withSilentManagers(error, (await managers()).silent, wanted, opts);
       return this.#standIn(wanted, tag, error, opts);
     }
+  }
+
+  #accepts(tag: KnownTag): boolean {
+    return workerThatSetTag(tag) === undefined || (this.#modules.peers?.allowsWorkerImages() ?? true);
   }
 
   async #tagsOf(role: 'manager' | 'worker', wanted: Reference, { signal }: LookupOpts): Promise<PeerTags> {
@@ -159,8 +167,8 @@ export class Resolver {
     const failure = classifyRegistryError(error, wanted, opts.auth);
     if (!mayStandIn(tag, failure === 'unreachable', opts.purpose)) throw error;
     const [image, worker] = [familiarName(wanted), workerThatSetTag(tag)];
-    const isAllowed = this.#modules.peers?.allowsWorkerImages() ?? true;
-    const refusal = worker && workerTagRefusal({ failure, isAllowed, canWarn: opts.purpose !== 'task' });
+    const facts = { failure, pinned: `${image}@${tag.digest}`, canWarn: opts.purpose !== 'task' };
+    const refusal = worker && workerTagRefusal({ ...facts, isAllowed: this.#accepts(tag) });
     if (refusal) {
       const message = `image ${image} of ${worker} is not used, because ${refusal}. Its registry gave none: ${messageOf(error)}`;
       throw refused(message, { cause: error });

@@ -335,8 +335,8 @@ export const SWARM_SETTINGS = {
   workerImages: {
     label: 'shoal.worker-images',
     type: types.oneOf('warn', 'refuse'),
-    fallback: 'warn',
-    help: 'If only a worker has an image tag, its image is used in place of a registry, with a warning, or is not used.',
+    fallback: 'refuse',
+    help: 'If only a worker has an image tag, Shoal refuses it. With `warn`, every worker can choose the image of a tag that no manager or registry gives.',
     since: '0.4.0',
     option: '--worker-images <policy>',
   },

@@ -30,7 +30,7 @@ function atTerminal(t: ExecutionContext, cluster: E2eCluster, line: string) {
 
 test.serial('waits: service create and node drain continue after the only manager was killed', async (t) => {
   await withSharedPair(t, async (cluster) => {
-    const image = await buildWebImage(cluster, 'w1', '1');
+    const image = await buildWebImage(cluster, 'm1', '1');
     const job = `--mode replicated-job --label shoal.lifecycle=compose --constraint node.role==worker --no-healthcheck ${image}`;
     const create = atTerminal(
       t,

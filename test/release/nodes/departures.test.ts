@@ -31,7 +31,7 @@ async function removesWorker(t: ExecutionContext, cluster: E2eCluster): Promise<
 }
 
 async function leavesWithoutSettings(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
-  await buildWebImage(cluster, 'w1', '1');
+  await buildWebImage(cluster, 'm1', '1');
   await cluster.docker(
     ...['m1', 'service', 'create', '-d', '-q', '--name', 'web', '--constraint', 'node.role==worker', 'web:1'],
   );

@@ -43,6 +43,8 @@ export function bestTag<Tag extends KnownTag>(tags: readonly Tag[]): Tag | undef
 }
 
 export interface WorkerTagFacts {
+  /** The worker's image as `NAME@DIGEST`. */
+  readonly pinned: string;
   readonly failure: RegistryFailure;
   /** The cluster accepts tags from workers (`--worker-images`). */
   readonly isAllowed: boolean;
@@ -51,9 +53,14 @@ export interface WorkerTagFacts {
 }
 
 /** Returns why the tag of a worker may not be used, with the remedy; undefined if it may. */
-export function workerTagRefusal({ failure, isAllowed, canWarn }: WorkerTagFacts): string | undefined {
+export function workerTagRefusal({
+  pinned,
+  failure,
+  isAllowed,
+  canWarn,
+}: WorkerTagFacts): string | undefined {
   if (!isAllowed)
-    return 'this cluster takes no tags from workers (shoal swarm update --worker-images): build the image on a manager, or push it to a registry';
+    return `this cluster takes no tags from workers: build the image on a manager, push it to a registry, or name it ${pinned}. To trust all workers, run "shoal swarm update --worker-images warn"`;
   if (failure === 'refused')
     return 'the registry may have another one: try again, or name the image by its digest';
   if (!canWarn)

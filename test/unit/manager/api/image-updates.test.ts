@@ -117,7 +117,7 @@ test('a digest that the client got from the tag of a worker gives the warning ab
   t.is(await update(lab, '', { Image: `nginx:1@${SECOND}` }), `nginx:1 ${SECOND} of w1`);
 });
 
-test('worker images: the label is checked and told to nodes; like numbers beyond their limits, it needs upgraded managers', async (t) => {
+test('worker images: nodes refuse them unless the label says warn', async (t) => {
   await using lab = await ApiLab.open();
   const set = async (value: string): Promise<unknown> => {
     const body = { Labels: { 'shoal.worker-images': value } };
@@ -125,17 +125,19 @@ test('worker images: the label is checked and told to nodes; like numbers beyond
   };
   const isRefused = (): unknown => clusterInfoFor(lab.view, SELF).refusesWorkerImages;
   t.like(await set('no'), { message: 'invalid label shoal.worker-images=no: expected warn or refuse' });
+  t.true(isRefused(), 'without the label');
   await set('refuse');
   t.true(isRefused());
   await set('warn');
   t.false(isRefused());
+});
 
+test('swarm update: numbers beyond their limits need upgraded managers', async (t) => {
+  await using lab = await ApiLab.open();
   const self = lab.view.nodes.get(SELF) as Node;
   const description = { ...self.description, hostname: 'old', engine: { version: engineVersionOf('0.3.0') } };
   const manager = { raftId: 1, addr: '10.0.0.1:2377', raftAddr: '10.0.0.1:2378', reachability: 'reachable' };
   await lab.write({ kind: 'putNode', node: { ...withoutStoredFields(self), description, manager } as Node });
-  t.regex(JSON.stringify(await set('refuse')), /upgrade old first/);
-  t.false(isRefused());
   const setPeriod = (HeartbeatPeriod: number) =>
     lab.call('POST', `/swarm/update?version=${lab.view.cluster?.version}`, {
       Dispatcher: { HeartbeatPeriod },

@@ -110,6 +110,20 @@ test.serial('a tag that only a worker has is used with a warning that names the 
   t.like(await m1.images.resolve(name), { digest: first, warning: undefined });
 });
 
+test.serial('a slow registry decides the image, although a worker has the tag', async (t) => {
+  const { cluster, clock, registry, m1, w1, name, build, publish, asked } = await openCluster(t);
+  cluster.allowsWorkerImages = false;
+  const published = await publish('published');
+  await build(w1, 'other');
+  const { promise, resolve } = Promise.withResolvers<void>();
+  registry.held = promise;
+  const lookup = m1.images.resolve(name);
+  await asked();
+  await clock.advance(10_000);
+  resolve();
+  t.like(await lookup, { digest: published, warning: undefined });
+});
+
 test.serial(
   'of the tags of managers, that of the one that got the request wins, else the newest',
   async (t) => {

@@ -11,6 +11,8 @@ export class ScriptedRegistry {
   host = '';
   /** A status for all requests for manifests and blobs. `busy` asks for a pause, `silent` never answers. */
   failure: number | 'busy' | 'silent' | 'dropping' | undefined;
+  /** Requests for manifests and blobs wait for this promise. */
+  held: Promise<void> | undefined;
   /** Whether it answers HEAD requests. */
   knowsHead = true;
   /** The methods of the requests for manifests. */
@@ -37,6 +39,7 @@ export class ScriptedRegistry {
     const [, kind, name = ''] = /\/(manifests|blobs)\/(.*)$/.exec(url) ?? [];
     if (kind === undefined) return response.end();
     if (kind === 'manifests') this.asked.push(method);
+    await this.held;
     const { failure } = this;
     if (failure === 'silent') return undefined;
     if (failure === 'dropping') return socket.destroy();
