@@ -1,6 +1,7 @@
 import { ShoalError } from '#proto/base/errors.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { OomKill } from '#proto/types/objects.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import type { GenericResource, RegistryAuth } from '#proto/types/specs.ts';
 import type { ContainerState, CreateRequest } from './containers/container-types.ts';
 import type { HealthResult, Probe } from './execs/health-state.ts';
@@ -226,6 +227,8 @@ export interface Containers {
   imagePorts(idOrName: string): Promise<readonly number[]>;
   /** Gives a running container a mesh address for the HTTP routes of a service, if it has a network namespace of its own. */
   admitRoutes(idOrName: string, serviceId: string): Promise<void>;
+  /** Replaces what a task's container may connect to, at once if it runs. */
+  setReach(idOrName: string, reach: Reach): Promise<void>;
   /** Makes a client's restart fail while the container runs its task, which would get no successor. Lasts until the daemon ends. */
   markNotReplaced(idOrName: string): void;
   /** Returns undefined if there is no container with this id, or if it has no process. */

@@ -9,6 +9,7 @@ import type {
 import type { SecretOrConfigId } from '#proto/types/ids.ts';
 import type { ConnectionCounts, Traffic } from '#proto/types/load.ts';
 import type { NodeDescription, Revision, TaskStatus } from '#proto/types/objects.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import type { TaskFault } from '#proto/types/states.ts';
 
 /** Everything needed to run a task. */
@@ -61,6 +62,8 @@ export interface TaskController {
   remove(signal: AbortSignal): Promise<void>;
   /** Replaces the hooks of `shutdown`; see `AssignedTask.preStop`. Absent if the executor runs no commands. */
   setPreStop?(label: string): void;
+  /** Replaces what the task may connect to, also while it runs. */
+  setReach?(reach: Reach): void;
   /** Makes the task refuse connections from its start on. */
   startClosed?(): void;
   /** Replaces the rules of `start` and `wait`, also during these calls. */

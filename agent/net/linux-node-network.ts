@@ -1,6 +1,8 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import type { NetworkState } from '#proto/types/assignments.ts';
 import { isMeshNodeAddress } from '#proto/types/mesh.ts';
+import type { Reach } from '#proto/types/reach.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { PortConfig, PortProtocol } from '#proto/types/specs.ts';
 import {
   bindingOf,
@@ -35,9 +37,11 @@ import type { Directory } from './plan/directory.ts';
 import { narrowListenersOf } from './plan/listeners.ts';
 import { checkBridge } from './plan/local.ts';
 import type { InstanceNames } from './plan/names.ts';
+import { isApart } from './plan/reach/elements.ts';
 import { meshAddressOf, RESOLVER_ADDRESS } from './plan/sandbox.ts';
 import { type AttachmentRecord, isForRoutesOnly, type SandboxRecord } from './plan/sandbox-record.ts';
 import { flowsToContainer, type StaleFlows } from './plan/stale-flows.ts';
+import { missingText } from './plan/state/kernel-features.ts';
 import { NetworkReconciler, type ReconcilerModules } from './reconciler.ts';
 import { SlotHistory } from './slot-history.ts';
 import { ParentDevices } from './vlan.ts';
@@ -188,11 +192,35 @@ export class LinuxNodeNetwork implements NodeNetwork {
     using _offered = this.#offered(request);
     try {
       await this.#applySandbox(record);
+      await this.#requireBridgeTable(record);
     } catch (error) {
       await this.closeSandbox(record.containerId).catch((err: unknown) => this.#logFailedUndo(err));
       throw error;
     }
     return this.#describe(record);
+  }
+
+  /** Throws UNAVAILABLE if the kernel cannot keep the container apart on its bridge. */
+  async #requireBridgeTable(record: SandboxRecord): Promise<void> {
+    if (!record.attachments.some((on) => isApart(record, this.#wanted.locals.get(on.networkId)))) return;
+    const missing = (await this.#modules.machine.tableSupport()).missing.filter(
+      ({ name }) => name === 'bridge',
+    );
+    if (missing.length > 0)
+      throw new ShoalError('UNAVAILABLE', `cannot keep projects apart on a bridge: ${missingText(missing)}`);
+  }
+
+  async setReach(containerId: string, reach: Reach): Promise<void> {
+    const before = this.#wanted.sandboxes.get(containerId);
+    if (before === undefined || sameValue(before.reach ?? {}, reach)) return;
+    const record = { ...before, reach };
+    // A failure must not bring the former grants back: the record stays, and repair() tries again.
+    this.#wanted.sandboxes.set(containerId, record);
+    try {
+      this.#wanted.saveSandbox(record);
+    } finally {
+      await this.#reconciler.applyUntilDone(() => false);
+    }
   }
 
   #offered({ containerId, namespace }: SandboxRequest): Disposable | undefined {

@@ -190,7 +190,8 @@ function ownAddresses(): Map<string, string[]> {
   return new Map(found.filter(([, addresses]) => addresses.length > 0));
 }
 
-function ownAddresses6(): string[] {
+/** Returns the machine's IPv6 addresses, without loopback and link-local ones. */
+export function ownAddresses6(): string[] {
   const infos = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
   const own = infos.filter((info) => info.family === 'IPv6' && !info.internal && !info.scopeid);
   return own.map((info) => info.address);

@@ -41,7 +41,8 @@ export async function openNodeResolver(
       },
       // Reading the host's settings takes longer than an answer, and most queries do not need them.
       get upstreams() {
-        return directory.isInternalOnly(sandbox) ? [] : (sandbox.dns ?? host.get().nameservers);
+        const isClosed = sandbox.reach?.isClosed || directory.isInternalOnly(sandbox);
+        return isClosed ? [] : (sandbox.dns ?? host.get().nameservers);
       },
       get setsNdots() {
         return sandbox.setsNdots ?? setsNdots(host.get().options);

@@ -59,6 +59,7 @@ export class VolumeGate {
       shutdown: (signal) => controller.shutdown(signal).finally(notify),
       remove: (signal) => controller.remove(signal).then(() => void this.#tasks.delete(task.id)),
       setPreStop: (label) => controller.setPreStop?.(label),
+      setReach: (reach) => controller.setReach?.(reach),
       setLifecycle: (lifecycle) => controller.setLifecycle?.(lifecycle),
       phase: () => controller.phase(),
       info: () => controller.info(),

@@ -3,6 +3,7 @@ import { SOCKET_LINKS } from '#proto/types/access/task-socket.ts';
 import { invalidRoutesOf, routesOf } from '#proto/types/ingress/labels.ts';
 import { checkSettings, nameProblem } from '#proto/types/settings/check.ts';
 import { ROUTE_SETTINGS, routeLabel } from '#proto/types/settings/http-table.ts';
+import { REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
 import { settingsOf } from '#proto/types/settings/read.ts';
 import { RESTORE_TEST_SETTINGS } from '#proto/types/settings/restore-test-table.ts';
 import type { Setting } from '#proto/types/settings/setting.ts';
@@ -50,12 +51,21 @@ export function checkServiceLabels(spec: ServiceSpec): void {
   checkSteering(spec);
   checkSocket(spec);
   checkJoin(spec);
+  checkReach(spec);
   parseSchedule(spec);
   checkRestoreTest(spec);
 }
 
 export function checkContainerLabels({ task }: ServiceSpec): void {
   checkNames('container', task.container.labels);
+}
+
+/** Grants belong to a network namespace, so they would have no effect on a task that has none of its own. */
+function checkReach(spec: ServiceSpec): void {
+  const { joins, joinedNamespaces } = settingsOf(spec);
+  const setting = Object.values(REACH_SETTINGS).find(({ label }) => label in (spec.labels ?? {}));
+  if (setting && joins && joinedNamespaces.includes('network'))
+    throw refusal(spec, setting, `belongs on service ${joins.service}, whose network this one uses`);
 }
 
 function checkRestoreTest(spec: ServiceSpec): void {

@@ -22,6 +22,7 @@ import { addressShortages } from '../allocator/shortages.ts';
 import { withAllowedScale } from '../orchestrator/autoscale/allowed-scale.ts';
 import { refuseCycle } from '../orchestrator/dependencies/cycles.ts';
 import { type OneOffCommand, oneOffOf } from '../orchestrator/one-offs/spec.ts';
+import { admissionWarnings } from '../orchestrator/policy/admission.ts';
 import { ServiceState } from '../orchestrator/service-state.ts';
 import { isUp, outdatedSlots } from '../orchestrator/update-progress.ts';
 import { SCHEDULED, shownUpdateOf } from '../orchestrator/updates/shown-status.ts';
@@ -212,6 +213,7 @@ export class Services {
     return [
       ...serviceSpecWarnings(spec),
       ...volumeWarnings(store.view(), id, spec, clock.wallMs()),
+      ...admissionWarnings(store.view(), id, spec),
       ...authWarnings(store.view(), spec),
       ...certificateWarnings(store.view(), spec, clock.wallMs()),
     ];

@@ -1,6 +1,7 @@
 import type { Random } from '#proto/base/random.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { Cluster, Node, Service } from '#proto/types/objects.ts';
+import { SWARM_REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
 import type { ClusterSpec } from '#proto/types/specs.ts';
 import type { NodeAvailability } from '#proto/types/states.ts';
 import { isTrial } from '#proto/types/trial.ts';
@@ -98,8 +99,9 @@ export function forceNewClusterChanges(
     isChosen: true,
     isTrial: isTrial(cluster),
   };
+  const parent = how.source?.isTrial ? closed(cluster) : cluster;
   return [
-    { kind: 'putCluster', cluster: withoutStoredFields(continued(cluster, id, source, nowMs)) },
+    { kind: 'putCluster', cluster: withoutStoredFields(continued(parent, id, source, nowMs)) },
     ...(how.source?.isTrial
       ? [...others.map(forget), ...[...view.services.all()].flatMap((service) => endRun(service, nowMs))]
       : [...others.flatMap(demote), ...others.flatMap((node) => doubt(node, nowMs))]),
@@ -115,6 +117,12 @@ function continued({ isTrial: _, ...parent }: Cluster, id: string, source: Sourc
   const epoch = nextEpoch(parent.epoch, nowMs);
   if (source.isTrial) return { ...parent, epoch, line, isTrial: true };
   return { ...parent, epoch, line: partedAt(line, Math.max(nowMs, lastBackupAtMs)) };
+}
+
+/** The original may itself have begun as a trial with a way out. */
+function closed(cluster: Cluster): Cluster {
+  const { [SWARM_REACH_SETTINGS.isTrialOpen.label]: isOpen, ...labels } = cluster.spec.labels ?? {};
+  return isOpen === undefined ? cluster : { ...cluster, spec: { ...cluster.spec, labels } };
 }
 
 /** The original's nodes would accept a trial's certificates. Without their rows, it neither calls nor admits them. */

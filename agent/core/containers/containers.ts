@@ -1,6 +1,8 @@
 import { codeOf, invalid, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { logOptions } from '#proto/logs/options.ts';
 import { imagePortsOf } from '#proto/types/ingress/task-target.ts';
+import type { Reach } from '#proto/types/reach.ts';
+import { sameValue } from '#proto/types/same-value.ts';
 import type { CoreModules } from '../core-modules.ts';
 import type {
   CommandOutcome,
@@ -363,6 +365,14 @@ export class ContainerEngine implements Containers {
       const { sandbox } = container.run;
       if (!container.hasProcess || sandbox === undefined || sandbox.routedService === serviceId) return;
       container.updateRun({ sandbox: await this.#core.net.admitRoutes(container.id, serviceId) });
+    });
+  }
+
+  async setReach(idOrName: string, reach: Reach): Promise<void> {
+    const container = this.find(idOrName);
+    await container.lock.run(async () => {
+      await this.#core.net.setReach(container.id, reach);
+      if (!sameValue(container.spec.reach ?? {}, reach)) container.updateSpec({ reach });
     });
   }
 

@@ -1,4 +1,5 @@
 import type { OomKill } from '#proto/types/objects.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import type { CommandOutcome, TaskExtras } from '../engine.ts';
 import type { ContainerConfig } from '../image/container-config.ts';
 import type { Descriptor } from '../image/oci.ts';
@@ -72,6 +73,10 @@ export interface ContainerSpec {
   /** Links on the default bridge; see networks/links.ts. */
   readonly links?: readonly LinkRecord[];
   readonly extras?: TaskExtras;
+  /** What a task may connect to, as the managers last decided. */
+  readonly reach?: Reach;
+  /** Present for a build step. The builds of administrators have no project. */
+  readonly buildStep?: { readonly project?: string };
   /** Warnings about requested limits that were dropped from `hostConfig` because the kernel does not support them. */
   readonly limitWarnings?: readonly string[];
   /** The engine's configured control group when the container was last started; empty or absent for the default one. */

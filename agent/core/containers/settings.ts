@@ -5,6 +5,7 @@ import { LIMITS } from '#proto/base/limits.ts';
 import type { HealthConfig } from '#proto/image/health-config.ts';
 import { checkLogOptions } from '#proto/logs/options.ts';
 import { checkSecurityOption, checkShmSize } from '#proto/types/container-rules.ts';
+import { REACH_SETTINGS } from '#proto/types/settings/reach-table.ts';
 import { type EngineDefaults, logConfigOf } from '../defaults.ts';
 import type { ContainerConfig } from '../image/container-config.ts';
 import type { Machine } from '../linux/machine.ts';
@@ -44,6 +45,8 @@ const RUNTIMES = ['', 'crun', DEFAULT_RUNTIME, 'io.containerd.runc.v2'];
 export function mergedConfig(user: ContainerConfig, image: Partial<ContainerConfig>): ContainerConfig {
   const ownEntrypoint = (user.Entrypoint ?? []).length > 0;
   const entrypoint = user.Entrypoint ?? image.Entrypoint ?? null;
+  // An image must not grant itself the node's credentials.
+  const { [REACH_SETTINGS.reachesMetadata.label]: _, ...imageLabels } = image.Labels ?? {};
   return {
     ...user,
     User: user.User || image.User || '',
@@ -51,7 +54,7 @@ export function mergedConfig(user: ContainerConfig, image: Partial<ContainerConf
     Cmd: ownEntrypoint || (user.Cmd ?? []).length > 0 ? (user.Cmd ?? null) : (image.Cmd ?? null),
     Entrypoint: entrypoint?.length === 1 && entrypoint[0] === '' ? null : entrypoint,
     WorkingDir: user.WorkingDir ? resolve('/', user.WorkingDir) : (image.WorkingDir ?? ''),
-    Labels: { ...image.Labels, ...user.Labels },
+    Labels: { ...imageLabels, ...user.Labels },
     Volumes: joined(image.Volumes, user.Volumes),
     ...optional('ExposedPorts', joined(image.ExposedPorts, user.ExposedPorts)),
     ...optional('StopSignal', user.StopSignal || image.StopSignal),

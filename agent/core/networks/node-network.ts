@@ -1,4 +1,5 @@
 import type { NetworkState } from '#proto/types/assignments.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import type { PortConfig } from '#proto/types/specs.ts';
 import type { NodeWireguard } from '#proto/types/wireguard.ts';
 import type { InboundConnections } from '../linux/net/procnet.ts';
@@ -117,6 +118,9 @@ export interface SandboxRequest {
   readonly setsNdots?: boolean;
   /** The container cannot change its own interfaces and routes, so any change to them is damage and is reverted. */
   readonly fixedNetwork?: true;
+  readonly reach?: Reach;
+  /** For a build step, the project whose exceptions `node-port` apply. */
+  readonly buildProject?: string;
 }
 
 export interface AttachmentInfo {
@@ -185,6 +189,8 @@ export interface NodeNetwork extends AsyncDisposable {
   /** Connects a running container to another network (`docker network connect`). Returns the changed sandbox. */
   attach(containerId: string, attachment: AttachmentRequest): Promise<Sandbox>;
   detach(containerId: string, networkId: string): Promise<Sandbox>;
+  /** Replaces what a container may connect to, also for its open connections. Does nothing if it has no sandbox. */
+  setReach(containerId: string, reach: Reach): Promise<void>;
   /** Gives a running container mesh addresses for the HTTP routes of a service. Its connections and its way out stay. */
   admitRoutes(containerId: string, serviceId: string): Promise<Sandbox>;
   /**

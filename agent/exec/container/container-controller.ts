@@ -3,6 +3,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { STOP_GRACE_DEFAULT_NS } from '#proto/types/defaults.ts';
 import type { TaskId } from '#proto/types/ids.ts';
 import type { TaskLifecycle } from '#proto/types/lifecycle.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import { servedPortsOf, settingsOf } from '#proto/types/settings/read.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import { TaskFaultError } from '#proto/types/states.ts';
@@ -25,6 +26,7 @@ import {
 import { drainBalanced } from './container-drain.ts';
 import { ContainerHealth } from './container-health.ts';
 import { ContainerHooks } from './container-hooks.ts';
+import { ContainerReach } from './container-reach.ts';
 import { ContainerRoutes, type ContainerRoutesModules } from './container-routes.ts';
 import { trafficOf } from './container-traffic.ts';
 import { exitReason, unhealthyReason } from './exit-reason.ts';
@@ -70,6 +72,7 @@ export class ContainerController implements TaskController {
   readonly traffic: TaskTraffic | undefined;
   readonly #hooks: ContainerHooks;
   readonly #health: ContainerHealth;
+  readonly #reach: ContainerReach;
   readonly #openPorts: OpenPorts;
   readonly #delivery: PortDelivery;
   readonly #context: TaskContext;
@@ -85,6 +88,7 @@ export class ContainerController implements TaskController {
     this.#modules = modules;
     this.#hooks = new ContainerHooks(context, modules);
     this.#health = new ContainerHealth({ ...modules, lifecycle: () => this.#lifecycle });
+    this.#reach = new ContainerReach(context, { ...modules, container: () => this.#container() });
     this.#openPorts = new OpenPorts(context.revision, modules);
     this.#delivery = new PortDelivery(servedPortsOf(context.revision), modules);
     this.traffic = trafficOf(context, modules.containers, () => this.#mustHave().id);
@@ -141,6 +145,7 @@ export class ContainerController implements TaskController {
       await awaitJoined(this.#context, this.#modules, signal, explain);
       if (awaitsClient(this.#context)) await containers.waitForClient(id, signal);
       await awaitRepeatedSteps(this.#context, this.#modules, signal, explain);
+      await this.#reach.beforeStart(id, explain, signal);
       await this.#startContainer(id);
     }
     this.#announceExit(id);
@@ -331,6 +336,10 @@ export class ContainerController implements TaskController {
 
   setPreStop(label: string): void {
     this.#hooks.setPreStop(label);
+  }
+
+  setReach(reach: Reach): void {
+    this.#reach.set(reach);
   }
 
   setLifecycle(lifecycle: TaskLifecycle | undefined): void {

@@ -10,11 +10,14 @@ type Wanted = Pick<PlanInput, 'sandboxes' | 'locals'> & {
 
 /** Returns the causes (keys) of all plan fragments that a container's network depends on. */
 export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']): string[] {
-  const { containerId, attachments, slot, mesh, routedService } = record;
+  const { containerId, attachments, slot, mesh, routedService, reach } = record;
   const isBridged = attachments.some(({ networkId }) => locals.get(networkId)?.driver === 'bridge');
   return [
     `sandbox:${containerId}`,
     ...attachments.flatMap(({ networkId }) => [`network:${networkId}`, `local:${networkId}`]),
+    ...(reach ? [`reach:${containerId}`] : []),
+    ...(reach?.nodePorts ? ['peer-ports'] : []),
+    ...(reach?.apartOn ? ['zones', ...attachments.map(({ networkId }) => `zones:${networkId}`)] : []),
     ...(isBridged || slot !== undefined ? ['node'] : []),
     ...(mesh || routedService !== undefined ? ['mesh'] : []),
   ];
@@ -22,7 +25,7 @@ export function causesNeededBy(record: SandboxRecord, locals: Wanted['locals']):
 
 /** Whether a failure concerns the cluster state, and not only containers or networks of this node. */
 export function concernsCluster({ causes }: NamespaceFailure): boolean {
-  return causes.length === 0 || !causes.every((cause) => /^(sandbox|local):/.test(cause));
+  return causes.length === 0 || !causes.every((cause) => /^(sandbox|reach|local):/.test(cause));
 }
 
 /** Describes the first failure and names its service, network, container or node. Later failures often follow from it. */
@@ -44,7 +47,7 @@ function subjectOf(cause: string, { cluster, sandboxes, locals }: Wanted): strin
   if (kind === 'service') return `service ${nameIn(cluster?.services)}`;
   if (kind === 'network') return `network ${nameIn(cluster?.networks)}`;
   if (kind === 'local' && locals.has(id)) return `network ${nameIn(locals)}`;
-  if (kind === 'sandbox') return `container ${sandboxes.get(id)?.names[0] ?? id}`;
+  if (kind === 'sandbox' || kind === 'reach') return `container ${sandboxes.get(id)?.names[0] ?? id}`;
   return kind === 'peer' ? `node ${id}` : undefined;
 }
 

@@ -42,8 +42,9 @@ export async function removeInstance(
   const facts = { names, netnsDir, ownNetns: machine.ownNetns, resolverPort: 53, addresses: [], lanMtu: 0 };
   const failures = await plane.apply({ facts, sandboxes: new Map(), locals: new Map() });
   const left = await machine.commands.loadNft(undefined, deleteTable(names.table));
-  // A kernel without IPv6 has no such table: ignore the error.
-  await machine.commands.loadNft(undefined, deleteTable(names.table, 'ip6'));
+  // A kernel may lack these families: ignore the errors.
+  for (const family of ['ip6', 'bridge'] as const)
+    await machine.commands.loadNft(undefined, deleteTable(names.table, family));
   await removeEsp(names.insideGroup, modules);
   const { problems } = await adaptFirewalls(
     { names, presence: 'leave', devices: devicesToTrust(names, bridges) },

@@ -62,6 +62,6 @@ function sampleTables(lacks: readonly FeatureName[]): string {
   const facts = { names, netnsDir: '', ownNetns: '', resolverPort: 0, addresses: [], lanMtu: 0, lacks };
   const alone = planContextOf({ ...facts, translates: !lacks.includes('ipv6') }, undefined, []);
   const context: PlanContext = { ...alone, mesh: SAMPLE_MESH, apart: { ipv4: true, ipv6: true } };
-  const { base, base6 } = nodeTables(context);
-  return replaceTable(names.table, base, { chains: SAMPLE_CHAINS, elements: [] }, base6);
+  const { base, base6, bridgeBase } = nodeTables(context);
+  return replaceTable(names.table, base, { chains: SAMPLE_CHAINS, elements: [] }, base6, bridgeBase);
 }

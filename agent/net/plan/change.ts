@@ -118,6 +118,7 @@ class Side {
   readonly tableParts = new Map<string, TableContents>();
   base: string | undefined;
   base6: string | undefined;
+  bridgeBase: string | undefined;
   settings: Readonly<Record<string, number>> | undefined;
 
   add(cause: string, part: FragmentPart): void {
@@ -128,6 +129,7 @@ class Side {
       this.tableParts.set(cause, part);
     this.base ??= part.base;
     this.base6 ??= part.base6;
+    this.bridgeBase ??= part.bridgeBase;
     this.settings ??= part.settings;
   }
 }
@@ -190,6 +192,7 @@ function namespaceChange(table: string, was: Side, is: Side, whole: Side | undef
             name: table,
             base: whole.base,
             base6: whole.base6 ?? (was.base6 && ''),
+            bridgeBase: whole.bridgeBase,
             parts: whole.tableParts,
           }),
     tableCauses: new Set([...was.tableParts.keys(), ...is.tableParts.keys()]),

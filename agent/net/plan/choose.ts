@@ -10,6 +10,7 @@ import {
 } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { ENCRYPTED_OPTION } from '#proto/types/encryption.ts';
+import { onlyNodePorts, type Reach } from '#proto/types/reach.ts';
 import type { AttachmentRequest, SandboxRequest } from '../../core/networks/node-network.ts';
 import { chooseAddresses, disablesIpv6 } from './attachment/addresses.ts';
 import { chooseDevice } from './attachment/devices.ts';
@@ -44,9 +45,22 @@ export function chooseSandbox(request: SandboxRequest, facts: ChoiceFacts): Sand
       ...(request.dns === undefined ? {} : { dns: request.dns }),
       ...(request.setsNdots === undefined ? {} : { setsNdots: request.setsNdots }),
       ...(request.fixedNetwork ? { fixedNetwork: true } : {}),
+      ...(request.reach && { reach: withBuildPorts(request, facts.cluster) }),
     },
     facts,
   );
+}
+
+/** Returns the reach of a new container, for a build step with the ports that its project may use. */
+function withBuildPorts(
+  { reach = {}, buildProject }: SandboxRequest,
+  cluster: NetworkState | undefined,
+): Reach {
+  const granted = Object.entries(cluster?.self.reach?.buildPorts ?? {}).find(
+    ([name]) => name === buildProject,
+  );
+  const { nodePorts: _, ...rest } = reach;
+  return granted === undefined ? reach : { ...rest, ...onlyNodePorts(granted[1].split(',')) };
 }
 
 /** Returns the sandbox with one network added or removed. */

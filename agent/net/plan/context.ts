@@ -119,6 +119,8 @@ export interface PlanContext extends ChosenPeers {
   readonly lacks: readonly FeatureName[];
   readonly openIngressPorts: readonly number[];
   readonly allowedPorts: readonly string[];
+  /** Those that the cluster adds to the known ones. */
+  readonly metadataAddresses: readonly string[];
   readonly mesh?: MeshContext;
   /** By network id. */
   readonly routers: Readonly<Record<string, RouterContext>>;
@@ -144,6 +146,7 @@ export function planContextOf(
     lacks: facts.lacks ?? [],
     openIngressPorts: facts.openIngressPorts ?? [],
     allowedPorts: facts.allowedPorts ?? [],
+    metadataAddresses: cluster?.self.reach?.metadataAddresses ?? [],
     ...(mesh === undefined ? {} : { mesh }),
     routers: mesh === undefined ? {} : routersOf(facts, cluster, sandboxes),
     ...(mesh === undefined || cluster === undefined

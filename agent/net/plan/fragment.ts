@@ -14,6 +14,8 @@ export interface FragmentPart {
   readonly base?: string;
   /** The fixed part of the table for IPv6, if the namespace has one. */
   readonly base6?: string;
+  /** The fixed part of the table for bridges. It changes only together with `base`. */
+  readonly bridgeBase?: string;
   /** Kernel settings by path, written before devices are created. Only a part with this field creates its namespace. */
   readonly settings?: Readonly<Record<string, number>>;
 }

@@ -2,7 +2,7 @@ import { isIpv4 } from '#proto/base/ip.ts';
 import type { NetworkPeer } from '#proto/types/assignments.ts';
 import { meshNodeAddress, meshSubnet, vtepMac } from '#proto/types/mesh.ts';
 import { encryptedPorts, type MeshContext, type PlanContext } from './context.ts';
-import { type Fragment, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
+import { type Fragment, type FragmentPart, fragmentPart, NODE_NAMESPACE } from './fragment.ts';
 import {
   addLink,
   address,
@@ -20,6 +20,7 @@ import { hex } from './network-command.ts';
 import { answersOnly, ingressMarkChain, ingressOutputChain, refuseUnassigned } from './published/ingress.ts';
 import { proxiedChain } from './published/proxied.ts';
 import { HALF_CLOSED_SETTING, shortEntryChains, timeoutsOf } from './published/timeouts.ts';
+import { bridgeTable, reachChains } from './reach/rules.ts';
 import { repeatedChain } from './repeated-chain.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
@@ -38,9 +39,12 @@ export function nodeFragment(context: PlanContext): Fragment {
   return new Map([[NODE_NAMESPACE, fragmentPart({ ...nodeTables(context), settings })]]);
 }
 
-export function nodeTables(context: PlanContext): { readonly base: string; readonly base6?: string } {
+export function nodeTables(
+  context: PlanContext,
+): Pick<FragmentPart, 'base6' | 'bridgeBase'> & { readonly base: string } {
   const base =
     nodeTable(context) +
+    reachChains(context, 'ip') +
     clearTextChains(context) +
     wireguardChains(context) +
     allowedPortsChain(context) +
@@ -49,11 +53,14 @@ export function nodeTables(context: PlanContext): { readonly base: string; reado
     shortEntryChains(context, 'ip') +
     resetChains(context);
   const isolatesIpv6 = context.apart.ipv6 && !context.lacks.includes('ipv6');
-  if (!context.ipv6 && !isolatesIpv6) return { base };
+  const ofBridges = context.lacks.includes('bridge') ? {} : { bridgeBase: bridgeTable(context) };
+  if (!context.ipv6 && !isolatesIpv6) return { base, ...ofBridges };
   return {
     base,
+    ...ofBridges,
     base6:
       nodeTable6(context) +
+      reachChains(context, 'ip6') +
       ingressMarkChain(context) +
       shortEntryChains(context, 'ip6') +
       resetChains(context),
@@ -385,6 +392,7 @@ function nodeTable6(context: PlanContext): string {
   const inside = names.insideGroup;
   const outer = names.meshGroup;
   return `
+  set nodeips { type ipv6_addr; }
   set inside { type ifname; }
   set shut { type ipv6_addr; }
   ${bridgeSets('ipv6_addr')}

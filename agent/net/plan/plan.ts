@@ -8,6 +8,8 @@ import { hasIpv6, localFragment } from './local.ts';
 import { addressesFragment, meshFragment, nodeFragment, peerFragment, translatorFragment } from './node.ts';
 import { chooseLoopbackPorts, type LoopbackChoice, loopbackFragment } from './published/loopback.ts';
 import type { ProxyListeners } from './published/proxied.ts';
+import { isApart, peerPortsFragment, reachFragment } from './reach/elements.ts';
+import { bridgeZonesFragment, routerZonesFragment } from './reach/zones.ts';
 import { routerFragment } from './router.ts';
 import { isUnspecifiedAddress, sandboxFragment } from './sandbox.ts';
 import type { SandboxRecord } from './sandbox-record.ts';
@@ -75,6 +77,7 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
       sandboxFragment(context, locals, sandbox),
     );
   }
+  planReach(cache, context, input);
   const busy = facts.busyLoopbackPorts ?? [];
   const loopback = chooseLoopbackPorts({ context, cluster, groups: groups.byService, sandboxes, busy });
   const chosen = loopback.published.flatMap(({ group, port }) => [group, port]);
@@ -85,6 +88,41 @@ export function makePlan(input: PlanInput, before?: Plan): Plan {
   const services = planServices({ context, groups: groups.byService, claimed, listeners }, before?.services);
   const fragments = allFragments({ context, services, own: cache.fragments }, before);
   return { context, fragments, inputs: cache.inputs, groups, services, loopback };
+}
+
+/** Adds the fragments that keep containers to their reach. */
+function planReach(
+  cache: FragmentCache,
+  context: PlanContext,
+  { cluster, sandboxes, locals }: PlanInput,
+): void {
+  const all = [...sandboxes.values()];
+  const limited = all.filter(({ reach }) => reach !== undefined);
+  for (const sandbox of limited) {
+    const used = sandbox.attachments.map((on) => locals.get(on.networkId));
+    cache.add(`reach:${sandbox.containerId}`, [context, sandbox, ...used], () =>
+      reachFragment(context, locals, sandbox),
+    );
+  }
+  if (limited.some(({ reach }) => reach?.nodePorts))
+    cache.add('peer-ports', [context, cluster?.peers], () =>
+      peerPortsFragment(context, clusterPeers(cluster)),
+    );
+  const divided = new Set(
+    limited.flatMap((sandbox) =>
+      sandbox.attachments
+        .filter((on) => isApart(sandbox, on.overlay ?? locals.get(on.networkId)))
+        .map((on) => on.networkId),
+    ),
+  );
+  if (divided.values().some((id) => locals.has(id)))
+    cache.add('zones', [context, ...all, ...locals.values()], () =>
+      bridgeZonesFragment(context, locals, all),
+    );
+  for (const router of Object.values(context.routers).filter(({ id }) => divided.has(id)))
+    cache.add(`zones:${router.id}`, [context, cluster?.endpoints, ...all], () =>
+      routerZonesFragment(context, router, { sandboxes: all, endpoints: cluster?.endpoints.values() ?? [] }),
+    );
 }
 
 /** Merges the fragments of the node and of services. If only a few changed, the unchanged ones are not copied. */

@@ -7,6 +7,7 @@ import { routerNamespace } from './names.ts';
 import type { LinkDriver } from './network-command.ts';
 import { ROUTER_DEVICE } from './node.ts';
 import { HALF_CLOSED_SETTING } from './published/timeouts.ts';
+import { zoneChains } from './reach/rules.ts';
 import { repeatedChain } from './repeated-chain.ts';
 import { resetShut } from './shut.ts';
 import type { Family } from './table.ts';
@@ -100,8 +101,10 @@ function routerTable(context: PlanContext, family: Family, gateway: string): str
     'srcnat',
     `ct status dnat ${family} saddr . ${family} daddr @self snat to ${gateway}`,
   )}
+  ${zoneChains(context, family)}
   chain forward { type filter hook forward priority filter; policy accept;
     ${resetShut(context, family)}
     ct state invalid drop
+    goto zones
   }${resetChains(context)}`;
 }

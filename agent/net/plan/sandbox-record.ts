@@ -1,6 +1,7 @@
 import { addressNumber } from '#proto/base/ip.ts';
 import type { NetworkInfo, NetworkState } from '#proto/types/assignments.ts';
 import { MESH_BUCKETS } from '#proto/types/mesh.ts';
+import type { Reach } from '#proto/types/reach.ts';
 import type { InterfaceSysctl, PortBinding, Sandbox } from '../../core/networks/node-network.ts';
 
 /** A container's connection to one network, with all assigned values. */
@@ -57,6 +58,7 @@ export interface SandboxRecord {
   readonly dns?: readonly string[];
   readonly setsNdots?: boolean;
   readonly fixedNetwork?: true;
+  readonly reach?: Reach;
 }
 
 /** Returns the name of the interface in the container. */

@@ -28,7 +28,7 @@ import { bridgeCidr, bridgeDevice, bridgeMac, bridgeMtu, macvlanItems } from './
 import { gatewayLink, outerVethName, ROUTE_DEVICE, routeLink, routerNamespace } from './names.ts';
 import { type AttachmentRecord, deviceOf, isForRoutesOnly, type SandboxRecord } from './sandbox-record.ts';
 import { meshTarget, portKey } from './services.ts';
-import type { SetElement } from './table.ts';
+import type { Chain, SetElement } from './table.ts';
 import { translated } from './translator.ts';
 import { loweredMtu } from './wireguard/device.ts';
 
@@ -263,7 +263,8 @@ function isInternalOnly(sandbox: SandboxRecord): boolean {
   return overlays.length > 0 && overlays.every((network) => network.internal);
 }
 
-function blockOf(exit: string): string {
+/** Returns the block of a container's mesh addresses, as CIDR. */
+export function blockOf(exit: string): string {
   return `${exit}/${32 - Math.log2(MESH_BUCKETS)}`;
 }
 
@@ -466,7 +467,7 @@ function elementOf(port: PortBinding, chain: string): SetElement {
   return { set: 'ports_ip', key: `${port.hostIp} . ${key}`, value };
 }
 
-function familyOf({ hostIp }: PortBinding): Pick<SetElement, 'family'> {
+function familyOf({ hostIp }: PortBinding): Pick<Chain, 'family'> {
   return isIpv6(hostIp) ? { family: 'ip6' } : {};
 }
 

@@ -1,8 +1,9 @@
 /* The nftables tables of a namespace as values, and the transactions that change them. */
 import { type Destinations, dnatRule } from './balancing.ts';
 
-/** Address family of a table. There is one table for IPv4 and, if needed, one with the same name for IPv6. */
 export type Family = 'ip' | 'ip6';
+/** Address family of a table. There is one table for IPv4 and, if needed, others with the same name. */
+export type TableFamily = Family | 'bridge';
 
 /** A chain that gets the new connections to one virtual address or published port. */
 export interface Chain {
@@ -20,7 +21,7 @@ export interface SetElement {
   /** The value, if the element belongs to a map. */
   readonly value?: string;
   /** `ip` by default. */
-  readonly family?: Family;
+  readonly family?: TableFamily;
 }
 
 export interface TableContents {
@@ -33,36 +34,44 @@ export interface WholeTable {
   readonly name: string;
   readonly base: string;
   readonly base6: string | undefined;
+  readonly bridgeBase?: string | undefined;
   /** The chains and set elements of each fragment, by cause. */
   readonly parts: ReadonlyMap<string, TableContents>;
 }
 
-export function wholeTableScript({ name, base, base6, parts }: WholeTable): string {
+export function wholeTableScript({ name, base, base6, bridgeBase, parts }: WholeTable): string {
   const all = [...parts.values()];
   const contents = {
     chains: all.flatMap((part) => part.chains),
     elements: all.flatMap((part) => part.elements),
   };
-  return replaceTable(name, base, contents, base6);
+  return replaceTable(name, base, contents, base6, bridgeBase);
 }
 
 /**
  * Returns a script that replaces the whole table in one transaction. Established connections continue, because
  * connection tracking is separate. `base6` is the fixed part of the IPv6 table; undefined means that there is none, ''
- * deletes it.
+ * deletes it. `bridgeBase` is that of the table for bridges, if there is one.
  */
-export function replaceTable(table: string, base: string, contents: TableContents, base6?: string): string {
+export function replaceTable(
+  table: string,
+  base: string,
+  contents: TableContents,
+  base6?: string,
+  bridgeBase?: string,
+): string {
   return [
     deleteTable(table).trimEnd(),
     wholeTable('ip', table, base, contents),
     ...(base6 === undefined ? [] : [deleteTable(table, 'ip6').trimEnd()]),
     ...(base6 ? [wholeTable('ip6', table, base6, contents)] : []),
+    ...(bridgeBase ? [deleteTable(table, 'bridge') + wholeTable('bridge', table, bridgeBase, contents)] : []),
     '',
   ].join('\n');
 }
 
 function wholeTable(
-  family: Family,
+  family: TableFamily,
   table: string,
   base: string,
   { chains, elements }: TableContents,
@@ -79,11 +88,11 @@ function wholeTable(
   ].join('\n');
 }
 
-function familyOf({ family = 'ip' }: { readonly family?: Family }): Family {
+function familyOf({ family = 'ip' }: { readonly family?: TableFamily }): TableFamily {
   return family;
 }
 
-export function deleteTable(table: string, family: Family = 'ip'): string {
+export function deleteTable(table: string, family: TableFamily = 'ip'): string {
   return `table ${family} ${table}\ndelete table ${family} ${table}\n`;
 }
 

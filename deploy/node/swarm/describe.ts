@@ -3,6 +3,7 @@ import type { CoreModules } from '#agent/core/core-modules.ts';
 import { engineGroup } from '#agent/core/defaults.ts';
 import { readNodeMemory } from '#agent/core/linux/cgroups/cgroup-memory.ts';
 import { foreignSubnets } from '#agent/core/linux/net/routes.ts';
+import { ownAddresses6 } from '#agent/net/net-machine.ts';
 import { NODE_PLATFORM } from '#proto/image/platform.ts';
 import { LOG_DRIVERS } from '#proto/logs/options.ts';
 import type { NodeDescription } from '#proto/types/objects.ts';
@@ -45,7 +46,7 @@ export function describeNode(
     },
     peerAddr: formatHostPort(reached.peer),
     dataPathAddr: reached.dataPathAddr,
-    addresses: ownAddresses(),
+    addresses: [...ownAddresses(), ...ownAddresses6()],
     routedSubnets: foreignSubnets(),
     ...encryption,
   };

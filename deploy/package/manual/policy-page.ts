@@ -31,6 +31,7 @@ has the exception \`managers\`. The Compose file needs no constraint, and \`shoa
 
 ## Shared networks
 
+Projects are [separate on every network](../concepts/isolation.md#projects).
 \`--allow network=NAME\` lets a project attach services to a network that is not its own. On such an overlay network, the services that members have
 written resolve only by their full names, such as \`shop_db\`, so that no project gets another's requests for \`db\`. The same holds for the
 project that owns the network. Services of one stack use its own network to reach each other by their short names.

@@ -23,6 +23,7 @@ import { lifecycleOf, predecessorOf } from './lifecycle.ts';
 import { newerFilesOf } from './newer-files.ts';
 import { NO_NEEDS, type NodeNeeds, needsOfNode, needsWith } from './node-needs.ts';
 import { qosClassOf } from './qos.ts';
+import { clusterReachOf, reachOf } from './reach.ts';
 import {
   assignedHostnameOf,
   assignedSecretOrConfig,
@@ -146,7 +147,7 @@ export function changedAssignments(
 function selfOf(view: StoreView, nodeId: NodeId): NodeSelf | undefined {
   const node = view.nodes.get(nodeId);
   const ingress = ingressSettingsOf(view, node);
-  return node && { ...nodeSelfOf(node, view.cluster), ...(ingress && { ingress }) };
+  return node && { ...nodeSelfOf(node, view.cluster), ...(ingress && { ingress }), ...clusterReachOf(view) };
 }
 
 function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | undefined {
@@ -163,6 +164,7 @@ function ownTask(view: StoreView, nodeId: NodeId, id: TaskId): AssignedTask | un
         ...assignedHostnameOf(view, task),
         ...qosClassOf(view, task),
         ...newerFilesOf(view, task),
+        ...reachOf(view, task),
       }
     : undefined;
 }

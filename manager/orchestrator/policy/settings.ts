@@ -36,6 +36,14 @@ const SERVICE: SettingRules<typeof SERVICE_SETTINGS> = {
   proxyProtocol: allowed,
   nameRules: allowed,
   loopbackPorts: owned('ports'),
+  reachesMetadata: rule('needs `metadata`', (text) =>
+    SERVICE_SETTINGS.reachesMetadata.type.parse(text) ? [needs('the metadata service', 'metadata')] : [],
+  ),
+  reachedNodePorts: rule('needs `node-port` for each port', (text) =>
+    (SERVICE_SETTINGS.reachedNodePorts.type.parse(text) ?? []).map((port) =>
+      needs(`the nodes' port ${port}`, 'node-port', port),
+    ),
+  ),
   strategy: allowed,
   placeWith: owned('services'),
   placeApartFrom: owned('services'),

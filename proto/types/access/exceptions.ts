@@ -1,6 +1,7 @@
 import { invalid } from '../../base/errors.ts';
 import { isCdiName } from '../cdi-names.ts';
 import { REPOSITORY } from '../settings/backup-types.ts';
+import { parseNodePort } from '../settings/reach-table.ts';
 
 /*
  * What an administrator can allow a project beyond the allowed fields. Each exception has one normal form, so a spec is
@@ -54,8 +55,19 @@ export const EXCEPTIONS = {
   ulimit: { value: NAME, allows: 'set this process limit', risk: '`rtprio` and `nice` starve other tasks' },
   network: {
     value: NAME,
-    allows: 'attach services to this network of another project, or to `host` or `bridge`',
+    allows:
+      'attach services to this network of another project, or to `host` or `bridge`, and reach the containers there',
     risk: "its tasks reach each other; `host` has the node's ports and traffic",
+  },
+  metadata: {
+    allows: "set `shoal.reach.metadata`, with which tasks reach the cloud's metadata service",
+    risk: "the node's credentials for the cloud, and its user data, which may have a join token",
+  },
+  'node-port': {
+    value: { form: 'PORT[/udp]', normal: parseNodePort },
+    allows:
+      'reach this port of the nodes, or `all`, from build steps, and name it in `shoal.reach.node-ports`',
+    risk: "any branch's code reaches what listens there",
   },
   'network-driver': {
     value: NAME,

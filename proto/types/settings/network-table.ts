@@ -1,4 +1,5 @@
 import { LOOPBACK_PORTS } from './loopback-ports.ts';
+import { REACH_SETTINGS } from './reach-table.ts';
 import type { Setting } from './setting.ts';
 import { oneOf } from './value-types.ts';
 
@@ -21,4 +22,5 @@ export const NETWORK_SETTINGS = {
     help: 'These ports are published at loopback addresses of the nodes, where no other machine reaches them.',
     since: '0.5.0',
   },
+  ...REACH_SETTINGS,
 } as const satisfies Record<string, Setting>;

@@ -85,6 +85,8 @@ export class BareNetwork implements NodeNetwork {
     return { ...(this.opened.get(containerId) as Sandbox), routedService };
   }
 
+  async setReach(): Promise<void> {}
+
   async reachListeners(): Promise<boolean> {
     return true;
   }

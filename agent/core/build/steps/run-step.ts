@@ -58,6 +58,7 @@ function settingsOf(
   { network: written = 'default', insecure, mounts }: RunInstruction,
 ): Pick<RunInput, 'settings' | 'machine'> {
   const { options, style } = stage.build;
+  const { project } = options;
   const { env, proxies } = variablesOf(stage, mounts);
   const network = written === 'default' ? options.network : written;
   const host = insecure ? { ...options.host, Privileged: true } : options.host;
@@ -66,7 +67,7 @@ function settingsOf(
       image: { id: stage.image.id, config: stage.run },
       keepsSuccess: !options.remove,
     };
-  const machine = unkeyed({ env: proxies, network, host, ...kept });
+  const machine = unkeyed({ env: proxies, network, host, ...kept, ...(project && { project }) });
   if (style === 'classic') return { settings: { env, ...(written !== 'default' && { network }) }, machine };
   const counting = Object.fromEntries(Object.entries(host).filter(([name]) => !/^(Cpu|Memory)/.test(name)));
   const hostNames = host.ExtraHosts && {

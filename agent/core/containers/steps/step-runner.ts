@@ -31,6 +31,8 @@ export interface RunStep {
   readonly user: string;
   /** Network: `default`, `host`, `none` or another value of `docker run --network`. */
   readonly network: string;
+  /** The project of a member's build. */
+  readonly project?: string;
   readonly mounts: readonly MountPoint[];
   /** Files that only exist in memory: secrets. */
   readonly files: readonly MemoryFile[];

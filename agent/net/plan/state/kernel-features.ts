@@ -12,7 +12,8 @@ export type FeatureName =
   | 'timeouts'
   | 'zones'
   | 'reject'
-  | 'ipv6';
+  | 'ipv6'
+  | 'bridge';
 
 export interface KernelFeature {
   readonly name: FeatureName;
@@ -68,6 +69,12 @@ export const KERNEL_FEATURES: readonly KernelFeature[] = [
     module: 'nft_fib_ipv6',
     probe: probe('fib daddr type local masquerade', 'ip6'),
     lost: 'networks cannot have IPv6, and ports are published for IPv4 only',
+  },
+  {
+    name: 'bridge',
+    option: 'CONFIG_NF_TABLES_BRIDGE',
+    probe: probe('', 'bridge'),
+    lost: 'the tasks and build steps of projects cannot use the default bridge, where they could not be kept apart',
   },
 ];
 

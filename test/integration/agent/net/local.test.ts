@@ -258,7 +258,7 @@ test.serial(
     t.true(pings(first, 'fd00:90::2'));
     await stop(first, second, other);
     for (const { id } of bridges) await node.net('removeLocal', id);
-    t.notRegex(topology.run(node.netns, 'nft list table ip6 shoal'), /fd00:/);
+    t.notRegex(topology.run(node.netns, 'nft list table ip6 shoal'), /fd00:[67]:/);
   },
 );
 

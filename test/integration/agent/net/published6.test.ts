@@ -161,6 +161,6 @@ test.serial('restart: published ports remain until their container is removed', 
   await stop(web);
   t.notRegex(topology.run(node.netns, 'nft list table ip6 shoal'), /8080|dnat to [^:]/);
   for (const { id } of [SIX, OTHER]) await node.net('removeLocal', id);
-  t.notRegex(topology.run(node.netns, 'nft list table ip6 shoal'), /fd00:|elements =/);
+  t.notRegex(topology.run(node.netns, 'nft list table ip6 shoal'), /fd00:\d:|elements =/);
   t.notRegex(topology.run(node.netns, 'ip -6 route show table local'), /::1 dev br/);
 });

@@ -107,6 +107,17 @@ test('trial: forgets the other nodes, and backs nothing up, also after a recover
   t.is(clusterInfoFor(cluster.view, A).export, null);
 });
 
+test('trial: is closed although the original was once an open trial, and a recovery keeps it open', async (t) => {
+  const cluster = new OperatedCluster();
+  const row = clusterRow(await testCa());
+  const labels = { 'shoal.trial.open': 'true', team: 'shop' };
+  cluster.commit([{ kind: 'putCluster', cluster: { ...row, isTrial: true, spec: { ...row.spec, labels } } }]);
+  cluster.commit(forceNewClusterChanges(cluster.view, { self: A, nowMs: cluster.nowMs }, seededRandom(2)));
+  t.deepEqual(cluster.view.cluster?.spec.labels, labels);
+  cluster.commit(restoring(cluster, 'a', true));
+  t.deepEqual(cluster.view.cluster?.spec.labels, { team: 'shop' });
+});
+
 test('trial: a scheduled job neither continues its run nor begins one', async (t) => {
   const cluster = await open();
   cluster.outcome = () => 'works';

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { admissionWarnings } from '#manager/orchestrator/policy/admission.ts';
 import { checkProjectPolicy, projectPolicyWarnings } from '#manager/orchestrator/policy/grants.ts';
 import { serviceViolations, volumeViolations } from '#manager/orchestrator/policy/violations.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
@@ -124,4 +125,13 @@ test('volumes: a move to a manager needs the exception', (t) => {
   const moveTo = (node: string): unknown =>
     volumeViolations(subject, { id: 'shop_data', users: [], operation: operationOn(node) })[0]?.exception;
   t.deepEqual([moveTo('m'), moveTo('w')], ['managers', undefined]);
+});
+
+test('networks: a service that is attached without the exception gets a warning with the command', (t) => {
+  const sim = sharing();
+  const spec = specOf('shop_web', {}, 'shop_default', 'proxy');
+  const id = sim.deploy(spec);
+  t.deepEqual(admissionWarnings(sim.view, id, spec), []);
+  sim.allow('shop');
+  t.regex(admissionWarnings(sim.view, id, spec).join(), /^on the network proxy, .* --allow network=proxy/);
 });

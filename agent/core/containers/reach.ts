@@ -1,0 +1,21 @@
+import { DEFAULT_PROJECT } from '#proto/types/access/rights.ts';
+import { DEFAULT_BRIDGE, type Reach } from '#proto/types/reach.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
+import type { SandboxRequest } from '../networks/node-network.ts';
+import type { ContainerSpec } from './record.ts';
+
+/** Returns what a container may connect to. A task's own labels grant nothing: the managers decide by those of its service. */
+export function reachRequestOf(spec: ContainerSpec): Pick<SandboxRequest, 'reach' | 'buildProject'> {
+  const { id, reach, extras, config, buildStep } = spec;
+  if (buildStep !== undefined)
+    return { reach: reachOfStep(id, buildStep.project), buildProject: buildStep.project ?? DEFAULT_PROJECT };
+  if (extras !== undefined) return reach === undefined ? {} : { reach };
+  return settingsOf({ labels: config.Labels ?? undefined }).reachesMetadata
+    ? { reach: { hasMetadata: true } }
+    : {};
+}
+
+/** A member's step may run the code of any branch, so it is kept even from the services of its own project. */
+function reachOfStep(id: string, project: string | undefined): Reach {
+  return { nodePorts: [], ...(project && { zone: `${project}/${id}`, apartOn: [DEFAULT_BRIDGE] }) };
+}
