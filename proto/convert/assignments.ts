@@ -21,6 +21,7 @@ import type {
 import type { NetworkId, NodeId, SecretOrConfigId, ServiceId, TaskId } from '../types/ids.ts';
 import type { IngressSettings } from '../types/ingress/state.ts';
 import type { TaskLifecycle } from '../types/lifecycle.ts';
+import type { ClusterReach, Reach } from '../types/reach.ts';
 import { formatLoopbackPorts, LOOPBACK_PORTS, type LoopbackPort } from '../types/settings/loopback-ports.ts';
 import { portItems } from './common.ts';
 import { networkEncryption, networkSpec } from './network.ts';
@@ -70,6 +71,12 @@ const self = messageConverter<NodeSelf, wire.NodeSelf>('self', {
   ingress: optional(ingressSettings),
   wireguard: optional(wireguardSettings),
   endsBoot: optional(text),
+  reach: optional(
+    messageConverter<ClusterReach, wire.ClusterReach>('reach in the cluster', {
+      metadataAddresses: optional(optionalTextList),
+      buildPorts: optional(textMap),
+    }),
+  ),
 });
 
 const routePort = messageConverter<RoutePort, wire.RouteTargetPort>('route port', {
@@ -96,6 +103,15 @@ const task = messageConverter<AssignedTask, wire.AssignedTask>('assigned task', 
   hostname: optional(text),
   qosClass: optional(word<QosClass>('class of a task', { stateless: true, expiring: true })),
   newerFiles: optional(textMap),
+  reach: optional(
+    messageConverter<Reach, wire.Reach>('reach of a task', {
+      zone: optional(text),
+      apartOn: optional(optionalTextList),
+      hasMetadata: optional(flag),
+      nodePorts: optional(optionalTextList),
+      isClosed: optional(flag),
+    }),
+  ),
   released: flag,
   lifecycle: optional(
     messageConverter<TaskLifecycle, wire.AssignedTaskLifecycle>('lifecycle of a task', {
@@ -123,6 +139,7 @@ const peer = messageConverter<NetworkPeer, wire.NetworkPeer>('network peer', {
   espSession: optional(text),
   wireguardKey: optional(text),
   isRelay: optional(flag),
+  routePorts: optional(optionalTextList),
 });
 
 export const assignedNetwork = messageConverter<NetworkInfo, wire.NetworkInfo>('network', {
@@ -186,6 +203,7 @@ const endpoint = messageConverter<EndpointInfo, wire.EndpointInfo>('endpoint', {
   names: list(text),
   slot: optional(uint64),
   standby: optional(flag),
+  zone: optional(text),
   isShut: optional(flag),
   routeTarget: optional(routeTarget),
   startPhase: optional(word<StartPhase>('phase of a start', { preparing: true, starting: true })),

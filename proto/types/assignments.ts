@@ -3,6 +3,7 @@ import type { AttachmentId, NetworkId, NodeId, SecretOrConfigId, ServiceId, Task
 import type { IngressSettings } from './ingress/state.ts';
 import type { TaskLifecycle } from './lifecycle.ts';
 import type { Endpoint, NetworkAttachment, Revision } from './objects.ts';
+import type { ClusterReach, Reach } from './reach.ts';
 import type { LoopbackPort } from './settings/loopback-ports.ts';
 import type { LabelMap, NetworkSpec } from './specs.ts';
 import type { DesiredState, TaskState } from './states.ts';
@@ -27,6 +28,7 @@ export interface NodeSelf {
   readonly wireguard?: WireguardSettings;
   /** The node reboots if this is the id of its current boot. */
   readonly endsBoot?: string;
+  readonly reach?: ClusterReach;
 }
 
 export interface AssignedTask {
@@ -66,6 +68,8 @@ export interface AssignedTask {
   readonly released: boolean;
   /** Absent for Swarm's rules. */
   readonly lifecycle?: TaskLifecycle;
+  /** If absent, as after the removal of the service, the last value stays. */
+  readonly reach?: Reach;
 }
 
 /** The classes of tasks that yield to others: those without data, and those of a stack that expires. */
@@ -85,6 +89,8 @@ export interface NetworkPeer {
   readonly wireguardKey?: string;
   /** It passes packets on between nodes whose tunnels cannot meet. */
   readonly isRelay?: boolean;
+  /** The TCP ports at which it serves HTTP routes, if it does. */
+  readonly routePorts?: readonly string[];
 }
 
 export interface NetworkInfo {
@@ -180,6 +186,8 @@ export interface EndpointInfo {
   readonly startPhase?: StartPhase;
   /** Connections that load balancing has sent to the task are reset at their next packet. */
   readonly isShut?: boolean;
+  /** See `Reach.zone`. */
+  readonly zone?: string;
 }
 
 /** Where ingress nodes send the requests for a task. */

@@ -40,6 +40,7 @@ import { emitContainer } from './container-events.ts';
 import { fenceContainer } from './fencing.ts';
 import { servingUser, writeMemoryFiles, writeVariables } from './memory-files.ts';
 import { needsSandbox, userNamespaceOf } from './namespaces.ts';
+import { reachRequestOf } from './reach.ts';
 import { type ContainerSpec, type MountPoint, timestamp, ZERO_TIME } from './record.ts';
 
 const SIGKILL = 9;
@@ -360,6 +361,7 @@ function sandboxRequest(
     ],
     ports: publishedPorts(config, hostConfig),
     mesh: extras?.mesh ?? false,
+    ...reachRequestOf(spec),
     ...(extras?.routedService && { routedService: extras.routedService }),
     ...(dns?.length ? { dns } : {}),
     ...(dnsOptions?.length ? { setsNdots: setsNdots(dnsOptions) } : {}),

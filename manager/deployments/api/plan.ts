@@ -12,6 +12,7 @@ import { certificateWarnings } from '../../control/certificates/status.ts';
 import { serviceSpecWarnings } from '../../control/service-checks.ts';
 import { volumeWarnings } from '../../control/volume-checks.ts';
 import { sharingGroupOf } from '../../orchestrator/dependencies/partners.ts';
+import { admissionWarnings } from '../../orchestrator/policy/admission.ts';
 import { keeperOf } from '../../orchestrator/stacks.ts';
 import { repeatsUnasked } from '../../orchestrator/steps.ts';
 import { volumeDifferences } from '../../orchestrator/volumes/difference.ts';
@@ -242,6 +243,7 @@ function warningsOf(view: StoreView, { writes }: Outline, nowMs: number): string
     ...serviceSpecWarnings(spec).map((warning) => `service ${spec.name}: ${warning}`),
     ...volumeWarnings(view, id, spec, nowMs),
     ...certificateWarnings(view, spec, nowMs),
+    ...admissionWarnings(view, id, spec),
   ]);
 }
 

@@ -79,7 +79,7 @@ function outsideUsesOf(
 ): Record<string, string[]> {
   const { view, stack } = draft;
   const { container, networks = [] } = spec.task;
-  const { joins, apiRole, loopbackPorts = [] } = settingsOf(spec);
+  const { joins, apiRole, reachesMetadata, loopbackPorts = [] } = settingsOf(spec);
   const isDeclared = (kind: RowKind, name: string): boolean =>
     request[`${kind}s`].some((each) => each.name === name);
   const files = (kind: 'secret' | 'config'): string[] =>
@@ -108,6 +108,7 @@ function outsideUsesOf(
         .filter((host) => !isPreviewHost(host, stack, domain))
         .map((host) => `the host ${host}`),
       ...(apiRole === undefined ? [] : [`a socket of the API (${SERVICE_SETTINGS.apiRole.label})`]),
+      ...(reachesMetadata ? [`the cloud's metadata (${SERVICE_SETTINGS.reachesMetadata.label})`] : []),
       ...(joins && !isDeclared('service', `${stack}_${joins.service}`)
         ? [`the namespaces of ${joins.service}`]
         : []),

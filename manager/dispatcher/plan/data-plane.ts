@@ -9,6 +9,7 @@ import { isAttachmentId, type NetworkId, type NodeId, type ServiceId } from '#pr
 import type { Service } from '#proto/types/objects.ts';
 import type { StoreView } from '../../store/view.ts';
 import { ingressFile, ingressFileKeys } from './ingress/files.ts';
+import { routePortsOfPeer } from './reach.ts';
 import {
   attachedEndpoint,
   endpointInfo,
@@ -104,7 +105,7 @@ function keysOf(shared: SharedRow<unknown> | undefined): (NetworkId | 'all')[] {
 function sharedPeer(view: StoreView, id: NodeId): SharedRow<NetworkPeer> | undefined {
   const node = view.nodes.get(id);
   const row = node && networkPeerOf(node);
-  return row && { row, needs: [] };
+  return row && { row: { ...row, ...routePortsOfPeer(view, node) }, needs: [] };
 }
 
 /** Only ingress nodes may get the row; `changedAssignments` sees to that. */

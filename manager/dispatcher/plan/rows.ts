@@ -45,6 +45,7 @@ import { mountsOf } from '../../orchestrator/volumes/bindings.ts';
 import { hasRoutes, isPeer } from '../../store/row-tables.ts';
 import type { StoreView } from '../../store/view.ts';
 import { routeLabelsOf, routeTargetOf } from './ingress/rows.ts';
+import { endpointZoneOf } from './reach.ts';
 import { namesOf } from './service-names.ts';
 
 /*
@@ -333,6 +334,7 @@ export function endpointInfo(view: StoreView, task: Task): EndpointInfo | undefi
     slot: task.slot,
     ...(meshAddr === undefined ? {} : { meshAddr }),
     ...(routeTarget && { routeTarget }),
+    ...endpointZoneOf(view, service),
   };
 }
 

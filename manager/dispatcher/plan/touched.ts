@@ -19,6 +19,7 @@ import { isLeaving } from './ingress/nodes.ts';
 import { mayChangeRoutePorts, tasksLabelledBy } from './ingress/task-routes.ts';
 import { changesLifecycle } from './lifecycle.ts';
 import { pacingFor } from './pacing.ts';
+import { reachChanges } from './reach-changes.ts';
 import {
   attachedEndpoint,
   balancedAs,
@@ -73,7 +74,19 @@ export function changedRows(batch: EventBatch, view: StoreView): ChangedRow[] {
   for (const event of batch.events) for (const row of touches(event, view)) rows.push(row);
   for (const { nodeId, ...row } of changedVolumes(batch.events, view))
     rows.push({ ...row, scope: { kind: 'node', id: nodeId }, topic: 'volumes' });
-  return rows.concat(ingressTouches(batch, view));
+  return rows.concat(ingressTouches(batch, view), reachTouches(batch, view));
+}
+
+function reachTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
+  const { tasks, hasNewSettings, peers } = reachChanges(events, view);
+  return [
+    ...tasks.flatMap((task) => [
+      ...ownScopes(undefined, task).map((scope) => ({ scope, topic: 'tasks', id: task.id }) as const),
+      ...endpointScopes([task], view).map((scope) => ({ scope, topic: 'endpoints', id: task.id }) as const),
+    ]),
+    ...(hasNewSettings ? [{ scope: ALL, topic: 'self', id: 'reach' } as const] : []),
+    ...peers.map((id) => ({ scope: ALL, topic: 'peers', id }) as const),
+  ];
 }
 
 function ingressTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
@@ -83,6 +96,7 @@ function ingressTouches({ events }: EventBatch, view: StoreView): ChangedRow[] {
     Array.from(ids, (id) => ({ scope: ALL, topic, id, isUrgent }));
   return [
     ...rowsOf('self', hasNewSettings ? ['ingress'] : []),
+    ...rowsOf('peers', hasNewSettings ? Array.from(view.nodes.all(), ({ id }) => id) : []),
     ...rowsOf('ingressFiles', files),
     ...rowsOf('endpoints', targets),
   ];

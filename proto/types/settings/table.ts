@@ -6,6 +6,7 @@ import { HEADER_MATCH } from './http-types.ts';
 import { LIFECYCLE_SETTINGS } from './lifecycle-table.ts';
 import { NETWORK_SETTINGS } from './network-table.ts';
 import { PLACE_SETTINGS } from './place-table.ts';
+import { SWARM_REACH_SETTINGS } from './reach-table.ts';
 import { RESTORE_TEST_SETTINGS } from './restore-test-table.ts';
 import type { Setting } from './setting.ts';
 import { SOCKET_SETTINGS } from './socket-table.ts';
@@ -303,6 +304,7 @@ export const SWARM_SETTINGS = {
   ...INHERITED_SETTINGS,
   ...INGRESS_SETTINGS,
   ...DNS_SETTINGS,
+  ...SWARM_REACH_SETTINGS,
   backupConnectionsMax: {
     label: 'shoal.backup.connections',
     type: CONNECTIONS,

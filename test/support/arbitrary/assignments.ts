@@ -32,6 +32,7 @@ const nodeSelf = object<NodeSelf>(
     labels: textMap,
     wireguard: object<WireguardSettings>({ port: uint32, stage: anyWireguardStage }, {}),
     endsBoot: text,
+    reach: fc.constantFrom({}, { metadataAddresses: ['192.0.2.1'], buildPorts: { shop: '80/tcp' } }),
     ingress: object<IngressSettings>(
       { httpPort: uint32, httpsPort: uint32, trustedProxies: texts, accessLog: flag },
       {
@@ -66,6 +67,10 @@ const assignedTask = object<AssignedTask>(
     replacesHealthy: fc.boolean(),
     newerFiles: fc.constant({ '/app': 'files:2' }),
     drainMs: uint32,
+    reach: fc.constantFrom(
+      {},
+      { zone: 'a', apartOn: ['b'], hasMetadata: true, nodePorts: [], isClosed: true },
+    ),
     lifecycle: fc.constantFrom(
       {},
       { unhealthyMsMax: 0, isFirstStart: true, requiredPorts: ['80/tcp'], runsOnce: true },
@@ -86,7 +91,7 @@ const peer = object<NetworkPeer>(
     peerAddr: text,
     up: flag,
   },
-  { espSession: text, wireguardKey: text, isRelay: flag },
+  { espSession: text, wireguardKey: text, isRelay: flag, routePorts: texts },
 );
 
 const networkInfo = object<NetworkInfo>(
@@ -121,6 +126,7 @@ const endpointInfo = object<EndpointInfo>(
     meshAddr: text,
     slot: count,
     standby: flag,
+    zone: text,
     routeTarget,
     isShut: fc.boolean(),
     startPhase: fc.constantFrom('preparing', 'starting'),

@@ -20,7 +20,7 @@ import { prepareMounts, type ResolvedMount } from './mounts.ts';
 import type { ChangedFiles, StepTools } from './step-tools.ts';
 
 /** Settings of a step's container. */
-type ContainerSettings = Partial<Pick<RunStep, 'env' | 'network' | 'host' | 'image'>> & {
+type ContainerSettings = Partial<Pick<RunStep, 'env' | 'network' | 'project' | 'host' | 'image'>> & {
   /** `--rm=false`: the container is also kept if its command succeeds. */
   readonly keepsSuccess?: boolean;
 };

@@ -147,6 +147,7 @@ export class StepRuns implements StepRunner {
       path,
       args,
       mounts: step.mounts,
+      buildStep: step.project === undefined ? {} : { project: step.project },
       endpoints: record ? { [record.name]: { networkId: record.id, config: null } } : {},
     };
   }
