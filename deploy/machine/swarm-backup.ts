@@ -16,15 +16,15 @@ function addBackup(swarm: Command): void {
     )
     .option(
       '--passphrase-file <file>',
-      'file with a passphrase for encryption; anyone who can read an unencrypted backup controls the cluster',
+      'file with the passphrase that encrypts the backup; required for a file',
     )
     .option('--stale', 'use the state of this manager, if there is no quorum', false)
     .addHelpText(
       'after',
       `
-The file holds services, networks, nodes, join tokens and the key of the cluster's root certificate, as of one
-moment. It does not hold images and volumes. "shoal swarm restore" restores the cluster from it.
-Without a file, the leader writes the same, with secrets and the images that no registry has, to the
+The file holds services, networks, nodes, secrets, join tokens and the key of the cluster's root certificate, as of
+one moment. It does not hold images and volumes. "shoal swarm restore" restores the cluster from it.
+Without a file, the leader writes the same, with the images that no registry has, to the
 repository in the swarm's label shoal.backup.repository.`,
     )
     .action(async (file: string | undefined, opts: BackupOpts, command: Command) =>

@@ -1,5 +1,7 @@
 import type { BackupHeader } from '#proto/api/managers.ts';
-import { BACKUP_TYPE } from '#proto/api/managers.ts';
+import { BACKUP_FILE_TYPE } from '#proto/api/managers.ts';
+import type { BodyOf } from '#proto/api/routes.ts';
+import { decodeBody, objectField, textField } from '#proto/api/specs/fields.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { invalid, ShoalError } from '#proto/base/errors.ts';
 import type { ApiRequest, Reply } from '#proto/http/types.ts';
@@ -10,6 +12,7 @@ import type { LeadershipTimer } from '../consensus/client/leadership-timer.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import type { StoreMachine } from '../store/machine.ts';
 import type { Store } from '../store/view.ts';
+import { encryptBackup } from './backup-file.ts';
 import { freshView } from './handlers.ts';
 
 /*
@@ -26,33 +29,36 @@ export interface BackupModules {
   readonly consensus: Pick<Consensus, 'status' | 'leadership'>;
   readonly leadWatch: Pick<LeadershipTimer, 'leaderless'>;
   /** Takes a snapshot of the state at the moment when its first chunk is read. */
-  readonly machine: Pick<StoreMachine, 'snapshot' | 'snapshotWithoutSecrets'>;
+  readonly machine: Pick<StoreMachine, 'snapshot'>;
 }
 
-/**
- * Writes the current state of the cluster. With `?stale=1` it writes this manager's state, which needs no quorum; with
- * `?secrets=0` it leaves the data of secrets out.
- */
+const backupBody = objectField<{ readonly passphrase?: string }, BodyOf<'POST /shoal/backup'>>({
+  passphrase: ['Passphrase', textField],
+});
+
+/** Streams a backup file with the current state of the cluster. With `?stale=1` it has this manager's state, which needs no quorum. */
 export async function backup(
   modules: BackupModules,
-  { query, signal }: ApiRequest,
+  request: ApiRequest,
   clock: Pick<Clock, 'timer' | 'wallMs'>,
 ): Promise<Reply> {
+  // As the commands read it from a file.
+  const passphrase = decodeBody(backupBody, await request.json<unknown>()).passphrase?.trim();
+  if (!passphrase)
+    throw invalid('a backup contains all secrets and the root key: expected a Passphrase, found none');
   const leaderless = () => modules.leadWatch.leaderless();
-  if (!boolQuery(query, 'stale')) await freshView({ ...modules, leaderless }, clock, signal);
-  const withSecrets = !query.has('secrets') || boolQuery(query, 'secrets');
-  return streamReply(BACKUP_TYPE, backupOf(modules, { withSecrets }, clock));
+  if (!boolQuery(request.query, 'stale')) await freshView({ ...modules, leaderless }, clock, request.signal);
+  return streamReply(BACKUP_FILE_TYPE, encryptBackup(backupOf(modules, clock), passphrase));
 }
 
 /** Yields a backup of this manager's state as it is when the first chunk is read. */
 export async function* backupOf(
   { nodeId, store, consensus, machine }: Omit<BackupModules, 'leadWatch'>,
-  { withSecrets }: { readonly withSecrets: boolean },
   clock: Pick<Clock, 'wallMs'>,
 ): AsyncGenerator<Uint8Array> {
   const { term, members } = await consensus.status();
   const nextRaftId = Math.max(0, ...members.map(({ member }) => member.raftId)) + 1;
-  const chunks = withSecrets ? machine.snapshot() : machine.snapshotWithoutSecrets();
+  const chunks = machine.snapshot();
   // Take the view and start the snapshot without yielding to the event loop, so that both have the same version.
   const view = store.view();
   const first = chunks.next();
@@ -69,7 +75,7 @@ export async function* backupOf(
     Term: term,
     NextRaftID: nextRaftId,
     Counts: { Nodes: nodes.size, Services: services.size, Networks: networks.size, Tasks: tasks.size },
-    ...(secrets.size > 0 && { Secrets: withSecrets ? 'included' : 'left out' }),
+    ...(secrets.size > 0 && { Secrets: 'included' }),
   };
   try {
     yield Buffer.from(`${JSON.stringify(header)}\n`);

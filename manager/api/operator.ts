@@ -35,7 +35,7 @@ export function operatorRoutes(modules: OperatorApiModules): Route[] {
       json((await import('#proto/gen/openapi.json', { with: { type: 'json' } })).default),
     ),
     implement('GET /shoal/raft', (request) => raft(modules, request)),
-    implement('GET /shoal/backup', (request) => backup(requireManager(modules), request, modules.clock)),
+    implement('POST /shoal/backup', (request) => backup(requireManager(modules), request, modules.clock)),
     implement('POST /shoal/restore', (request) => restore(modules, request)),
     implement('POST /shoal/rotate-key', () => rotateKey(modules)),
     implement('POST /shoal/recover', (request) => recover(modules, request)),

@@ -3,8 +3,6 @@ import { setImmediate } from 'node:timers/promises';
 import { assert } from '#proto/base/assert.ts';
 import type { Deployment } from '#proto/types/deployment.ts';
 import type { Cluster, Node, Task } from '#proto/types/objects.ts';
-import { withoutExportHeaders } from '#proto/types/settings/export.ts';
-import { withoutRegistryAuth } from '#proto/types/specs.ts';
 import { SHOAL_VERSION } from '#proto/types/version.ts';
 import { withStoredStep } from '#proto/types/volumes/steps.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
@@ -101,26 +99,6 @@ export class StoreMachine implements StateMachine {
   /** Yields a snapshot of the state as it is when the first chunk is read. */
   async *snapshot(): AsyncGenerator<Uint8Array> {
     yield* writeSnapshot(this.#tables.copy(), this.#version, this.#parts);
-  }
-
-  /**
-   * Like snapshot(), but with empty secrets, and without certificates, their issuers' keys, credentials, passwords and the addresses of
-   * receivers. Leaves out the parts of an unfinished transaction, which may contain a secret; a new cluster would drop them.
-   */
-  async *snapshotWithoutSecrets(): AsyncGenerator<Uint8Array> {
-    const tables = this.#tables.copy();
-    for (const secret of [...tables.all('secret')])
-      tables.put('secret', { ...secret, spec: { ...secret.spec, data: new Uint8Array() } });
-    for (const table of ['certificate', 'issuer', 'accessPort', 'credential'] as const)
-      for (const { id } of [...tables.all(table)]) tables.remove(table, id);
-    for (const provider of [...tables.all('ssoProvider')])
-      if (provider.clientSecret !== undefined) tables.put('ssoProvider', { ...provider, clientSecret: '' });
-    for (const { secret: _secret, ...user } of [...tables.all('user')]) tables.put('user', user);
-    for (const cluster of [...tables.all('cluster')]) tables.put('cluster', withoutExportHeaders(cluster));
-    dropRegistryCredentials(tables);
-    for (const { secret: _secret, ...receiver } of [...tables.all('alertReceiver')])
-      tables.put('alertReceiver', receiver);
-    yield* writeSnapshot(tables, this.#version);
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void> {
@@ -292,23 +270,4 @@ function sorted(_key: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return createHash('sha256').update(value).digest('hex');
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
-}
-
-/** Removes the registry credentials from all specs in a private copy of the tables. */
-function dropRegistryCredentials(tables: Tables): void {
-  for (const service of [...tables.all('service')]) {
-    const { spec, previousSpec } = service;
-    const previous = previousSpec && { previousSpec: withoutRegistryAuth(previousSpec) };
-    tables.put('service', { ...service, spec: withoutRegistryAuth(spec), ...previous });
-  }
-  for (const revision of [...tables.all('revision')]) tables.put('revision', withoutRegistryAuth(revision));
-  for (const deployment of [...tables.all('deployment')]) {
-    const { spec, status } = deployment;
-    const changed = status.changed.map((each) => ({
-      ...each,
-      ...(each.before && { before: withoutRegistryAuth(each.before) }),
-    }));
-    const services = spec.services.map(withoutRegistryAuth);
-    tables.put('deployment', { ...deployment, spec: { ...spec, services }, status: { ...status, changed } });
-  }
 }

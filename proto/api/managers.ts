@@ -73,6 +73,7 @@ export interface LatencyView {
 }
 
 export const BACKUP_TYPE = 'application/x-shoal-backup';
+export const BACKUP_FILE_TYPE = 'application/octet-stream';
 
 /** The first line of a backup. */
 export interface BackupHeader {
@@ -88,7 +89,7 @@ export interface BackupHeader {
   /** Greater than all Raft ids used in the original group. */
   readonly NextRaftID: number;
   readonly Counts: Readonly<Record<'Nodes' | 'Services' | 'Networks' | 'Tasks', number>>;
-  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. */
+  /** Whether the data of secrets is in the backup. Absent for a cluster without secrets. Only releases before 0.7.0 left it out. */
   readonly Secrets?: 'included' | 'left out';
 }
 
@@ -137,9 +138,11 @@ interface RecoveryView {
 export const MANAGER_ROUTES = {
   /** Returns the state of the managers, also without a quorum. */
   'GET /shoal/raft': operation<{ reply: RaftView }>('view'),
-  /** Streams an unencrypted backup: a line of JSON, then the state. `secrets=0` omits secrets. */
-  'GET /shoal/backup': operation<{ query: { secrets?: boolean }; streams: typeof BACKUP_TYPE }>('administer'),
-  /** Restores the managers from a backup. */
+  /** Streams a backup file that is encrypted with the passphrase. `shoal swarm restore` restores it. */
+  'POST /shoal/backup': operation<{ body: { Passphrase: string }; streams: typeof BACKUP_FILE_TYPE }>(
+    'administer',
+  ),
+  /** Restores the managers from the decrypted contents of a backup: a line of JSON, then the state. */
   'POST /shoal/restore': operation<{
     query: RestoreQuery;
     takes: typeof BACKUP_TYPE;

@@ -223,7 +223,7 @@ administrator:
   - GET /shoal/alert-silences
   - POST /shoal/alert-silences
   - DELETE /shoal/alert-silences/{id}
-  - GET /shoal/backup
+  - POST /shoal/backup
   - GET /shoal/disk
   - GET /shoal/disks
   - POST /shoal/survey

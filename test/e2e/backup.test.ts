@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,6 +25,9 @@ test('backup: a new node restores the cluster with its services, join tokens and
     t.is((await lab.docker('m1', 'service', 'create', '--name', 'web', ...placed, 'web:1')).code, 0);
     const before = await lab.client('m1').call<Swarm>('GET', '/swarm');
 
+    const open = await lab.shoal('m1', 'swarm', 'backup', file);
+    t.regex(open.err, /needs --passphrase-file/);
+    t.false(existsSync(file));
     const backup = await lab.shoal('m1', 'swarm', 'backup', file, '--passphrase-file', passphrase);
     t.is(backup.code, 0, backup.err);
     t.regex(backup.out, /2 nodes, 1 service,/);

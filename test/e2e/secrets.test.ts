@@ -68,8 +68,9 @@ async function survivesRestart(t: ExecutionContext, cluster: E2eCluster): Promis
 
 async function isNowhereElse(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
   const [id = ''] = await cluster.lines('m1', 'ps', '-q');
-  const backup = join(cluster.folder, 'backup');
-  await cluster.shoal('m1', ['swarm', 'backup', backup]);
+  const [backup, passphrase] = [join(cluster.folder, 'backup'), join(cluster.folder, 'passphrase')];
+  writeFileSync(passphrase, 'correct horse');
+  await cluster.shoal('m1', ['swarm', 'backup', '--passphrase-file', passphrase, backup]);
   const shown = [
     readFileSync(backup, 'latin1'),
     await cluster.docker('m1', 'secret', 'inspect', 'password', 'key'),

@@ -1,51 +1,30 @@
-import { scryptSync } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { createWriteStream, existsSync, openSync, rmSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { keyOf, PUBLIC_KEY } from '#manager/api/backup-file.ts';
 import { type Disk, machineDisk } from '#manager/consensus/log/disk.ts';
 import type { DataKey, KeyRing } from '#manager/consensus/log/keys.ts';
-import { NO_MEMBERSHIP } from '#manager/consensus/log/membership.ts';
-import { SnapshotReader, SnapshotWriter } from '#manager/consensus/snapshots/snapshot-store.ts';
+import { SnapshotReader } from '#manager/consensus/snapshots/snapshot-store.ts';
 import { messageWithoutAdvice } from '#manager/consensus/tools/finding.ts';
 import { messageOf, refused, ShoalError, subcodeOf } from '#proto/base/errors.ts';
-import type { Random } from '#proto/base/random.ts';
 
-/*
- * A backup file has the format of a Raft snapshot: each record has a checksum and is encrypted. The key is derived from
- * a passphrase. Without a passphrase the key is public, so the file is protected against damage only.
+/* manager/api/backup-file.ts has the format. */
+
+/**
+ * Stores an encrypted backup, and returns its size. The file appears under its name when it is complete and durable. Throws if it
+ * already exists.
  */
-
-const SECRET_BYTES = 32;
-/** scrypt parameters: one guess takes about 64 MB of memory and 0.1 s. */
-const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 128 * 1024 * 1024 };
-/** Key id of files without a passphrase. Any other key id is the salt of the passphrase. */
-const OPEN_ID = 0;
-
-/** Writes a backup. The file appears under its name when it is complete and durable. Throws if it already exists. */
-export async function writeBackupFile(
-  path: string,
-  bytes: AsyncIterable<Uint8Array>,
-  { passphrase, random }: { readonly passphrase: string | undefined; readonly random: Random },
-): Promise<number> {
-  const disk = machineDisk;
-  checkNewFile(path, disk);
+export async function writeBackupFile(path: string, encrypted: AsyncIterable<Uint8Array>): Promise<number> {
+  checkNewFile(path);
   const partial = `${path}.partial`;
-  const info = { index: 0, term: 0, membership: NO_MEMBERSHIP };
-  const install = (): void => {
-    disk.rename(partial, path);
-    disk.syncDirectory(dirname(path));
-  };
-  const writer = new SnapshotWriter(
-    partial,
-    info,
-    { disk, keys: newKeys(passphrase, random), random },
-    install,
-  );
+  const file = createWriteStream(partial, { fd: openSync(partial, 'wx', 0o600), flush: true });
   try {
-    for await (const piece of bytes) writer.write(piece);
-    writer.commit();
-    return writer.bytes;
+    await pipeline(encrypted, file);
+    machineDisk.rename(partial, path);
+    machineDisk.syncDirectory(dirname(path));
+    return file.bytesWritten;
   } finally {
-    writer.abort();
+    rmSync(partial, { force: true });
   }
 }
 
@@ -103,29 +82,15 @@ export function checkNewFile(path: string, disk: Disk = machineDisk): void {
   }
 }
 
-function newKeys(passphrase: string | undefined, random: Random): KeyRing {
-  if (passphrase === undefined) return ringOf({ id: OPEN_ID, secret: new Uint8Array(SECRET_BYTES) });
-  const id = Math.max(1, Buffer.from(random.bytes(4)).readUInt32LE());
-  return ringOf(keyOf(passphrase, id));
-}
-
-function ringOf(current: DataKey): KeyRing {
-  return { current, find: () => current };
-}
-
 function keysOf(path: string, passphrase: string | undefined): KeyRing {
   return {
     get current(): DataKey {
       throw new ShoalError('INTERNAL', 'the keys of a backup opened for reading cannot encrypt');
     },
     find(id) {
-      if (id === OPEN_ID) return { id, secret: new Uint8Array(SECRET_BYTES) };
+      if (id === PUBLIC_KEY.id) return PUBLIC_KEY;
       if (passphrase !== undefined) return keyOf(passphrase, id);
       throw refused(`${path} is encrypted: give --passphrase-file`);
     },
   };
-}
-
-function keyOf(passphrase: string, id: number): DataKey {
-  return { id, secret: scryptSync(passphrase, `shoal backup ${id}`, SECRET_BYTES, SCRYPT) };
 }

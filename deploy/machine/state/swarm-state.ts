@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { readBackup } from '#manager/api/backup.ts';
+import { encryptBackup } from '#manager/api/backup-file.ts';
 import { callApi, requestOf } from '#proto/api/client.ts';
 import { BACKUP_TYPE, type BackupHeader } from '#proto/api/managers.ts';
 import { invalid, refused } from '#proto/base/errors.ts';
-import { systemRandom } from '#proto/base/random.ts';
 import { humanAge } from '#proto/text/age.ts';
 import { TRIAL_EFFECTS } from '#proto/types/trial.ts';
 import { isOlderEngine, releaseOf } from '#proto/types/version.ts';
@@ -14,7 +14,7 @@ import { backupToRepository } from '../../cli/backup/managers.ts';
 import { type RepositoryOpts, restoreFromRepository } from '../../cli/backup/repository.ts';
 import { printSuspended } from '../../cli/backup/restored.ts';
 import { clientFor } from '../../cli/context.ts';
-import type { EngineClient } from '../../cli/engine-client.ts';
+import { type EngineClient, isUnknownRoute } from '../../cli/engine-client.ts';
 import { humanSize } from '../../cli/output.ts';
 import { withProgress } from '../../cli/progress/waiting.ts';
 import { counted } from '../../cli/terminal.ts';
@@ -40,27 +40,30 @@ export async function backupSwarm(
 /** Writes a new file and checks that it can be read. */
 async function backupToFile(file: string, opts: BackupOpts, command: Command): Promise<void> {
   const path = resolve(file);
-  const passphrase = passphraseIn(opts.passphraseFile);
   checkNewFile(path);
-  const query = { stale: String(opts.stale), secrets: String(passphrase !== undefined) };
-  const response = await clientFor(command).open(...requestOf('GET /shoal/backup', { query }));
-  const bytes = await withProgress(
-    `writing ${path}`,
-    writeBackupFile(path, response, { passphrase, random: systemRandom }),
-  );
+  const passphrase = passphraseIn(opts.passphraseFile);
+  if (passphrase === undefined)
+    throw invalid(
+      'a backup file contains all secrets and the root key, so it needs --passphrase-file. To make a passphrase, run "openssl rand -base64 32 >FILE"',
+    );
+  const encrypted = await requestBackup(clientFor(command), passphrase, opts);
+  const bytes = await withProgress(`writing ${path}`, writeBackupFile(path, encrypted));
   const header = await withProgress(`checking ${path}`, checkedHeader(path, passphrase));
   console.log(`${path}: ${humanSize(bytes)}, ${describeBackup(header)}.`);
-  if (passphrase === undefined) {
-    console.log(
-      'It is not encrypted, and anyone who can read it can become a manager of this cluster: protect it like a key.',
-    );
-    console.log('Registry credentials of services are left out.');
+}
+
+/** The backup before an upgrade may come from a manager of release 0.6.0, which leaves the encryption to its client. */
+async function requestBackup(
+  client: EngineClient,
+  Passphrase: string,
+  { stale }: BackupOpts,
+): Promise<AsyncIterable<Uint8Array>> {
+  try {
+    return await client.open(...requestOf('POST /shoal/backup', { stale, body: { Passphrase } }));
+  } catch (error) {
+    if (!isUnknownRoute(error)) throw error;
+    return encryptBackup(await client.open('GET', `/shoal/backup?stale=${stale}`), Passphrase);
   }
-  if (header.Secrets === 'left out')
-    console.log(
-      'The data of secrets is left out, and so are the certificates of routes: use --passphrase-file to include them.\n' +
-        'That also includes logins, tokens, the secret for single sign-on, the URLs of alert receivers and the headers of exports.',
-    );
 }
 
 export interface RestoreOpts extends RepositoryOpts {

@@ -182,7 +182,7 @@ function backupDuty(
   const { store } = manager;
   const modules: BackupKeeperModules & CheckerModules = {
     ...{ store, repositories, clock: store.clock, log, metrics },
-    contents: () => backupOf(manager, { withSecrets: true }, store.clock),
+    contents: () => backupOf(manager, store.clock),
     async exportImages(signal) {
       const references = await keptImagesInUse({ store, dialer }, signal);
       return references.length === 0 ? undefined : await exportImages(machine.images, references, signal);

@@ -156,14 +156,20 @@ function nameOf({ index, term }: Pick<SnapshotInfo, 'index' | 'term'>): string {
   return `${String(index).padStart(16, '0')}-${String(term).padStart(16, '0')}${SUFFIX}`;
 }
 
+type WrittenFile = Pick<DiskFile, 'write' | 'sync' | 'close'>;
+
+interface WriterModules extends Omit<SnapshotStoreModules, 'disk'> {
+  readonly disk: Pick<Disk, 'remove'> & { open(path: string, how: 'create'): WrittenFile };
+}
+
 /** A snapshot that is being written. After a failed call only abort() is allowed. */
 export class SnapshotWriter {
   readonly info: SnapshotInfo;
   /** Id of the key that the file is encrypted with. */
   readonly keyId: number;
-  readonly #disk: Disk;
+  readonly #disk: WriterModules['disk'];
   readonly #path: string;
-  readonly #file: DiskFile;
+  readonly #file: WrittenFile;
   readonly #sealer: RecordCipher;
   readonly #install: () => void;
   /** Buffer for one encrypted record. Reused, so that writing a large state does not create as much garbage. */
@@ -175,7 +181,7 @@ export class SnapshotWriter {
   #sealed = false;
   #ended = false;
 
-  constructor(path: string, info: SnapshotInfo, modules: SnapshotStoreModules, install: () => void) {
+  constructor(path: string, info: SnapshotInfo, modules: WriterModules, install: () => void) {
     const { disk, keys, random } = modules;
     this.info = info;
     this.keyId = keys.current.id;

@@ -243,24 +243,18 @@ async function hasNoPlantedValue(t: ExecutionContext, scene: Scene): Promise<voi
   );
 }
 
-/** Returns what an administrator can read of the cluster, except the backup that is meant to hold the secrets. */
+/** Returns what an administrator can read of the cluster. */
 async function readAnswers(cluster: E2eCluster): Promise<Map<string, Buffer>> {
   const unused: never = new Proxy(() => undefined, { get: () => unused, apply: () => unused }) as never;
   const reads = clusterRoutes(unused).flatMap(({ line }) => /^GET (.*)/.exec(line)?.[1] ?? []);
   const named = reads.flatMap((path) =>
     ['web', 'private', 'db', 'ann'].map((name) => path.replace(/\{\w+\}/g, name)),
   );
-  const query = { since: '1', until: '0s', stdout: '1', stderr: '1', all: '1', secrets: '0' };
+  const query = { since: '1', until: '0s', stdout: '1', stderr: '1', all: '1' };
   const found = new Map<string, Buffer>();
   for (const node of cluster.nodes) {
     const containers = await cluster.get<{ Id: string }[]>(node.name, '/containers/json');
-    const own = [
-      '/events',
-      '/info',
-      '/shoal/audit',
-      '/shoal/backup',
-      ...containers.map(({ Id }) => `/containers/${Id}/json`),
-    ];
+    const own = ['/events', '/info', '/shoal/audit', ...containers.map(({ Id }) => `/containers/${Id}/json`)];
     for (const path of new Set([...named, ...own]))
       found.set(
         `${node.name} ${path}`,

@@ -103,7 +103,7 @@ const WAYS: Readonly<Record<string, readonly Way[]>> = {
   reading: [
     ['docker swarm join-token manager', OF_ADMINISTRATOR],
     ['docker swarm unlock-key', OF_ADMINISTRATOR],
-    ['shoal swarm backup $DIR/backup', OF_ADMINISTRATOR],
+    ['shoal swarm backup --passphrase-file $DIR/planted $DIR/backup', OF_ADMINISTRATOR],
     ['docker service inspect blog_db', NOT_FOUND],
     ['shoal service history blog_db', NOT_FOUND],
     ['shoal stack plan -f $DIR/blog.yaml blog', /stack blog/],

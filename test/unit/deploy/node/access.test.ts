@@ -51,7 +51,7 @@ for (const [entry, line, headers, action] of [
   ['route of the node', 'POST /v1.44/containers/create', PLAIN, 'engine'],
   ['route of the cluster', 'POST /services/create', PLAIN, 'deploy'],
   ['join tokens', 'GET /swarm', PLAIN, 'administer'],
-  ['backup', 'GET /shoal/backup', PLAIN, 'administer'],
+  ['backup', 'POST /shoal/backup', PLAIN, 'administer'],
   ['raw stream', 'POST /exec/1/start', upgradeTo('tcp'), 'exec'],
   ['WebSocket attach', 'GET /v1.44/containers/web/attach/ws', upgradeTo('websocket'), 'exec'],
   ['BuildKit calls', 'POST /grpc', upgradeTo('h2c'), 'build'],

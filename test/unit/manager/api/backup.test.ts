@@ -1,16 +1,22 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import test from 'ava';
-import { type BackupModules, backup, readBackup } from '#manager/api/backup.ts';
+import { readBackupFile } from '#deploy/machine/state/backup-file.ts';
+import { type BackupModules, backup, backupOf, readBackup } from '#manager/api/backup.ts';
+import { type OperatorApiModules, operatorRoutes } from '#manager/api/operator.ts';
 import { LeadershipTimer } from '#manager/consensus/client/leadership-timer.ts';
 import { StoreMachine } from '#manager/store/machine.ts';
-import { BACKUP_TYPE } from '#proto/api/managers.ts';
+import { BACKUP_FILE_TYPE } from '#proto/api/managers.ts';
 import { ShoalError } from '#proto/base/errors.ts';
-import type { ApiRequest } from '#proto/http/types.ts';
-import { anyDeployment } from '#test/support/arbitrary/deployments.ts';
-import fc from '#test/support/fast-check.ts';
+import type { ApiRequest, Reply } from '#proto/http/types.ts';
+import { callRoutes } from '#test/support/routes.ts';
 import { service } from '#test/support/store-changes.ts';
 import { VirtualClock } from '#test/support/virtual-clock.ts';
-import { ApiLab, SELF, web } from './lab.ts';
+import { ApiLab, SELF } from './lab.ts';
 
+const PASSPHRASE = 'correct horse';
 const NOW_MS = 1_800_000_000_000;
 
 function modulesOf({ opened }: ApiLab): BackupModules {
@@ -19,15 +25,17 @@ function modulesOf({ opened }: ApiLab): BackupModules {
   return { nodeId: SELF, store, consensus: log, leadWatch, machine };
 }
 
-function request(query = ''): ApiRequest {
-  return { query: new URLSearchParams(query), signal: new AbortController().signal } as ApiRequest;
+async function replyOf(modules: BackupModules, query = ''): Promise<Extract<Reply, { kind: 'stream' }>> {
+  const json = async (): Promise<unknown> => ({ Passphrase: PASSPHRASE });
+  const request = { query: new URLSearchParams(query), signal: new AbortController().signal, json };
+  const reply = await backup(modules, request as ApiRequest, new VirtualClock(NOW_MS));
+  if (reply.kind !== 'stream') throw new Error('a stream is expected');
+  return reply;
 }
 
-async function backupOf(modules: BackupModules, query = ''): Promise<Buffer> {
-  const reply = await backup(modules, request(query), new VirtualClock(NOW_MS));
-  if (reply.kind !== 'stream') throw new Error('a stream is expected');
+async function bytesOf(modules: BackupModules): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of reply.body) chunks.push(Buffer.from(chunk));
+  for await (const chunk of backupOf(modules, new VirtualClock(NOW_MS))) chunks.push(Buffer.from(chunk));
   return Buffer.concat(chunks);
 }
 
@@ -38,7 +46,7 @@ async function* inPieces(bytes: Uint8Array, size: number): AsyncGenerator<Uint8A
 test('backup: restores the same state, however the stream is cut', async (t) => {
   await using lab = await ApiLab.open();
   await lab.write(service('web'), service('db'));
-  const bytes = await backupOf(modulesOf(lab));
+  const bytes = await bytesOf(modulesOf(lab));
   for (const size of [1, 7, 4096, bytes.length]) {
     const { header, chunks } = await readBackup(inPieces(bytes, size));
     t.is(header.ClusterID, lab.view.cluster?.id as string as typeof header.ClusterID);
@@ -53,9 +61,7 @@ test('backup: restores the same state, however the stream is cut', async (t) => 
 
 test('backup: excludes changes made while it is written', async (t) => {
   await using lab = await ApiLab.open();
-  const reply = await backup(modulesOf(lab), request(), new VirtualClock(NOW_MS));
-  if (reply.kind !== 'stream') return t.fail();
-  const bytes = reply.body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+  const bytes = backupOf(modulesOf(lab), new VirtualClock(NOW_MS));
   const first = await bytes.next();
   const { version } = lab.view;
   await lab.write(service('late'));
@@ -70,7 +76,7 @@ test('backup: excludes changes made while it is written', async (t) => {
 
 test('backup: a truncated one is refused', async (t) => {
   await using lab = await ApiLab.open();
-  const bytes = await backupOf(modulesOf(lab));
+  const bytes = await bytesOf(modulesOf(lab));
   const { header, chunks } = await readBackup(inPieces(bytes.subarray(0, -10), 4096));
   await t.throwsAsync(new StoreMachine().restore(chunks, header.Index));
   await t.throwsAsync(readBackup(inPieces(Buffer.from('something else'), 4)), {
@@ -93,51 +99,35 @@ test('backup: without a leader only ?stale=1 works', async (t) => {
       readBarrier: () => Promise.reject(new ShoalError('UNAVAILABLE', 'nobody leads')),
     },
   };
-  await t.throwsAsync(backup(refusing, request(), new VirtualClock(NOW_MS)), {
+  await t.throwsAsync(replyOf(refusing), {
     message: /The swarm does not have a leader/,
   });
-  const reply = await backup(refusing, request('stale=1'), new VirtualClock(NOW_MS));
-  t.is(reply.kind === 'stream' && reply.contentType, BACKUP_TYPE);
+  t.is((await replyOf(refusing, 'stale=1')).contentType, BACKUP_FILE_TYPE);
 });
 
-test('backup without secrets: contains neither their data nor parts of unfinished changes', async (t) => {
+test('backup: is refused without a passphrase, and shows no key or secret with one', async (t) => {
   await using lab = await ApiLab.open();
-  const spec = { Name: 'db', Data: Buffer.from('planted-value').toString('base64') };
-  t.is((await lab.call('POST', '/secrets/create', spec)).status, 201);
-  const complete = await backupOf(modulesOf(lab));
-  const without = await backupOf(modulesOf(lab), 'secrets=0');
-  t.true(complete.includes('planted-value'));
-  t.false(without.includes('planted-value'));
-  const { header, chunks } = await readBackup(inPieces(without, 4096));
-  t.is(header.Secrets, 'left out');
-  const machine = new StoreMachine();
-  await machine.restore(chunks, header.Index);
-  t.is(machine.view().secrets.byName('db')?.spec.data.length, 0);
-});
+  await lab.control.secrets.create({ name: 'db', data: Buffer.from('planted-value') });
+  const routes = operatorRoutes({
+    manager: () => modulesOf(lab),
+    clock: lab.opened.clock,
+  } as unknown as OperatorApiModules);
+  const call = async (method: string, json: object): Promise<[number, Buffer]> => {
+    const body = Buffer.from(JSON.stringify(json));
+    const headers = { 'content-type': 'application/json', 'content-length': String(body.length) };
+    const reply = await callRoutes(routes, { method, target: '/shoal/backup', headers, body });
+    return [reply.status, Buffer.from(reply.body)];
+  };
+  t.is((await call('GET', {}))[0], 404);
+  for (const json of [{}, { Passphrase: '' }, { Passphrase: ' \n' }])
+    t.is((await call('POST', json))[0], 400);
 
-test('backup without secrets: has no registry password of a service, its earlier specs or a deployment', async (t) => {
-  await using lab = await ApiLab.open({}, false);
-  await lab.write({ kind: 'keepRevisions' });
-  const auth = { username: 'ann', password: 'planted-value' };
-  const headers = { 'x-registry-auth': btoa(JSON.stringify(auth)) };
-  await lab.call('POST', '/services/create', web(), headers);
-  const { id, spec } = lab.view.services.byName('web') ?? t.fail();
-  await lab.write({ kind: 'putService', service: { id, spec: { ...spec, labels: { a: 'b' } } } });
-  const [deployment = t.fail()] = await fc.sample(anyDeployment, { numRuns: 1, seed: 1 });
-  const changed = [{ name: 'web', serviceId: id, action: 'update', atMs: 0, before: spec }] as const;
-  await lab.write({
-    kind: 'putDeployment',
-    deployment: {
-      ...deployment,
-      spec: { ...deployment.spec, services: [spec] },
-      status: { ...deployment.status, changed },
-    },
-  });
-  const without = await backupOf(modulesOf(lab), 'secrets=0');
-  t.false(without.includes('planted-value'));
-  t.true((await backupOf(modulesOf(lab))).includes('planted-value'), 'the store keeps it');
-  const { header, chunks } = await readBackup(inPieces(without, 4096));
-  const machine = new StoreMachine();
-  await machine.restore(chunks, header.Index);
-  t.is(machine.view().services.byName('web')?.spec.task.container.image, 'nginx:1');
+  const file = await buffer((await replyOf(modulesOf(lab))).body);
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'shoal-test-backup-'));
+  const path = join(folder.path, 'backup');
+  writeFileSync(path, file);
+  const opened = await buffer(readBackupFile(path, PASSPHRASE));
+  for (const value of ['planted-value', 'PRIVATE KEY', lab.view.cluster?.joinSecrets.manager ?? ''])
+    t.deepEqual([opened.includes(value), file.includes(value)], [true, false], value);
+  await t.throwsAsync(buffer(readBackupFile(path, undefined)), { message: /is encrypted/ });
 });

@@ -121,15 +121,3 @@ test('a wildcard with one label after the star: is warned of, because clients re
   const { spec } = routed('web', { host: '*.localhost' }).service;
   t.regex(certificateWarnings(lab.store.view(), spec, Date.now()).join(), /such as \*\.apps\.localhost/);
 });
-
-test('backup without secrets: has no key of a certificate or an issuer', async (t) => {
-  await using lab = await CertificateLab.open({}, routed('web', { host: 'a.localhost' }));
-  await lab.lead();
-  const keys = [(await lab.valid('a.localhost')).key, lab.store.view().issuers.get('cluster')?.key ?? ''];
-  const found = async (chunks: AsyncIterable<Uint8Array>): Promise<boolean[]> => {
-    const bytes = Buffer.concat(await Array.fromAsync(chunks));
-    return keys.map((key) => bytes.includes(key));
-  };
-  t.deepEqual(await found(lab.opened.machine.snapshot()), [true, true]);
-  t.deepEqual(await found(lab.opened.machine.snapshotWithoutSecrets()), [false, false]);
-});

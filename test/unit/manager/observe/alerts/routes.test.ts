@@ -57,7 +57,7 @@ test('receivers and silences: bad input is refused without repeating an address'
   t.is(lab.api.view.version, version);
 });
 
-test('receivers: no list, dump or backup without secrets has the address or the key', async (t) => {
+test('receivers: no list or dump has the address or the key', async (t) => {
   await using lab = await AlertLab.open();
   await lab.add('ops');
   const { machine } = lab.api.opened;
@@ -74,7 +74,6 @@ test('receivers: no list, dump or backup without secrets has the address or the 
     JSON.stringify((await lab.api.get(RECEIVERS)).body),
     formatLine(line),
     formatLineAsJson(line),
-    await buffer(machine.snapshotWithoutSecrets()),
   ])
     t.deepEqual(found(text), [true, false, false]);
 });

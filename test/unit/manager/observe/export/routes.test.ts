@@ -34,7 +34,6 @@ test('export: nodes get the headers, no reply has them, and an update of the swa
     JSON.stringify([(await lab.get('/swarm')).body, withoutKeys(lab.view.cluster as Cluster)]),
     /hidden/,
   );
-  t.false((await buffer(lab.opened.machine.snapshotWithoutSecrets())).includes('hidden'));
   t.true((await buffer(lab.opened.machine.snapshot())).includes('hidden'));
   await lab.call('DELETE', PATH);
   t.is(clusterInfoFor(lab.view, SELF).export, null);
