@@ -1,5 +1,6 @@
 import type { Cluster } from '#proto/types/objects.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
 import { nextTime } from '../orchestrator/schedules/next-time.ts';
 import { parseBackupSchedule } from '../orchestrator/volumes/operations/backup-schedule.ts';
 import type { Change, Expectation } from '../store/changes.ts';
@@ -25,7 +26,7 @@ export function backupDueAtMs(
   const cron = backupRepository && parseBackupSchedule(spec.labels);
   if (backupRepository === undefined || cron === undefined) return undefined;
   const { last, failure } = backup;
-  const triedAtMs = failure?.atMs ?? (last?.repository === backupRepository.location ? last.atMs : undefined);
+  const triedAtMs = failure?.atMs ?? (isAt(last, backupRepository.location) ? last?.atMs : undefined);
   if (triedAtMs === undefined || triedAtMs > nowMs + AHEAD_MS_MAX) return nowMs;
   if (deployedAtMs > triedAtMs && deployedAtMs <= nowMs) return nowMs;
   const scheduledAtMs = nextTime(cron, 'UTC', triedAtMs);

@@ -9,6 +9,7 @@ import { attachmentService } from '../api/attachments.ts';
 import { controlService } from '../api/forward.ts';
 import type { ClusterApiModules } from '../api/manager.ts';
 import { imageUsesService } from '../deployments/images/uses-service.ts';
+import type { PartsModules } from '../volumes/backups/parts.ts';
 import { leaseService, volumeService } from '../volumes/node-calls.ts';
 import { leaderRoutes, type WholeManager } from './routes.ts';
 
@@ -16,11 +17,12 @@ import { leaderRoutes, type WholeManager } from './routes.ts';
 export function serveFeatures(
   manager: Parameters<typeof controlService>[0] &
     Omit<CopyingModules, 'audit' | 'clock'> & { readonly server: RpcServer },
-  modules: ClusterApiModules<WholeManager> & {
-    readonly wholeApi: Promise<Api>;
-    readonly audit: AuditSource;
-    readonly log: Log;
-  },
+  modules: ClusterApiModules<WholeManager> &
+    PartsModules & {
+      readonly wholeApi: Promise<Api>;
+      readonly audit: AuditSource;
+      readonly log: Log;
+    },
 ): Disposable {
   const { server } = manager;
   server.add('Attachments', 'node', attachmentService(modules));

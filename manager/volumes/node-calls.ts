@@ -18,6 +18,8 @@ import { mayDepart } from '../orchestrator/volumes/operations/departure.ts';
 import { refuseUnreadable } from '../store/releases.ts';
 import type { StoreView } from '../store/view.ts';
 import type { NodeRuns } from './backups/connections.ts';
+import { PartLookups } from './backups/part-lookups.ts';
+import { type PartsModules, partOf } from './backups/parts.ts';
 import { boundedReport, type NodeReport, planReport } from './reports.ts';
 import type { VolumeManager } from './routes.ts';
 
@@ -26,7 +28,8 @@ import type { VolumeManager } from './routes.ts';
 type Modules = Pick<ClusterApiModules<VolumeManager>, 'manager' | 'clock' | 'permits'>;
 
 /** Returns the RPC service for nodes. A node speaks only for itself. */
-export function volumeService(modules: Modules): Implementation<'Volumes'> {
+export function volumeService(modules: Modules & PartsModules): Implementation<'Volumes'> {
+  const lookups = new PartLookups(modules);
   const api = { routes: volumeCallRoutes(handlersOf(modules)), permits: modules.permits };
   return {
     async report(request, call) {
@@ -58,7 +61,9 @@ export function volumeService(modules: Modules): Implementation<'Volumes'> {
     },
     async repository({ volume }, call) {
       const view = await freshView(requireManager(modules), modules.clock, call.signal);
-      return repositoryAccess.toWire(repositoryFor(view, memberOf(view, call), volume));
+      const whole = repositoryFor(view, memberOf(view, call), volume);
+      const hasParts = await lookups.hasParts(view, whole, call.signal);
+      return repositoryAccess.toWire(hasParts ? partOf(whole, 'volumes', view.cluster) : whole);
     },
   };
 }

@@ -7,6 +7,7 @@ import type {
   VolumeView,
 } from '#proto/api/volumes.ts';
 import { openLossesOf } from '#proto/types/volumes/losses.ts';
+import { partAt } from '#proto/types/volumes/parts.ts';
 import { backupModeOf, checkOf } from '#proto/types/volumes/repository.ts';
 import { dataFolderOf, isSameStamp, majorOperationOf } from '#proto/types/volumes/rules.ts';
 import { STEPS } from '#proto/types/volumes/steps.ts';
@@ -61,9 +62,11 @@ export async function volumeViews(
 
 function volumeView(view: StoreView, volume: Volume, nowMs: number): VolumeView {
   const nextBackupMs = nextBackupAtMs(view, volume);
-  const check = checkOf(wholeOf(view).cluster, settingsOfVolume(view, volume).backupRepository?.location);
   const { id, labels = {}, data, copies } = volume;
   const lastBackup = restorableBackupOf(view, volume);
+  const location = settingsOfVolume(view, volume).backupRepository?.location;
+  const { cluster } = wholeOf(view);
+  const check = location && (checkOf(cluster, partAt(location, 'volumes')) ?? checkOf(cluster, location));
   const operation = majorOperationOf(volume);
   const waits = whyStopWaits(view, volume, nowMs)?.reason ?? whyLoadWaits(view, volume);
   return {

@@ -30,6 +30,7 @@ export const PROBLEM_KINDS = [
   'backup-failed',
   'backup-overdue',
   'backup-damaged',
+  'backup-exposed',
   'restore-failed',
   'restore-unsafe',
   'restore-test-failed',

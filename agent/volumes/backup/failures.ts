@@ -62,7 +62,7 @@ const WORDING: Readonly<Record<FailureKind, readonly [FailureCode, problem: stri
   password: [
     'FAILED_PRECONDITION',
     'refuses the password',
-    'Use the password that the repository was created with, or add a new one with "restic key add"',
+    'Use the password that the repository was created with, or add a new one with "restic key add". For the part "volumes" of a repository, that is the output of "shoal backup volumes-password"',
   ],
   locked: [
     'UNAVAILABLE',

@@ -1,11 +1,16 @@
+import { readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
 import { Command } from 'commander';
 import { callApi } from '#proto/api/client.ts';
 import type { CheckedRepositoryView } from '#proto/api/managers.ts';
 import type { VolumeView } from '#proto/api/volumes.ts';
 import { invalid } from '#proto/base/errors.ts';
+import { volumesPasswordOf } from '#proto/base/volumes-password.ts';
 import { checkLines } from '#proto/text/volumes.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import { stackOf } from '#proto/types/stacks.ts';
+import { parsePassword } from '#proto/types/volumes/keys.ts';
 import { clientFor } from '../context.ts';
 import type { EngineClient } from '../engine-client.ts';
 import { readVolumes } from '../progress/volume-status.ts';
@@ -58,6 +63,13 @@ export function backupCommand(): Command {
     .command('verify')
     .description('Read all data of all repositories back now; the exit status is 1 if one is damaged')
     .action((_opts: object, command: Command) => verify(clientFor(command)));
+  backup
+    .command('volumes-password')
+    .description("Print the password with which restic opens the volumes' backups; needs no cluster")
+    .option('--password-file <file>', `file with the backup password (default: ~/${PASSWORD_FILE})`)
+    .action(({ passwordFile: name = join(homedir(), PASSWORD_FILE) }: EnableOpts) =>
+      console.log(volumesPasswordOf(parsePassword({ name, data: readFileSync(name) }))),
+    );
   addMomentCommands(backup);
   return backup;
 }

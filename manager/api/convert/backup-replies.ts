@@ -5,6 +5,7 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryCheck, VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { type BackupSubject, isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
 import { writerName } from '#proto/types/volumes/lines.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
 import { lossesText } from '../../orchestrator/volumes/missing-backups.ts';
 import type { StoreView } from '../../store/view.ts';
 import { timestamp } from './time.ts';
@@ -40,18 +41,19 @@ export function volumeBackupViews(
 export function managersBackupView(cluster: Cluster | undefined): ManagersBackupView | undefined {
   const { backupRepository, backupSchedule } = swarmSettingsOf(cluster?.spec);
   if (backupRepository === undefined) return undefined;
-  const { startedAtMs, last, failure } = cluster?.backup ?? {};
+  const { startedAtMs, last: recorded, failure } = cluster?.backup ?? {};
+  const last = isAt(recorded, backupRepository.location) ? recorded : undefined;
   return {
     Repository: backupRepository.location,
     ...(backupSchedule && backupSchedule !== 'never' && { Schedule: backupSchedule }),
     Running: startedAtMs !== undefined,
-    ...(last?.repository === backupRepository.location &&
+    ...(last &&
       !last.isMissing && {
         LastAt: timestamp(last.atMs),
         LastID: last.id,
         ...(last.warning !== undefined && { Warning: last.warning }),
       }),
-    ...(last?.repository === backupRepository.location && lossOf(last)),
+    ...(last && lossOf(last)),
     ...(failure && { Error: failure.error }),
   };
 }

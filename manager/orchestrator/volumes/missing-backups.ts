@@ -2,6 +2,7 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { isOfCluster, type StoredBackup } from '#proto/types/volumes/backups.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
 import type { Volume } from '#proto/types/volumes/volume.ts';
 import type { StoreView } from '../../store/view.ts';
 import { settingsOfVolume } from './operations/operation.ts';
@@ -13,6 +14,9 @@ export interface RecordedBackup {
   /** Absent for the managers. */
   readonly volume?: Volume;
   readonly backup: VolumeBackup;
+  /** As the labels name it. */
+  readonly location: string;
+  /** The location, or its part that has the backup. */
   readonly repository: string;
   /** The next backup is being written. */
   readonly isRenewed: boolean;
@@ -25,18 +29,18 @@ export function recordedBackups(view: StoreView): RecordedBackup[] {
   const { spec, backup: state } = view.cluster ?? {};
   const ofManagers = {
     backup: state?.last,
-    repository: swarmSettingsOf(spec).backupRepository?.location,
+    location: swarmSettingsOf(spec).backupRepository?.location,
     isRenewed: state?.startedAtMs !== undefined,
   };
   const ofVolumes = Array.from(view.volumes.all(), (volume) => ({
     volume,
     backup: volume.lastBackup,
-    repository: volume.lastBackup && settingsOfVolume(view, volume).backupRepository?.location,
+    location: volume.lastBackup && settingsOfVolume(view, volume).backupRepository?.location,
     isRenewed: volume.operation?.kind === 'backup',
   }));
-  return [ofManagers, ...ofVolumes].flatMap(({ backup, repository, ...rest }) =>
-    backup && repository && (backup.repository ?? repository) === repository
-      ? { backup, repository, ...rest }
+  return [ofManagers, ...ofVolumes].flatMap(({ backup, location, ...rest }) =>
+    backup && location && (backup.repository === undefined || isAt(backup, location))
+      ? { backup, location, repository: backup.repository ?? location, ...rest }
       : [],
   );
 }

@@ -4,6 +4,7 @@ import type { Service } from '#proto/types/objects.ts';
 import type { VolumeBackup } from '#proto/types/volumes/backup-state.ts';
 import { hasLastingNodeFolder, hostFoldersText, tiedNodeOf } from '#proto/types/volumes/host-folders.ts';
 import { folderOfLoss } from '#proto/types/volumes/losses.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
 import type { StoreView } from '../../store/view.ts';
 import { isGone, nodeNameOf } from '../slots.ts';
 import { replacesData, settingsOfVolume, type VolumeRow } from './operations/operation.ts';
@@ -15,7 +16,8 @@ export function restorableBackupOf(view: StoreView, volume: VolumeRow): VolumeBa
   const { lastBackup } = volume;
   if (lastBackup?.isMissing) return undefined;
   const location = settingsOfVolume(view, volume).backupRepository?.location;
-  return location !== undefined && (lastBackup?.repository ?? location) === location ? lastBackup : undefined;
+  if (location === undefined) return undefined;
+  return lastBackup?.repository === undefined || isAt(lastBackup, location) ? lastBackup : undefined;
 }
 
 /** The newest copy of a volume's data outside its node. */

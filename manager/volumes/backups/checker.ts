@@ -1,6 +1,7 @@
 import { messageOf } from '#proto/base/errors.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { RepositoryCheck } from '#proto/types/volumes/backup-state.ts';
+import { PARTS, partAt } from '#proto/types/volumes/parts.ts';
 import { repositoryAccessOf } from '#proto/types/volumes/repository.ts';
 import { withBackupState } from '../../control/backup-state.ts';
 import {
@@ -16,6 +17,7 @@ import { managersRun } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreEvent } from '../../store/view.ts';
 import { markMissingBackups } from './missing.ts';
+import { partOf } from './parts.ts';
 import type { Repositories } from './repositories.ts';
 
 export interface CheckerModules extends DutyModules {
@@ -64,7 +66,10 @@ async function verify(
   signal: AbortSignal,
 ): Promise<Parameters<typeof afterCheck>[2]> {
   try {
-    const access = repositoryAccessOf(store.view(), labels);
+    const view = store.view();
+    const whole = repositoryAccessOf(view, labels);
+    const part = PARTS.find((each) => partAt(whole.repository, each) === check.repository);
+    const access = part ? partOf(whole, part, view.cluster) : whole;
     await markMissingBackups(access, { store, repositories }, signal);
     return await repositories.verify(access, nextPartOf(check), signal);
   } catch (error) {

@@ -1,17 +1,19 @@
-import { messageOf } from '#proto/base/errors.ts';
+import { messageOf, refused } from '#proto/base/errors.ts';
 import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import type { ManagersBackup } from '#proto/types/volumes/backup-state.ts';
-import { repositoryOfManagers } from '#proto/types/volumes/repository.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
+import { isSwarmsPassword, repositoryOfManagers } from '#proto/types/volumes/repository.ts';
 import { backupDueAtMs, withBackupState } from '../../control/backup-state.ts';
 import { type DutyModules, runDuty } from '../../leader/duty.ts';
 import { mayWriteTable } from '../../store/releases.ts';
 import { retryOutOfSequence } from '../../store/retry.ts';
 import type { StoreEvent, StoreView } from '../../store/view.ts';
+import { hasParts, partOf } from './parts.ts';
 import type { Repositories } from './repositories.ts';
 
 export interface BackupKeeperModules extends DutyModules {
-  readonly repositories: Pick<Repositories, 'prepare' | 'save'>;
+  readonly repositories: Pick<Repositories, 'list' | 'prepare' | 'save'>;
   /** Returns the managers' state in the format of a backup, with secrets. */
   readonly contents: () => AsyncIterable<Uint8Array>;
   /** Returns a temporary folder with the images that no registry has; undefined if there are none. */
@@ -65,14 +67,23 @@ type Outcome = Pick<ManagersBackup, 'last' | 'failure'>;
 async function backUp(modules: BackupKeeperModules, signal: AbortSignal): Promise<Outcome> {
   const { store, repositories, contents, clock, log } = modules;
   try {
-    const access = await repositories.prepare(() => repositoryOfManagers(store.view()), signal);
+    const whole = repositoryOfManagers(store.view());
+    const isInPart = await hasParts(store.view(), whole, modules, signal);
+    const access = await (isInPart
+      ? preparePart(whole, modules, signal)
+      : repositories.prepare(() => whole, signal));
     const keep = swarmSettingsOf(store.view().cluster?.spec).backupKeep;
     // The schedule follows the store's clock.
     const atMs = Math.floor(clock.wallMs());
-    const { imagesId, error } = await saveImages(access, modules, signal);
+    const { imagesId, error } = await saveImages(access, isInPart, modules, signal);
     const written = await repositories.save(access, {
-      of: { ...(imagesId && { imagesId }) },
-      source: contents,
+      of: { isInPart, ...(imagesId && { imagesId }) },
+      async *source() {
+        // The state would carry the new password into a repository that the former one opens.
+        if (!isSwarmsPassword(store.view(), whole.password))
+          throw refused("the swarm's password has changed during the backup: start it again");
+        yield* contents();
+      },
       keep,
       signal,
     });
@@ -88,20 +99,39 @@ async function backUp(modules: BackupKeeperModules, signal: AbortSignal): Promis
   }
 }
 
+/**
+ * Before its first backup, also prepares the part `volumes`. That shows that the storage is mounted if volumes have backups, and
+ * no node may create that part once the managers have one.
+ */
+async function preparePart(
+  whole: RepositoryAccess,
+  { store, repositories }: BackupKeeperModules,
+  signal: AbortSignal,
+): Promise<RepositoryAccess> {
+  const { cluster } = store.view();
+  const managers = partOf(whole, 'managers', cluster);
+  if (isAt(cluster?.backup?.last, whole.repository))
+    return await repositories.prepare(() => managers, signal);
+  const volumes = partOf(whole, 'volumes');
+  await repositories.prepare(
+    () => ({ ...volumes, mayCreate: repositoryOfManagers(store.view()).mayCreate }),
+    signal,
+  );
+  return await repositories.prepare(() => ({ ...managers, hasBackups: false, mayCreate: true }), signal);
+}
+
 /** The state is worth saving also without the images. */
 async function saveImages(
   access: RepositoryAccess,
+  isInPart: boolean,
   { repositories, exportImages }: BackupKeeperModules,
   signal: AbortSignal,
 ): Promise<{ readonly imagesId?: string; readonly error?: string }> {
   try {
     await using folder = await exportImages(signal);
     if (folder === undefined) return {};
-    return {
-      imagesId: (
-        await repositories.save(access, { of: { holdsImages: true }, source: folder.path, keep: {}, signal })
-      ).id,
-    };
+    const request = { of: { holdsImages: true, isInPart }, source: folder.path, keep: {}, signal };
+    return { imagesId: (await repositories.save(access, request)).id };
   } catch (error) {
     signal.throwIfAborted();
     return { error: `the backup lacks the images that no registry has: ${messageOf(error)}` };

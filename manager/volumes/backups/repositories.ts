@@ -12,7 +12,7 @@ export interface Repositories {
   save(
     access: RepositoryAccess,
     request: {
-      readonly of: Pick<BackupSubject, 'holdsImages' | 'imagesId'>;
+      readonly of: Pick<BackupSubject, 'holdsImages' | 'imagesId' | 'isInPart'>;
       readonly source: string | (() => AsyncIterable<Uint8Array>);
       readonly keep: Retention;
       readonly signal: AbortSignal;

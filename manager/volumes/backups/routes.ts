@@ -19,6 +19,7 @@ import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
 import { StoreMachine } from '../../store/machine.ts';
 import { type StoreView, wholeOf } from '../../store/view.ts';
 import { lineViews, restoredClusterRoutes, sourceOf } from './lines.ts';
+import { findBackups, volumesAccessOf } from './parts.ts';
 import type { Repositories } from './repositories.ts';
 import { surveyBackup } from './survey.ts';
 import { type GivenRepository, givenAccess, tryRepository } from './trial.ts';
@@ -69,7 +70,8 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
     // Backups are found by name, which another project or cluster may have had before.
     const volume = view.whole ? findVolume(view, name) : view.volumes.get(name);
     const access = repositoryAccessOf(wholeOf(view), volume?.labels);
-    const backups = await modules.repositories.list(access, signal);
+    const part = await volumesAccessOf(wholeOf(view), access, modules, signal);
+    const backups = await modules.repositories.list(part, signal);
     const views = volumeBackupViews(backups, access, { name, uid: volume?.data?.stamp.uid });
     return json(views.filter(({ Origin }) => !view.whole || Origin === 'this volume'));
   });
@@ -82,7 +84,7 @@ export function repositoryRoutes(modules: RepositoryApiModules): Route[] {
     implement('POST /shoal/repositories/try', tryOut),
     implement('POST /shoal/managers-backup/lines', async (request) => {
       const access = givenAccess(decodeBody(restoreBody, await request.json<unknown>()));
-      return json(lineViews(await modules.repositories.list(access, request.signal)));
+      return json(lineViews((await findBackups(access, modules, request.signal)).backups));
     }),
     implement('POST /shoal/managers-backup/restore', (request) => restore(modules, request)),
   ];
@@ -110,9 +112,10 @@ async function restore(
 ): Promise<Answer<'POST /shoal/managers-backup/restore'>> {
   const body = decodeBody(restoreBody, await request.json<unknown>());
   const addresses = restoreRequest(request.query);
-  const access = givenAccess(body);
-  const backups = await repositories.list(access, request.signal);
-  const chosen = chooseManagersBackup(backups, body.backupId, access.repository);
+  const given = givenAccess(body);
+  const { backups, accessOf } = await findBackups(given, { repositories }, request.signal);
+  const chosen = chooseManagersBackup(backups, body.backupId, given.repository);
+  const access = accessOf(chosen);
   const { id, imagesId } = chosen;
   const source = { ...addresses.source, ...sourceOf(chosen, backups, body.backupId !== undefined) };
   const chunks = await repositories.readFile(access, id, request.signal);

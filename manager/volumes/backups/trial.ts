@@ -1,6 +1,6 @@
 import type { TriedRepositoryView } from '#proto/api/managers.ts';
 import { decodeText } from '#proto/base/env-file.ts';
-import { invalid, messageOf } from '#proto/base/errors.ts';
+import { invalid, messageOf, refused } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { repositoryAccess } from '#proto/convert/volume.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -10,11 +10,15 @@ import { swarmSettingsOf } from '#proto/types/settings/read.ts';
 import { refuseReadOnly } from '#proto/types/trial.ts';
 import type { RepositoryAccess } from '#proto/types/volumes/assigned.ts';
 import { parseKeys, parsePassword } from '#proto/types/volumes/keys.ts';
-import { hasBackupsIn } from '#proto/types/volumes/repository.ts';
+import { isAt } from '#proto/types/volumes/parts.ts';
+import { hasBackupsIn, isSwarmsPassword } from '#proto/types/volumes/repository.ts';
 import { nodeNameOf } from '../../orchestrator/slots.ts';
-import { runsRelease } from '../../store/releases.ts';
+import { exposedBackups } from '../../orchestrator/volumes/exposed-backups.ts';
+import { recordedBackups } from '../../orchestrator/volumes/missing-backups.ts';
+import { managersRun, runsRelease } from '../../store/releases.ts';
 import { compareTexts } from '../../store/tree.ts';
 import type { StoreView } from '../../store/view.ts';
+import { isUndivided, partOf, recordedParts } from './parts.ts';
 import type { Repositories } from './repositories.ts';
 
 /** A repository as a user's request names it. */
@@ -26,11 +30,12 @@ export interface GivenRepository {
 }
 
 interface Modules {
-  readonly repositories: Pick<Repositories, 'prepare'>;
+  readonly repositories: Pick<Repositories, 'list' | 'prepare'>;
   readonly dialer: Pick<RpcDialer, 'client'>;
 }
 
 const RELEASE = '0.5.0';
+const PARTS_RELEASE = '0.7.0';
 /** A trial may have to wait for a connection. restic itself gives up on a silent repository within a minute. */
 const TRIAL_MS_MAX = 15 * 60_000;
 
@@ -67,11 +72,7 @@ export async function tryRepository(
   const textOf = (name = ''): string => decodeText(view.secrets.byName(name)?.spec.data ?? new Uint8Array());
   const { password = textOf(backupPasswordSecret), keys = textOf(backupKeysSecret) } = given;
   const found = givenAccess({ ...given, password, keys });
-  const hasBackups = hasBackupsIn(view, found.repository);
-  const access = await modules.repositories.prepare(
-    () => ({ ...found, hasBackups, mayCreate: true }),
-    signal,
-  );
+  const access = await prepareLocation(view, found, modules, signal);
   // Nodes before release 0.6.0 do not ask the leader for connections.
   const trials = new Limiter(backupConnectionsMax);
   const Nodes = await Promise.all(
@@ -81,11 +82,53 @@ export async function tryRepository(
     })),
   );
   return {
-    Repository: access.repository,
+    Repository: found.repository,
     Nodes: Nodes.sort((a, b) => compareTexts(a.Name, b.Name)),
     HasPassword: password === textOf(backupPasswordSecret),
     HasKeys: keys === textOf(backupKeysSecret),
   };
+}
+
+/** Creates the parts of a location, unless it is undivided. Returns the access that workers get. */
+async function prepareLocation(
+  view: StoreView,
+  given: RepositoryAccess,
+  modules: Modules,
+  signal: AbortSignal,
+): Promise<RepositoryAccess> {
+  const prepare = (access: RepositoryAccess): Promise<RepositoryAccess> =>
+    modules.repositories.prepare(() => access, signal);
+  const whole = { ...given, hasBackups: hasBackupsIn(view, given.repository) };
+  const recorded = recordedParts(view, whole.repository);
+  const hasParts = recorded ?? !(await isUndivided(whole, modules, signal));
+  const objection = recorded === undefined && whyNotUsed(view, whole, hasParts);
+  if (objection) throw refused(`${objection}\nNo setting was changed`);
+  if (!hasParts) return await prepare(whole);
+  const volumes = await prepare({ ...partOf(whole, 'volumes'), mayCreate: true });
+  const hasBackups = isAt(view.cluster?.backup?.last, whole.repository);
+  await prepare({ ...partOf(whole, 'managers'), hasBackups, mayCreate: true });
+  return volumes;
+}
+
+/** Returns why the swarm must not begin to write to a location. */
+function whyNotUsed(
+  view: StoreView,
+  { repository, password }: RepositoryAccess,
+  hasParts: boolean,
+): string | undefined {
+  if (!hasParts) {
+    const isProtected = recordedBackups(view).some(
+      (each) => !each.volume && each.repository !== each.location,
+    );
+    return isProtected
+      ? `workers could read the managers' backups in repository ${repository}, which is not divided into managers and volumes: choose a new one. To restore a volume from it, give the volume the labels shoal.backup.repository and shoal.backup.password-secret`
+      : undefined;
+  }
+  if (!managersRun(view, PARTS_RELEASE))
+    return `managers before Shoal ${PARTS_RELEASE} cannot use a new repository: upgrade all managers first`;
+  if (isSwarmsPassword(view, password) && exposedBackups(view).length > 0)
+    return `workers know the swarm's password, so it cannot protect repository ${repository}: write a new one to a file with "openssl rand -base64 32", and add --password-file`;
+  return undefined;
 }
 
 async function tryOn(

@@ -12,6 +12,7 @@ import { settingsOfVolume } from '../../orchestrator/volumes/operations/operatio
 import { findVolume } from '../../orchestrator/volumes/operations/requests.ts';
 import type { StoreView } from '../../store/view.ts';
 import { wholeOf } from '../../store/view.ts';
+import { volumesAccessOf } from '../backups/parts.ts';
 import type { Repositories } from '../backups/repositories.ts';
 
 /* Finds the volumes that a restore is about, and reads their backups. */
@@ -69,7 +70,8 @@ export async function readCatalog(
   const accesses = labels.map((each) => repositoryAccessOf(wholeOf(view), each));
   let backups: StoredBackup[] = [];
   for (const access of new Map(accesses.map((each) => [each.repository, each])).values()) {
-    const all = await repositories.list(access, signal);
+    const part = await volumesAccessOf(wholeOf(view), access, { repositories }, signal);
+    const all = await repositories.list(part, signal);
     backups = backups.concat(all.filter((backup) => isRestorable(view, backup, access)));
   }
   return { backups: backups.sort((a, b) => a.atMs - b.atMs), access: accesses[0] as RepositoryAccess };

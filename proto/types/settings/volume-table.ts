@@ -51,7 +51,7 @@ export const INHERITED_SETTINGS = {
   backupPasswordSecret: {
     label: 'shoal.backup.password-secret',
     type: types.plainText('the name of a secret'),
-    help: 'This secret has the password that encrypts the repository.',
+    help: "This secret has the password of the repository. A worker gets a volume's own password, but not the swarm's.",
     ...VOLUME,
   },
   backupKeysSecret: {

@@ -39,6 +39,7 @@ export function tagsOf(subject: BackupSubject): string[] {
     stack && `stack=${stack}`,
     subject.volumesElsewhere && `elsewhere=${subject.volumesElsewhere.join('+')}`,
     moment && `moment=${[moment.beganAtMs, ...moment.volumes].join('+')}`,
+    subject.isInPart && 'part',
     imagesId && `images=${imagesId}`,
     !volume && line && `ancestors=${formatAncestors(line.ancestors)}`,
   ];
@@ -65,6 +66,7 @@ export function subjectOf(tags: readonly string[]): BackupSubject | undefined {
     clusterId,
     epoch: Number(epoch),
     ...(id && { line: { id, ancestors: parseAncestors(ancestors) } }),
+    ...(tags.includes('part') && { isInPart: true }),
   };
   if (tags.includes('managers')) return { ...cluster, ...(imagesId && { imagesId }) };
   if (tags.includes('images')) return { ...cluster, holdsImages: true };

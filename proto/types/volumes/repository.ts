@@ -1,3 +1,4 @@
+import { decodeText } from '../../base/env-file.ts';
 import { refused, type ShoalError } from '../../base/errors.ts';
 import type { Cluster, SecretOrConfig } from '../objects.ts';
 import { REPOSITORY, type Repository } from '../settings/backup-types.ts';
@@ -8,9 +9,13 @@ import { type ByName, findByNames, fullNamesOf, STACK_LABEL } from '../stacks.ts
 import type { RepositoryAccess } from './assigned.ts';
 import type { RepositoryCheck } from './backup-state.ts';
 import { parseKeys, parsePassword, type SecretText } from './keys.ts';
+import { isAt } from './parts.ts';
 import type { Volume } from './volume.ts';
 
-/* From the labels `shoal.backup.*` and the secrets that they name to what restic needs. */
+/*
+ * From the labels `shoal.backup.*` and the secrets that they name to what restic needs. These accesses have the location and the
+ * password as the labels name them. manager/volumes/backups/parts.ts turns them into those that a node may get.
+ */
 
 /** The parts of the store that decide on a repository. */
 export interface RepositoryView {
@@ -133,8 +138,23 @@ export function checkOf(
 }
 
 export function hasBackupsIn({ cluster, volumes }: RepositoryView, location: string): boolean {
-  if (cluster?.backup?.last?.repository === location) return true;
-  return Iterator.from(volumes.all()).some(({ lastBackup }) => lastBackup?.repository === location);
+  if (isAt(cluster?.backup?.last, location)) return true;
+  return Iterator.from(volumes.all()).some(({ lastBackup }) => isAt(lastBackup, location));
+}
+
+/** Whether this is the password of the managers' backups. */
+export function isSwarmsPassword({ cluster, secrets }: RepositoryView, password: string): boolean {
+  const name = cluster?.spec.labels?.[backupPasswordSecret.label];
+  const secret = name ? findByNames(secrets, [name]) : undefined;
+  return secret !== undefined && decodeText(secret.spec.data).trim() === password;
+}
+
+/** Whether a volume with these labels inherits the swarm's password, or names a secret with the same value. */
+export function usesSwarmsPassword(view: RepositoryView, labels: LabelMap = {}): boolean {
+  const name = labels[backupPasswordSecret.label];
+  if (name === undefined) return true;
+  const secret = findByNames(view.secrets, fullNamesOf(name, labels));
+  return secret !== undefined && isSwarmsPassword(view, decodeText(secret.spec.data).trim());
 }
 
 function repositoryIn(settings: LabelMap): Repository {

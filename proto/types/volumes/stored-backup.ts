@@ -21,6 +21,8 @@ export interface BackupSubject extends Writer {
   readonly contents?: BackupContents;
   /** It has the images that belong to a backup of the managers. */
   readonly holdsImages?: boolean;
+  /** It was written to the part `managers` of a location (parts.ts), which no worker can open. */
+  readonly isInPart?: boolean;
   /** For the managers' state: the backup with its images, if it needs any. */
   readonly imagesId?: string;
 }

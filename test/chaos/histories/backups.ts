@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { createParts } from '#test/support/engine/restic-repository.ts';
 import { readAt } from './client.ts';
 import type { History } from './history.ts';
 import { type Moment, withAll } from './model.ts';
 import type { Restore } from './plan.ts';
-import { createRepository } from './repository.ts';
 
 /** A machine in no swarm, which only histories with a drill have. */
 export const SPARE = 'w3';
@@ -18,7 +18,7 @@ export async function backUp(history: History): Promise<void> {
 /** Returns the command that enables backups. Their schedule is hours away, so the model knows of every backup. */
 function prepareBackups(history: History): string {
   const { folder } = history.lab.cluster;
-  createRepository(join(folder, 'repository'), PASSWORD);
+  createParts(join(folder, 'repository'), PASSWORD);
   writeFileSync(join(folder, 'password'), PASSWORD);
   return `shoal backup enable ${repositoryOf(history)} --schedule '0 ${(new Date().getUTCHours() + 12) % 24} * * *'`;
 }

@@ -58,7 +58,8 @@ async function backUpAndRestore(
 async function checkAllMissing(t: ExecutionContext, cluster: E2eCluster): Promise<void> {
   const { code, out } = await cluster.tryShoal('m1', ['backup', 'verify']);
   t.is(code, 1);
-  t.regex(out, /no longer has backup \w+ of the managers, backup \w+ of volume shop_data/);
+  t.regex(out, /no longer has backup \w+ of the managers/);
+  t.regex(out, /no longer has backup \w+ of volume shop_data/);
   t.regex((await cluster.tryShoal('m1', ['status'])).out, /volume shop_wal: its last backup is missing/);
   t.is((await cluster.get<VolumeView>('m1', '/shoal/volumes/shop_data')).LastBackup, undefined);
 }
@@ -90,7 +91,7 @@ test.serial(
       renameSync(`${folder}-away`, folder);
       await cluster.shoal('m1', ['backup', 'verify']);
 
-      for (const file of globSync(join(folder, 'snapshots/*'))) rmSync(file);
+      for (const file of globSync(join(folder, '*/snapshots/*'))) rmSync(file);
       await checkAllMissing(t, cluster);
       await cluster.shoal('m1', ['backup', 'now']);
       t.notRegex((await cluster.tryShoal('m1', ['status'])).out, /missing/);

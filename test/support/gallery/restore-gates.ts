@@ -40,7 +40,7 @@ ${findProgram('restic')} "$@" || exit
 
 const GATES = {
   async download(stack) {
-    const pipe = join(stack.repository, 'held');
+    const pipe = join(stack.repository, 'volumes/held');
     execFileSync('mkfifo', [pipe]);
     const writer = await waitFor('restic waits', () => openSync(pipe, flags.O_WRONLY | flags.O_NONBLOCK));
     return () => {

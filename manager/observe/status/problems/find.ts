@@ -11,6 +11,7 @@ import type { ProblemContext } from './context.ts';
 import { dnsProblems } from './dns.ts';
 import { dueJobProblemOf } from './due-jobs.ts';
 import { exportProblems } from './export.ts';
+import { exposedBackupProblems } from './exposed-backups.ts';
 import { failoverProblems } from './failovers.ts';
 import { jobProblemOf } from './jobs.ts';
 import { withRefusedLogin } from './logins.ts';
@@ -60,6 +61,7 @@ export function* problemSearch(context: ProblemContext): Generator<undefined, Pr
     ...[managersBackupProblemOf(context) ?? []].flat(),
     ...[...view.volumes.all()].flatMap((volume) => pauseProblemOf(context, volume) ?? []),
     ...missingBackupProblems(context),
+    ...exposedBackupProblems(context),
     ...repositoryProblems(context),
     ...certificateProblems(context),
     ...dnsProblems(view),

@@ -67,7 +67,7 @@ export function startControlPlane(
     Dispatcher,
     LeaderReports,
     Control,
-    Volumes: volumeService(api),
+    Volumes: volumeService({ ...api, repositories: { list: () => Promise.resolve([]) } }),
     VolumeLeases: leaseService(api),
   });
   return { store, control };

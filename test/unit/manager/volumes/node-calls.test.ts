@@ -3,6 +3,7 @@ import type { Change } from '#manager/store/changes.ts';
 import { withoutStoredFields } from '#manager/store/unstored.ts';
 import { volumeService } from '#manager/volumes/node-calls.ts';
 import { LIMITS } from '#proto/base/limits.ts';
+import { volumesPasswordOf } from '#proto/base/volumes-password.ts';
 import { reportedVolume } from '#proto/convert/volume.ts';
 import type { VolumeReport } from '#proto/gen/shoal.ts';
 import type { CallInfo } from '#proto/rpc/types.ts';
@@ -24,10 +25,15 @@ async function labWith(...changes: Change[]): Promise<ApiLab> {
   return lab;
 }
 
+/** The storage is empty. */
+function serviceOf({ modules }: ApiLab): ReturnType<typeof volumeService> {
+  return volumeService({ ...modules, repositories: { list: () => Promise.resolve([]) } });
+}
+
 /** Reports volumes; their name is `data` unless they have another. */
 async function report(lab: ApiLab, by: string, ...volumes: Partial<ReportedVolume>[]): Promise<void> {
   const wire = volumes.map((each) => reportedVolume.toWire({ name: 'data', asides: [], ...each }));
-  await volumeService(lab.modules).report({ volumes: wire } as VolumeReport, callBy(by));
+  await serviceOf(lab).report({ volumes: wire } as VolumeReport, callBy(by));
 }
 
 test("report: replaces the node's own copies", async (t) => {
@@ -116,10 +122,53 @@ test('repository: only the node of a running backup or restore gets the password
   const labels = { 'shoal.backup.repository': '/backups', 'shoal.backup.password-secret': 'key' };
   await using lab = await labWith(volumeOn('w1', { labels, operation: operationOn('w2') }));
   await lab.control.secrets.create({ name: 'key', data: Buffer.from('open sesame') });
-  const ask = (by: string): Promise<unknown> =>
-    volumeService(lab.modules).repository({ volume: 'data' }, callBy(by));
+  const ask = (by: string): Promise<unknown> => serviceOf(lab).repository({ volume: 'data' }, callBy(by));
   for (const by of ['w1', 'w2']) await t.throwsAsync(ask(by), { code: 'FORBIDDEN' });
   await lab.write(volumeOn('w1', { labels, operation: operationOn('w1', { kind: 'backup' }) }));
   t.like(await ask('w1'), { repository: '/backups', password: 'open sesame' });
   await t.throwsAsync(ask('w2'), { code: 'FORBIDDEN' });
+});
+
+test("repository: no label of a volume, and no record that a worker reports, gets it the swarm's password", async (t) => {
+  await using lab = await labWith();
+  for (const name of ['key', 'copy'])
+    await lab.control.secrets.create({ name, data: Buffer.from('open sesame') });
+  const cluster = withoutStoredFields(lab.view.cluster as Cluster);
+  const ofSwarm = { 'shoal.backup.repository': '/backups', 'shoal.backup.password-secret': 'key' };
+  await lab.write({
+    kind: 'putCluster',
+    cluster: { ...cluster, spec: { ...cluster.spec, labels: ofSwarm } },
+  });
+  const operation = operationOn('w1', { kind: 'backup' });
+  for (const repository of ['/backups', '/own'])
+    for (const secret of [{}, { 'shoal.backup.password-secret': 'copy' }]) {
+      const lastBackup = { id: 'b', atMs: 1, sizeBytes: 1, repository };
+      const labels = { 'shoal.backup.repository': repository, ...secret };
+      await lab.write(volumeOn('w1', { labels, operation, lastBackup }));
+      t.like(await serviceOf(lab).repository({ volume: 'data' }, callBy('w1')), {
+        repository: `${repository}/volumes`,
+        password: volumesPasswordOf('open sesame'),
+      });
+    }
+});
+
+test('repository: if a slow storage outlasts a call, the next call gets the result', async (t) => {
+  const labels = { 'shoal.backup.repository': '/backups', 'shoal.backup.password-secret': 'key' };
+  await using lab = await labWith(
+    volumeOn('w1', { labels, operation: operationOn('w1', { kind: 'backup' }) }),
+  );
+  await lab.control.secrets.create({ name: 'key', data: Buffer.from('open sesame') });
+  const first = new AbortController();
+  let listings = 0;
+  const list = async (): Promise<never[]> => {
+    listings += 1;
+    first.abort();
+    return [];
+  };
+  const service = volumeService({ ...lab.modules, repositories: { list } });
+  await service.repository({ volume: 'data' }, { ...callBy('w1'), signal: first.signal });
+  await service.repository({ volume: 'data' }, callBy('w1'));
+  t.is(listings, 1);
+  await service.repository({ volume: 'data' }, callBy('w1'));
+  t.is(listings, 2, 'a result that was delivered is not kept');
 });

@@ -51,6 +51,7 @@ async function lead(
 ): Promise<number> {
   let attempts = 0;
   const repositories: BackupKeeperModules['repositories'] = {
+    list: () => Promise.resolve([]),
     prepare: (accessNow) => Promise.resolve(accessNow()),
     save: ({ repository }) =>
       ++attempts <= failures
@@ -129,7 +130,7 @@ async function check(
 test('reading back: one part a day; a later leader makes up for missed days, so all is read in four weeks', async (t) => {
   await using opened = await open(DAILY);
   await lead(opened, 1);
-  const state = (): RepositoryCheck | undefined => checkOf(opened.store.view().cluster, '/r');
+  const state = (): RepositoryCheck | undefined => checkOf(opened.store.view().cluster, '/r/managers');
   t.deepEqual(await check(opened, 1.5), ['1/28', '2/28']);
   t.is(state()?.allReadAtMs, undefined);
   await opened.clock.advance(26 * DAY_MS);

@@ -1,6 +1,8 @@
 import { createCipheriv, hash, randomBytes, scryptSync } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { volumesPasswordOf } from '#proto/base/volumes-password.ts';
+import { partAt } from '#proto/types/volumes/parts.ts';
 
 const SCRYPT = { N: 16, r: 1, p: 1 };
 /** Any irreducible polynomial of degree 53 will do. */
@@ -20,6 +22,12 @@ export function createRepository(folder: string, password: string): void {
   writeFileSync(join(folder, 'keys', hash('sha256', key)), key);
   const config = { version: 2, id: randomBytes(32).toString('hex'), chunker_polynomial: CHUNKER_POLYNOMIAL };
   writeFileSync(join(folder, 'config'), seal(config, master));
+}
+
+/** Creates both parts of a location in the same way. */
+export function createParts(location: string, password: string): void {
+  createRepository(partAt(location, 'managers'), password);
+  createRepository(partAt(location, 'volumes'), volumesPasswordOf(password));
 }
 
 function partsOf(key: Buffer): [encrypt: Buffer, k: Buffer, r: Buffer] {
