@@ -10,7 +10,7 @@ import { accountsIn } from '../files/accounts.ts';
 import type { MountSource } from '../files/mount-sources.ts';
 import { openWithoutWaiting } from '../linux/files/handle.ts';
 import { maybeReadText } from '../linux/files/maybe-read.ts';
-import { mountOf } from '../linux/files/mounts.ts';
+import { isWithin, mountOf } from '../linux/files/mounts.ts';
 import type { Machine } from '../linux/machine.ts';
 import { applicableProfile, hasAppArmor, loadDefaultProfile } from '../linux/security/apparmor.ts';
 import { DEFAULT_PROFILE } from '../linux/security/default-profile.ts';
@@ -22,6 +22,7 @@ import { machineResolvConf, RESOLV_CONF } from '../networks/resolv-conf.ts';
 import { requestedCapabilities } from '../oci/capabilities.ts';
 import { type ContainerPlan, ociConfig } from '../oci/config.ts';
 import { accessOption, bindMount, replacesDev, sharedMemory, tmpfsMount } from '../oci/mounts.ts';
+import { withPlacesInRoot } from '../oci/places.ts';
 import { appArmorProfile, seccompChoice, wantsDefaultProfile } from '../oci/security.ts';
 import type { OciConfig, OciMount } from '../oci/types.ts';
 import { resolveUser } from '../oci/user.ts';
@@ -34,7 +35,6 @@ import {
   userNamespaceOf,
 } from './namespaces.ts';
 import type { ContainerSpec, MountPoint } from './record.ts';
-import { workdirForRuntime } from './working-directory.ts';
 
 type Modules = Pick<
   CoreModules,
@@ -103,13 +103,10 @@ export class BundleWriter {
     return choice === 'default' ? seccomp.forCapabilities(wanted) : seccomp.forProfile(choice);
   }
 
-  #config(
-    spec: ContainerSpec,
-    { sandbox, sources, mounts, variables }: Prepared,
-    filter: string | undefined,
-  ): OciConfig {
+  #config(spec: ContainerSpec, prepared: Prepared, filter: string | undefined): OciConfig {
     const { opts, machine, containers, cdi } = this.#modules;
     const { config, hostConfig } = spec;
+    const { sandbox, variables } = prepared;
     const withInit = hostConfig.Init ?? opts.defaults?.container?.init ?? false;
     const command = [spec.path, ...spec.args];
     const propagation = rootPropagation(spec.mounts);
@@ -118,12 +115,9 @@ export class BundleWriter {
     const named = profileOf(hostConfig, opts.defaults);
     const profile = named === undefined ? undefined : applicableProfile(named);
     const root = join(this.#modules.runtime.bundle(spec.id), 'rootfs');
+    const requested = this.#requestedMounts(spec, prepared);
     const plan: ContainerPlan = {
-      config: {
-        ...config,
-        Env: [...fromLinks, ...(config.Env ?? []), ...variables],
-        WorkingDir: workdirForRuntime(root, spec),
-      },
+      config: { ...config, Env: [...fromLinks, ...(config.Env ?? []), ...variables] },
       hostConfig,
       args: withInit ? [INIT_PLACE, '--', ...command] : command,
       hostname: this.hostnameOf(spec),
@@ -133,11 +127,7 @@ export class BundleWriter {
         ...this.#sharedMemory(spec),
         ...this.#etcFiles(spec, sandbox),
         ...(withInit ? [bindMount(initProgram(), INIT_PLACE, ['bind', 'ro'])] : []),
-        ...spec.mounts
-          .filter(({ type }) => type === 'tmpfs')
-          .map(({ destination, options = [] }) => tmpfsMount(destination, options)),
-        ...sources.map((source) => ociMount(source, machine)),
-        ...mounts,
+        ...requested.map(({ mount }) => mount),
       ],
       cgroupsPath: cgroupPath(opts, spec),
       machine,
@@ -147,7 +137,36 @@ export class BundleWriter {
       ...(users === undefined ? {} : { idMaps: users.maps }),
     };
     const edits = requestedEdits(hostConfig, () => cdi.read());
-    return withReadOnlyAfterHooks(edits.reduce(withCdiEdits, ociConfig(plan)));
+    const untrusted = requested.filter(({ isTrusted }) => !isTrusted).map(({ mount }) => mount);
+    return withReadOnlyAfterHooks(
+      withPlacesInRoot(edits.reduce(withCdiEdits, ociConfig(plan)), root, untrusted),
+    );
+  }
+
+  /** Returns the mounts of the spec, and its secrets and configs. A trusted one may replace the runtime's own paths. */
+  #requestedMounts(
+    spec: ContainerSpec,
+    { sources, mounts }: Prepared,
+  ): { mount: OciMount; isTrusted: boolean }[] {
+    return [
+      ...spec.mounts
+        .filter(({ type }) => type === 'tmpfs')
+        .map(({ destination, options = [] }) => ({
+          mount: tmpfsMount(destination, options),
+          // With `tmpcopyup`, crun fills the tmpfs with the image's files.
+          isTrusted: !isWithin(destination, '/proc') && !options.includes('tmpcopyup'),
+        })),
+      ...sources.map((source) => ({
+        mount: ociMount(source, this.#modules.machine),
+        isTrusted: this.isOfHost(source.point),
+      })),
+      ...mounts.map((mount) => ({ mount, isTrusted: false })),
+    ];
+  }
+
+  /** Whether the source of a mount is a path that the host's administrator has chosen. */
+  protected isOfHost({ type }: MountPoint): boolean {
+    return type === 'bind';
   }
 
   /**

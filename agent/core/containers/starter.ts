@@ -8,6 +8,7 @@ import { resolverOf, storedCgroupParent } from '../defaults.ts';
 import type { ClusterAttachment, MemoryInputs } from '../engine.ts';
 import { STARTING } from '../execs/health-state.ts';
 import { prepareSources } from '../files/mount-sources.ts';
+import { holdKernelFolders } from '../files/runtime-paths.ts';
 import { Cgroup } from '../linux/cgroups/cgroup.ts';
 import { maybeLowerIoWeight } from '../linux/cgroups/low-weights.ts';
 import { pathsIn, unmountIfMountedAsync } from '../linux/files/mounts.ts';
@@ -141,12 +142,18 @@ export class Starter implements AsyncDisposable {
     const mounts = [...writeMemoryFiles(bundle, owned, users, dirname(rootfs.logPath(spec.id))), ...socket];
     writeVariables(bundle, variables);
     await this.#bundles.write(spec, { sandbox, sources, mounts, variables });
-    const supervised = await runtime.create(this.#supervision(spec));
+    const supervised = await this.#create(spec);
     const { OomScoreAdj = 0 } = spec.hostConfig;
     if (users && OomScoreAdj < 0) setOomScore(supervised.init.pid, OomScoreAdj);
     if (spec.extras?.hasLowIoWeight) maybeLowerIoWeight(this.cgroup(spec));
     if (container.io.hasClients) container.io.connect(runtime.attachPath(spec.id));
     await settleBoth(this.#storeRunning(container, supervised, sandbox), this.#startProcess(container));
+  }
+
+  async #create(spec: ContainerSpec): Promise<Supervised> {
+    const { runtime } = this.#core;
+    using _folders = holdKernelFolders(join(runtime.bundle(spec.id), 'rootfs'));
+    return await runtime.create(this.#supervision(spec));
   }
 
   /** Returns the container's mounts. Stores the folders that plugins have chosen, which `docker inspect` shows. */

@@ -172,7 +172,7 @@ export class ContainerFiles {
       const mounts = await volumeDrivers.use(spec.mounts, folder);
       await rootfs.mount(spec.id, spec.imageId, target, users);
       const binds = wholeSources({ containerId: spec.id, mounts, folder }, { rootfs, users }).map(
-        ({ path, point: { subpath, destination } }) => ({ source: path, subpath, destination }),
+        ({ path, point: { subpath, destination, rw } }) => ({ source: path, subpath, destination, rw }),
       );
       return await work({ rootfs: target, binds });
     } finally {

@@ -9,6 +9,7 @@ import { folderBytes } from '../linux/files/folder.ts';
 import { unmountIfMounted } from '../linux/files/mounts.ts';
 import { mappedLayers, mountOverlay, mountOverlayAsync } from '../linux/files/overlay.ts';
 import type { UserNamespace } from '../linux/security/user-namespace.ts';
+import { CONTAINER_PATHS, RuntimeLayers } from './runtime-paths.ts';
 
 /** The properties of an image that containers need. */
 export interface ImageForContainers {
@@ -45,24 +46,14 @@ export interface MountPlace {
 
 /** The root file systems of containers: the image's layers below a writable layer for each container. */
 export class RootFilesystems {
-  /**
-   * Lowest layer of every container: a folder with the mount points that every container needs. Otherwise the
-   * runtime would create them in the writable layer, where `docker diff` would list them.
-   */
-  readonly mountPoints: string;
+  readonly runtimeLayers: RuntimeLayers;
   readonly #dataRoot: string;
   readonly #images: ImageSource;
 
   constructor(opts: { dataRoot: string }, modules: { images: ImageSource }) {
     this.#dataRoot = opts.dataRoot;
     this.#images = modules.images;
-    this.mountPoints = join(opts.dataRoot, 'mount-points');
-    for (const folder of ['dev', 'etc', 'proc', 'sys'])
-      mkdirSync(join(this.mountPoints, folder), { recursive: true, mode: 0o755 });
-    for (const file of ['hosts', 'hostname', 'resolv.conf'])
-      closeSync(openSync(join(this.mountPoints, 'etc', file), 'a', 0o644));
-    // Programs test for this file to detect that they run in a container.
-    closeSync(openSync(join(this.mountPoints, '.dockerenv'), 'a', 0o755));
+    this.runtimeLayers = new RuntimeLayers(join(opts.dataRoot, 'mount-points'), CONTAINER_PATHS);
   }
 
   /** Returns the folder with everything that a container stores on disk. */
@@ -125,6 +116,10 @@ export class RootFilesystems {
     return join(this.folder(containerId), 'links');
   }
 
+  #lowers(containerId: string, image: readonly string[]): string[] {
+    return this.runtimeLayers.around(image, join(this.folder(containerId), 'init'));
+  }
+
   /** Mounts a root file system. `users`: the user namespace whose ids own the files; absent for host ids. */
   async mount(
     containerId: string,
@@ -138,7 +133,10 @@ export class RootFilesystems {
     // Recreate a missing work folder; it holds only scratch data of overlayfs.
     if (!existsSync(writable.work)) mkdirSync(writable.work, { recursive: true, mode: 0o755 });
     const links = [this.#linksLayer(containerId)].filter((layer) => existsSync(layer));
-    const layers = { lowers: [...this.#images.layers(imageId), ...links, this.mountPoints], writable };
+    const layers = {
+      lowers: this.#lowers(containerId, [...this.#images.layers(imageId), ...links]),
+      writable,
+    };
     await mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target);
   }
 
@@ -186,7 +184,7 @@ export class RootFilesystems {
     await this.#images.unpacked(imageId);
     mkdirSync(target, { recursive: true });
     mountOverlay(
-      { lowers: [this.upper(containerId), ...this.#images.layers(imageId), this.mountPoints] },
+      { lowers: [this.upper(containerId), ...this.#lowers(containerId, this.#images.layers(imageId))] },
       target,
     );
     try {

@@ -26,7 +26,7 @@ import { namesIn, runningProcesses } from '../processes.ts';
 import { waitFor } from '../wait-for.ts';
 import { BareNetwork } from './bare-network.ts';
 
-/** Names under which the only image is found. */
+/** Names under which the busybox image is found. */
 const NAMES = ['busybox', 'busybox:latest', 'alpine:3.10'];
 
 const MANIFEST = {
@@ -44,6 +44,8 @@ export class EngineLab implements AsyncDisposable {
   readonly network: BareNetwork;
   readonly images: ImageSource;
   readonly held = new Map<string, Set<string>>();
+  /** More images by name, each with its layers above busybox, top first. */
+  readonly derived = new Map<string, readonly string[]>();
   readonly instance: string;
   engine!: Engine;
   readonly #opts: LabOpts;
@@ -158,13 +160,14 @@ export class EngineLab implements AsyncDisposable {
       resolve: (reference) => {
         if (NAMES.includes(reference) || reference === 'sha256:busybox')
           return { id: 'sha256:busybox', config, platform: HOST_PLATFORM, manifest: MANIFEST };
+        if (this.derived.has(reference)) return { id: reference, config, platform: HOST_PLATFORM };
         throw new ShoalError(
           'NOT_FOUND',
           `No such image: ${reference.includes(':') ? reference : `${reference}:latest`}`,
         );
       },
       parent: () => undefined,
-      layers: () => [join(this.folder, 'busybox')],
+      layers: (image) => [...(this.derived.get(image) ?? []), join(this.folder, 'busybox')],
       hold: (image, holder) => void this.held.set(image, (this.held.get(image) ?? new Set()).add(holder)),
       unpacked: () => Promise.resolve(),
       release: (image, holder) => void this.held.get(image)?.delete(holder),

@@ -12,6 +12,7 @@ import { lstatIfExists } from '../../image/tree/attributes.ts';
 import { hasEmulatorFor } from '../../linux/emulators.ts';
 import { isEmptyFolder } from '../../linux/files/folder.ts';
 import { Handle } from '../../linux/files/handle.ts';
+import { isWithin } from '../../linux/files/mounts.ts';
 import { pathInRoot } from '../../linux/files/root-path.ts';
 import type { Unkeyed } from '../cache/step-key.ts';
 import type { BuildFolders, WritableOverlay } from '../folders.ts';
@@ -166,9 +167,14 @@ function missingMountPoints(
   const root = folders.mount(lowers);
   try {
     const missing = new Set<string>();
-    for (const { destination } of mounts)
-      for (let path = pathInRoot(root, destination); isMissing(path); path = dirname(path))
+    // The step gets an empty folder in place of a link or file at /etc.
+    const hasOwnEtc = lstatIfExists(nameOf(join(root, 'etc')))?.isDirectory() ?? false;
+    for (const { destination } of mounts) {
+      const isNew = !hasOwnEtc && isWithin(destination, '/etc');
+      const place = isNew ? join(root, destination) : pathInRoot(root, destination);
+      for (let path = place; path !== root && (isNew || isMissing(path)); path = dirname(path))
         missing.add(relative(root, path));
+    }
     return [...missing].sort().reverse();
   } finally {
     folders.unmount(root);

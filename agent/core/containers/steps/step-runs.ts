@@ -1,4 +1,4 @@
-import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import { randomName } from '#proto/base/random-name.ts';
@@ -6,6 +6,7 @@ import type { CoreModules } from '../../core-modules.ts';
 import { EventBus } from '../../events.ts';
 import { ContainerIo } from '../../execs/io.ts';
 import { accountsIn } from '../../files/accounts.ts';
+import { RuntimeLayers, SANDBOX_PATHS } from '../../files/runtime-paths.ts';
 import type { ContainerConfig } from '../../image/container-config.ts';
 import { roomForImages } from '../../image/disk.ts';
 import { maybeLowerIoWeight } from '../../linux/cgroups/low-weights.ts';
@@ -47,7 +48,7 @@ export class StepRuns implements StepRunner {
   readonly #core: CoreModules;
   readonly #creator: Pick<Creator, 'restore'>;
   readonly #builds: BuildsGroup;
-  #sandboxMountPoints: string | undefined;
+  #sandboxLayers: RuntimeLayers | undefined;
 
   constructor(core: CoreModules, modules: { creator: Pick<Creator, 'restore'> }) {
     this.#core = core;
@@ -152,15 +153,19 @@ export class StepRuns implements StepRunner {
     };
   }
 
-  #mountPoints(style: RunStep['style']): string {
-    if (style === 'classic') return this.#core.rootfs.mountPoints;
-    this.#sandboxMountPoints ??= sandboxMountPoints(this.#core.opts.dataRoot);
-    return this.#sandboxMountPoints;
+  #runtimeLayers(style: RunStep['style']): RuntimeLayers {
+    const { rootfs, opts } = this.#core;
+    if (style === 'classic') return rootfs.runtimeLayers;
+    this.#sandboxLayers ??= new RuntimeLayers(join(opts.dataRoot, 'sandbox-mount-points'), SANDBOX_PATHS);
+    return this.#sandboxLayers;
   }
 
   /** Returns a starter that uses the step's folders as root file system and emits no events. */
   #starter({ lowers, upper, work, style }: RunStep): Starter {
-    const layers = { lowers: [...lowers, this.#mountPoints(style)], writable: { upper, work } };
+    const layers = {
+      lowers: this.#runtimeLayers(style).around(lowers, `${work}-init`),
+      writable: { upper, work },
+    };
     const rootfs = {
       mount: (_id: string, _image: string, target: string, users?: UserNamespace) =>
         mountOverlayAsync(users ? mappedLayers(layers, users) : layers, target),
@@ -238,15 +243,6 @@ const SANDBOX_HOSTNAME = 'buildkitsandbox';
 
 const MOUNTED_FILES = ['hosts', 'resolv.conf'];
 
-/** Creates the lowest layer of sandboxes, with the mount points that each one needs, and returns its path. */
-function sandboxMountPoints(dataRoot: string): string {
-  const root = join(dataRoot, 'sandbox-mount-points');
-  for (const folder of ['dev', 'etc', 'proc', 'sys'])
-    mkdirSync(join(root, folder), { recursive: true, mode: 0o755 });
-  for (const file of MOUNTED_FILES) closeSync(openSync(join(root, 'etc', file), 'a', 0o644));
-  return root;
-}
-
 /** Creates the missing folders of the working directory for the step's user. No process runs in `root` yet. */
 function makeWorkdir(root: string, { WorkingDir = '/', User = '' }: ContainerConfig): void {
   if (User === '') return;
@@ -277,6 +273,11 @@ class SandboxBundleWriter extends BundleWriter {
       bindMount(join(folder, file), `/etc/${file}`, ['rbind', 'rprivate', 'ro']),
     ).filter(({ destination }) => !spec.mounts.some((own) => own.destination === destination));
     return super.write(spec, { ...prepared, mounts: [...readOnly, ...prepared.mounts] });
+  }
+
+  /** The bind mounts of a step have the files of its context, of a stage or of a cache. */
+  protected override isOfHost(): boolean {
+    return false;
   }
 
   override writeEtcFiles(...[spec, network]: Parameters<BundleWriter['writeEtcFiles']>): void {

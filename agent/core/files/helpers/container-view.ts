@@ -1,11 +1,12 @@
+import { readlinkSync } from 'node:fs';
 import { nameOf } from '#proto/image/tar-entry.ts';
 import { FolderMap } from '../../image/tree/folder-map.ts';
 import { Handle, unlessMissing } from '../../linux/files/handle.ts';
-import { makeSlave } from '../../linux/files/mounts.ts';
+import { makeSlave, readMounts } from '../../linux/files/mounts.ts';
 import { openRootMount } from '../../linux/files/root-mount.ts';
 import { isAlive, namespaceFile, type ProcessRef, rootOf } from '../../linux/processes/process.ts';
 import type { IdMaps } from '../../linux/security/id-map.ts';
-import { enterNewMountNamespace, MS, mount } from '../../linux/sys.ts';
+import { enterNewMountNamespace, MS, mount, SyscallError } from '../../linux/sys.ts';
 import type { ContainerRoot } from '../archive-entries.ts';
 import { openPart } from './path-jobs.ts';
 
@@ -20,6 +21,7 @@ interface Bind {
   readonly source: string;
   readonly subpath?: string | undefined;
   readonly destination: string;
+  readonly rw: boolean;
 }
 
 /** Tells a helper how to reach a container's files: through its init process, or at a mounted root file system. */
@@ -81,12 +83,29 @@ function bindAll(rootfs: string, binds: readonly Bind[], context: JobContext): v
   context.retire();
   enterNewMountNamespace();
   makeSlave('/');
-  for (const { source, subpath, destination } of binds.toSorted(
+  for (const { source, subpath, destination, rw } of binds.toSorted(
     (a, b) => a.destination.length - b.destination.length,
   )) {
     using part = subpath === undefined ? unlessMissing(() => Handle.open(source)) : openPart(source, subpath);
     if (!part?.stat().isDirectory()) continue;
     using folders = new FolderMap(nameOf(rootfs), []);
-    mount(part.path, folders.ensure(nameOf(destination).split('/').slice(1)).path, '', MS.BIND | MS.REC);
+    const target = folders.ensure(nameOf(destination).split('/').slice(1));
+    mount(part.path, target.path, '', MS.BIND | MS.REC);
+    // An archive that is unpacked above a mount has entries in it, or in its place.
+    if (!rw) makeReadOnly(readlinkSync(target.path));
   }
+}
+
+/** Makes the mount at a path without symbolic links read-only, and the mounts below it. */
+function makeReadOnly(path: string): void {
+  const flags = MS.BIND | MS.REMOUNT | MS.RDONLY;
+  mount('', path, '', flags);
+  for (const { target } of readMounts().filter((entry) => entry.target.startsWith(`${path}/`)))
+    try {
+      mount('', target, '', flags);
+    } catch (error) {
+      // Another mount hides this one.
+      if (!(error instanceof SyscallError && ['ENOENT', 'ENOTDIR', 'EINVAL'].includes(error.code)))
+        throw error;
+    }
 }
