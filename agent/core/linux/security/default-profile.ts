@@ -1,6 +1,7 @@
 /*
  * The AppArmor profile of containers that name none. It forbids what Docker's default forbids: mounts, writes to /proc and /sys
- * outside a container's own entries, the kernel's memory, firmware, and tracing or signalling processes outside the profile.
+ * outside a container's own entries, the kernel's memory, firmware, AF_ALG and AF_VSOCK sockets, and tracing or signalling
+ * processes outside the profile.
  */
 
 export const DEFAULT_PROFILE = 'shoal-default';
@@ -16,6 +17,9 @@ const OF_KERNEL = '{[^1-9s/],s[^y/],sy[^s/],sys[^/]}{,*}';
 
 const DENIED = [
   'mount',
+  // The seccomp filter does not see these families in socketcall(2).
+  'network alg',
+  'network vsock',
   '/proc/* w',
   `/proc/${OF_KERNEL}/** w`,
   `/proc/sys/${otherThan('kernel')}** w`,
@@ -27,8 +31,11 @@ const DENIED = [
   '/sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx',
 ];
 
-/** If crun runs under a profile, a process with `no-new-privileges` cannot leave that, so crun stacks both. */
-const OWN_LABELS = [DEFAULT_PROFILE, `crun//&${DEFAULT_PROFILE}`];
+/**
+ * If crun runs under a profile, a process with `no-new-privileges` cannot leave that, so crun stacks both. Ubuntu's kernels
+ * can stack the profile with `unconfined` (kernel.apparmor_restrict_unprivileged_unconfined).
+ */
+const OWN_LABELS = [DEFAULT_PROFILE, `crun//&${DEFAULT_PROFILE}`, `${DEFAULT_PROFILE}//&unconfined`];
 
 /** With a later ABI than 3.0, `network` would not include Unix sockets. */
 export function profileText(hasAbi3: boolean): string {

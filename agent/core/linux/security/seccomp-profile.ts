@@ -60,7 +60,7 @@ const ALWAYS = [
   'setitimer setpgid setpriority setregid setregid32 setresgid setresgid32 setresuid setresuid32 setreuid',
   'setreuid32 setrlimit set_robust_list setsid setsockopt set_thread_area set_tid_address setuid setuid32',
   'setxattr setxattrat shmat shmctl shmdt shmget shutdown sigaltstack signalfd signalfd4 sigprocmask',
-  'sigreturn socketcall socketpair splice stat stat64 statfs statfs64 statmount statx symlink symlinkat',
+  'sigreturn socketcall splice stat stat64 statfs statfs64 statmount statx symlink symlinkat',
   'sync sync_file_range syncfs sysinfo tee tgkill time timer_create timer_delete timer_getoverrun',
   'timer_gettime timer_gettime64 timer_settime timer_settime64 timerfd_create timerfd_gettime',
   'timerfd_gettime64 timerfd_settime timerfd_settime64 times tkill truncate truncate64 ugetrlimit umask',
@@ -102,14 +102,17 @@ const PERSONALITIES = [0x0, 0x0008, 0x20000, 0x20008, 0xffffffff];
 /** CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID, NEWNET: creating namespaces needs CAP_SYS_ADMIN. */
 const CLONE_NAMESPACES = 0x7e020000;
 /**
- * Allowed address families of socket(2): all below 12, and these. Not allowed are families that the kernel no
- * longer has, CAIF (37), the kernel's cryptography (38, AF_ALG, CVE-2026-31431) and the hypervisor (40, AF_VSOCK).
+ * Allowed address families of socket(2): all below 3, and these. Not allowed are families that new kernels no longer
+ * have, the kernel's cryptography (38, AF_ALG, CVE-2026-31431) and the hypervisor (40, AF_VSOCK). A filter cannot read the
+ * family in socketcall(2), which 32-bit x86 programs need, so the AppArmor profile refuses these two as well.
  */
-const FAMILIES_BELOW = 12;
+const FAMILIES_BELOW = 3;
 const FAMILIES = [
-  ...[13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36],
+  ...[7, 8, 9, 10, 13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36],
   ...[39, 41, 42, 43, 44, 45],
 ];
+/** Only AF_UNIX and AF_TIPC have pairs. For another family, socketpair(2) would still load its module and create sockets. */
+const PAIR_FAMILIES = [1, 30];
 const EPERM = 1;
 const ENOSYS = 38;
 
@@ -130,6 +133,7 @@ export function defaultSeccomp(capabilities: readonly string[], architecture: st
       ...allow(FOR_ARCHITECTURE[architecture]),
       { ...rule('socket'), args: [{ index: 0, value: FAMILIES_BELOW, op: 'SCMP_CMP_LT' }] },
       ...FAMILIES.map((family) => withFirstArgument('socket', family)),
+      ...PAIR_FAMILIES.map((family) => withFirstArgument('socketpair', family)),
       ...PERSONALITIES.map((value) => withFirstArgument('personality', value)),
       ...byCapability,
       ...(capabilities.includes('CAP_SYS_ADMIN') ? [] : withoutNamespaces()),

@@ -32,6 +32,19 @@ test('sockets: AF_ALG (38) and AF_VSOCK (40) are refused, common families are al
   t.deepEqual(lines, ['1 opened', '2 opened', '10 opened', '16 opened', '38 EPERM', '40 EPERM']);
 });
 
+const OPEN_OTHERS = `
+import errno, socket
+for call, families in (socket.socket, (3, 4, 5, 6, 11)), (socket.socketpair, (1, 2, 38)):
+  for family in families:
+    try: call(family, socket.SOCK_SEQPACKET); print(family, 'opened')
+    except OSError as error: print(family, errno.errorcode[error.errno])
+`;
+
+test('sockets: obsolete families are refused, and pairs of families that have none', async (t) => {
+  const obsolete = [3, 4, 5, 6, 11].map((family) => `${family} EPERM`);
+  t.deepEqual((await python(OPEN_OTHERS)).split('\n'), [...obsolete, '1 opened', '2 EPERM', '38 EPERM']);
+});
+
 /** Prints KEYCTL_DESCRIBE of the session keyring. */
 const SESSION_KEYRING = `
 import ctypes, platform

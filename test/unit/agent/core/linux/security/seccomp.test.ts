@@ -61,6 +61,7 @@ interface DockerProfile {
   readonly architectures: Readonly<Record<string, string>>;
   readonly capabilities: Readonly<Record<string, string>>;
   readonly socketFamilies: { readonly below: number; readonly others: readonly number[] };
+  readonly pairFamilies: readonly number[];
   readonly personalities: readonly number[];
 }
 
@@ -80,7 +81,7 @@ function allowedByShoal(capabilities: readonly string[], architecture: string): 
 }
 
 function allowedByDocker(capabilities: readonly string[], architecture: string): string[] {
-  const { always, architectures, socketFamilies, personalities } = DOCKER;
+  const { always, architectures, socketFamilies, pairFamilies, personalities } = DOCKER;
   const names = [
     always.join(' '),
     architectures[architecture],
@@ -90,6 +91,7 @@ function allowedByDocker(capabilities: readonly string[], architecture: string):
     ...names.flatMap((text) => text?.split(' ') ?? []),
     `socket SCMP_CMP_LT ${socketFamilies.below}`,
     ...socketFamilies.others.map((family) => `socket SCMP_CMP_EQ ${family}`),
+    ...pairFamilies.map((family) => `socketpair SCMP_CMP_EQ ${family}`),
     ...personalities.map((value) => `personality SCMP_CMP_EQ ${value}`),
     ...(capabilities.includes('CAP_SYS_ADMIN') ? [] : [`clone SCMP_CMP_MASKED_EQ ${0x7e020000}`]),
   ]);
