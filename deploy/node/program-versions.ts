@@ -53,17 +53,30 @@ export async function programFaults(): Promise<ProgramFault[]> {
 
 async function tryProgram(name: ProgramName, path: string | undefined): Promise<ProgramFault | undefined> {
   if (path === undefined) return { what: `the program ${name} is missing`, advice: remedy(name) };
-  const output = await runProgram(undefined, [path, '--version'], '', { clock: systemClock }).then(
+  return programFaultIn(name, path, await versionOutput(path));
+}
+
+function versionOutput(path: string): Promise<string> {
+  return runProgram(undefined, [path, '--version'], '', { clock: systemClock }).then(
     ({ stdout, stderr }) => stdout || stderr,
     messageOf,
   );
-  return programFaultIn(name, path, output);
+}
+
+function versionIn(name: ProgramName, output: string): string | undefined {
+  return new RegExp(`^${name}(?: version |ables v)(\\d+(?:\\.\\d+)+)`, 'm').exec(output)?.[1];
+}
+
+/** Returns the version of the daemon's crun; undefined without a working one. */
+export async function crunVersion(): Promise<string | undefined> {
+  const path = runtimeProgram('crun');
+  return path === undefined ? undefined : versionIn('crun', await versionOutput(path));
 }
 
 /** Returns what is wrong with a program that prints `output` for `--version`; undefined if it can be used. */
 export function programFaultIn(name: ProgramName, path: string, output: string): ProgramFault | undefined {
   const advice = remedy(name);
-  const [, version] = new RegExp(`^${name}(?: version |ables v)(\\d+(?:\\.\\d+)+)`, 'm').exec(output) ?? [];
+  const version = versionIn(name, output);
   if (version === undefined)
     return {
       what: `${path} is no working ${name}: for --version it prints "${output.split('\n')[0]}"`,
@@ -79,7 +92,7 @@ export function programFaultIn(name: ProgramName, path: string, output: string):
   return undefined;
 }
 
-function isOlder(version: string, than: string): boolean {
+export function isOlder(version: string, than: string): boolean {
   const parts = version.split('.').map(Number);
   const differences = than.split('.').map((part, at) => (parts[at] ?? 0) - Number(part));
   return (differences.find((difference) => difference !== 0) ?? 0) < 0;

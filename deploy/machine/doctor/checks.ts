@@ -4,7 +4,7 @@ import { remedyFor } from '#agent/net/plan/state/kernel-features.ts';
 import type { EncryptionMode } from '#proto/types/encryption.ts';
 import type { Finding } from '../../cli/findings/finding.ts';
 import { checkNode, type NodeFacts } from '../../cli/findings/node-checks.ts';
-import type { ProgramFault } from '../../node/program-versions.ts';
+import { isOlder, type ProgramFault } from '../../node/program-versions.ts';
 import type { LinuxProgram } from '../../node/programs.ts';
 import { checkMeshRange, type RouteFacts } from './mesh-range.ts';
 import { checkBridgeSubnet } from './overlaps.ts';
@@ -18,6 +18,7 @@ export interface MachineFacts {
   readonly missingPrograms: readonly LinuxProgram[];
   /** Why crun, conmon or nft cannot be used. */
   readonly programFaults: readonly ProgramFault[];
+  readonly crunVersion: string | undefined;
   /** File systems and protocols that the kernel lacks, even after an attempt to load their modules. */
   readonly missingFeatures: readonly string[];
   /** The result of a trial load of Shoal's nftables tables, which needs root. */
@@ -63,6 +64,7 @@ export function diagnose(facts: MachineFacts): Finding[] {
   return [
     checkKernel(facts),
     ...checkPrograms(facts),
+    ...checkCrun(facts),
     ...checkTables(facts.tables),
     checkLimits(facts),
     ...checkSeccomp(facts),
@@ -105,6 +107,25 @@ function checkPrograms({ missingPrograms, programFaults, missingFeatures }: Mach
   const findings = [...programs, ...faults, ...features];
   if (findings.length > 0) return findings;
   return [{ level: 'ok', what: 'programs and kernel features are complete' }];
+}
+
+/** Names the faults of crun that Shoal cannot close by itself. */
+function checkCrun({ crunVersion: version }: MachineFacts): Finding[] {
+  const warn = (fault: string, remedy: string): Finding[] => [
+    {
+      level: 'warning',
+      what: `crun ${version} ${fault}`,
+      advice: `${remedy}; see docs/reference/isolation.md`,
+    },
+  ];
+  if (version !== undefined && isOlder(version, '1.15'))
+    return warn(
+      "lets a container with --pid host reach the host's files through its working directory",
+      'give --pid host only to images that you trust, or use crun 1.15 or later, as in Debian 13',
+    );
+  if (version === '1.27')
+    return warn('applies no AppArmor profile with userns-remap', 'with that setting, use crun 1.28 or later');
+  return [];
 }
 
 function checkLimits({ missingLimits }: MachineFacts): Finding {

@@ -25,7 +25,7 @@ import { messageOf } from '#proto/base/errors.ts';
 import { findProgram } from '#proto/base/find-program.ts';
 import type { EngineClient } from '../../cli/engine-client.ts';
 import type { NodeFacts } from '../../cli/findings/node-checks.ts';
-import { haproxyPrograms, programFaults, VERSIONS_MIN } from '../../node/program-versions.ts';
+import { crunVersion, haproxyPrograms, programFaults, VERSIONS_MIN } from '../../node/program-versions.ts';
 import { LINUX_PROGRAMS } from '../../node/programs.ts';
 import type { ClusterFacts, MachineFacts } from './checks.ts';
 import { parseRouteFacts, type RouteFacts } from './mesh-range.ts';
@@ -52,6 +52,7 @@ export async function readMachineFacts(dataRoot: string): Promise<MachineFacts> 
         (name === 'haproxy' ? haproxyPrograms()[0] : findProgram(name)) === undefined,
     ),
     programFaults: await programFaults(),
+    crunVersion: await crunVersion(),
     missingFeatures: MODULES.filter((name) => !isLoadable(name)),
     tables:
       isRoot && findProgram('nft')

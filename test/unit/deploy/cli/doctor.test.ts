@@ -11,6 +11,7 @@ const GOOD: MachineFacts = {
   tables: { missing: [] },
   encryptionModes: ['esp', 'userspace'],
   programFaults: [],
+  crunVersion: '1.21',
   missingLimits: ['block I/O weight'],
   hasSeccomp: true,
   routes: [],
@@ -34,6 +35,13 @@ const problems = (facts: Partial<MachineFacts>): string[] =>
 
 test('doctor: a machine without problems gets only good findings', (t) => {
   t.deepEqual(problems({}), []);
+});
+
+test('doctor: names a crun with a fault that Shoal cannot close', (t) => {
+  const named = ['1.8.1', '1.14.1', '1.15', '1.27', '1.28', undefined].map((crunVersion) =>
+    problems({ crunVersion }).map((text) => /^warning: crun \S+ .*(--pid host|AppArmor)/.exec(text)?.[1]),
+  );
+  t.deepEqual(named, [['--pid host'], ['--pid host'], [], ['AppArmor'], [], []]);
 });
 
 test('doctor: each problem is named, with advice', (t) => {
