@@ -50,7 +50,7 @@ const HIDDEN = [
 const REQUESTED = [
   ...['sbin', 'sbin/docker-init', 'run', 'run/secrets', 'run/secrets/key', 'run/shoal-api', 'var/run'],
   ...['config', 'volume', 'volume/inner', 'volume/key', 'memory', 'devices', 'devices/own', 'masked'],
-  ...['frozen', 'fixed', 'work', 'work/here'],
+  ...['frozen', 'fixed', 'app', 'app/here'],
 ];
 
 /** Succeeds if /dev and /proc are the kernel's. */
@@ -222,12 +222,18 @@ test('mounts: follow the links of an image inside it, also to /dev/shm and to mi
   t.is((await lab.shell(line, config, { Tmpfs: { '/run/shm': 'size=8k' } })).out, '1\n1\n');
 });
 
+test('mounts: /proc and /dev come after all volumes, so that a link swapped meanwhile cannot cover them', async (t) => {
+  const { out } = await lab.shell('cut -d " " -f 2 /proc/mounts', { Volumes: { '/a': {}, '/a/b/c': {} } });
+  const places = out.split('\n').filter((place) => ['/a', '/a/b/c', '/sys', '/proc', '/dev'].includes(place));
+  t.deepEqual(places, ['/a', '/a/b/c', '/sys', '/proc', '/dev']);
+});
+
 test('mount point or working directory at a pipe or device, also in a volume: the start is refused', async (t) => {
   const scene = new Scene();
   const Image = scene.image(
     scene.layer([
       ['volume/key', 'pipe'],
-      ['work', 'device'],
+      ['app', 'device'],
     ]),
   );
   const id = await lab.create({ Image, Volumes: { '/volume': {} } });
@@ -237,7 +243,7 @@ test('mount point or working directory at a pipe or device, also in a volume: th
       message: /^cannot mount on \/volume\/key: \/volume\/key is a named pipe/,
     },
   );
-  await t.throwsAsync(lab.run({ Image, WorkingDir: '/work/here' }), { message: /\/work is a device/ });
+  await t.throwsAsync(lab.run({ Image, WorkingDir: '/app/here' }), { message: /\/app is a device/ });
 });
 
 test("working directory: never one of crun's descriptors, at a start or in an exec", async (t) => {
@@ -273,7 +279,7 @@ function everything(scene: Scene, hasTty: boolean): [Partial<ContainerConfig>, H
       ...{ PathOnHost: '/dev/null', PathInContainer, CgroupPermissions: 'rwm' },
     })),
   };
-  const config = { Cmd: ['/bin/sleep', '1000'], Tty: hasTty, Volumes, WorkingDir: '/work/here' };
+  const config = { Cmd: ['/bin/sleep', '1000'], Tty: hasTty, Volumes, WorkingDir: '/app/here' };
   return [config, hostConfig, { files, serveSocket: () => Promise.resolve() }];
 }
 
@@ -305,7 +311,7 @@ test('property: no start, restart, exec or build step changes anything outside t
       const mounts = [scene.stepMount('/volume', copied), scene.stepMount('/volume/inner')];
       const sandbox = { style: 'buildkit', mounts, files: inputs.files ?? [], user: '1' } as const;
       for (const more of [{}, sandbox])
-        said.push((await scene.step(Image, CHECK, { workdir: '/work/here', ...more }).catch(refused))?.out);
+        said.push((await scene.step(Image, CHECK, { workdir: '/app/here', ...more }).catch(refused))?.out);
       const ran = said.filter((out) => out !== undefined);
       outputs.push(...ran);
       // Without the assertions of ava, so that fast-check can shrink a failure.
