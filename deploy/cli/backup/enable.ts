@@ -38,7 +38,7 @@ export async function enable(client: EngineClient, repository: string, opts: Ena
   const { Labels: before = {} } = (await callApi(client, 'GET /swarm')).Spec;
   const Keys = opts.keysFile && decodeText(readFileSync(opts.keysFile));
   const passwordFile =
-    opts.passwordFile ?? (before[backupPasswordSecret.label] ? undefined : ownPasswordFile());
+    opts.passwordFile ?? (before[backupPasswordSecret.label] ? undefined : ownPasswordFile(PASSWORD_FILE));
   const Password = passwordFile && decodeText(readFileSync(passwordFile));
   const tried = await tryOut(client, {
     Repository: repository,
@@ -70,9 +70,9 @@ function checkValue(name: string, value: string | undefined, { type }: Setting):
     throw invalid(`invalid ${name} "${value}": expected ${type.expected}`);
 }
 
-/** The file is written before the repository is created, so that a failure cannot lose its password. */
-function ownPasswordFile(): string {
-  const file = join(homedir(), PASSWORD_FILE);
+/** Returns a file in the home directory, which gets a new password unless it exists. Call it before anything is encrypted. */
+export function ownPasswordFile(name: string): string {
+  const file = join(homedir(), name);
   if (existsSync(file)) return file;
   writeFileSync(file, `${randomBytes(32).toString('base64url')}\n`, { mode: 0o600, flag: 'wx', flush: true });
   console.log(`A new password is in ${file}.`);

@@ -1,6 +1,7 @@
 import { callApi } from '#proto/api/client.ts';
 import { messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { NODE_SETTINGS } from '#proto/types/settings/table.ts';
+import { ownPasswordFile } from '../backup/enable.ts';
 import { clusterName, printPlanHeading } from '../cluster-name.ts';
 import { confirm } from '../confirm.ts';
 import { onEach, openServers, type Server } from '../connection/server.ts';
@@ -35,13 +36,15 @@ type Step = UpgradeNode & Reached;
 
 const SETTLE_MS_MAX = 30_000;
 
-/** The passphrase is beside the file and as secret as the manager's own keys. With it, the backup contains the secrets. */
+/** It stays on the operator's machine: the backup remains on a server that may become a worker, or be copied. */
+const PASSPHRASE_FILE = 'shoal-upgrade-passphrase';
+
+/** The input is the passphrase. It may be a socket, which cannot be opened by name. */
 const BACK_UP = `
   umask 077
   mkdir -p /var/backups/shoal
   file=/var/backups/shoal/before-$1-$(date -u +%Y%m%d-%H%M%S)
-  head -c 24 /dev/urandom | base64 >"$file.passphrase"
-  shoal swarm backup --passphrase-file "$file.passphrase" "$file" >/dev/null
+  cat | shoal swarm backup --passphrase-file /dev/stdin "$file" >/dev/null
   echo "$file"`;
 
 /** `shoal upgrade apply`. Its state is the versions of the nodes and the hold on failovers, so a second run continues. */
@@ -103,8 +106,12 @@ async function upgradeAll(
   const target = packages.version;
   const paths = await checkByNewVersion(open, packages);
   const keeper = managers[0] as Server;
-  const backup = await withProgress('backing the managers up', keeper.run(BACK_UP, { args: [target] }));
-  console.log(`Backup: ${backup} on ${keeper.name}, with its passphrase beside it.`);
+  const inputFile = ownPasswordFile(PASSPHRASE_FILE);
+  const backup = await withProgress(
+    'backing the managers up',
+    keeper.run(BACK_UP, { args: [target], inputFile }),
+  );
+  console.log(`Backup: ${backup} on ${keeper.name}, with the passphrase in ${inputFile} on this machine.`);
   for (const [at, step] of open.entries()) {
     await upgradeNode(step, { path: paths[at] as string, target, managers });
     console.log(`${step.name} runs ${target}.`);

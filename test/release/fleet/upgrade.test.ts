@@ -96,9 +96,10 @@ test.serial(
     t.is((await applying(good, [])).out, `All nodes run ${SHOAL_VERSION}.\n`);
     t.regex((await applying(released, [])).err, /which is newer than the package/);
     const [, backup, keeper] = /^Backup: (\S+) on root@(\S+),/m.exec(upgraded.out) ?? [];
-    await servers
-      .find(({ address }) => address === keeper)
-      ?.run(`shoal swarm restore --dry-run --passphrase-file ${backup}.passphrase ${backup}`);
+    const holder = servers.find(({ address }) => address === keeper) as DebianServer;
+    t.notRegex(await holder.run('ls /var/backups/shoal'), /passphrase/);
+    await holder.write('phrase', await laptop.output('sh', '-c', 'cat ~/shoal-upgrade-passphrase'));
+    await holder.run(`shoal swarm restore --dry-run --passphrase-file phrase ${backup}`);
 
     for (const server of servers) await server.run('apt-get install wireguard-tools wireguard-go');
     await laptop.output(...shoal, 'cluster', 'encrypt');
