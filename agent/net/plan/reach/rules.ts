@@ -92,6 +92,7 @@ export function zoneChains(context: PlanContext, family: TableFamily): string {
 /**
  * Returns the table for the frames of bridges, which never pass the other tables unless br_netfilter is on. Those know a container
  * by its source address, so the containers with limits (`pinned`) must use their own towards the node.
+ * `input` does not end with a bare `drop`, by which `shoal cluster create` recognizes a server's firewall.
  */
 export function bridgeTable(context: PlanContext): string {
   return `
@@ -109,7 +110,7 @@ export function bridgeTable(context: PlanContext): string {
     iifname . ip saddr @own_ip accept
     iifname . ip6 saddr @own_ip6 accept
     icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, mld-listener-report, mld2-listener-report } accept
-    drop
+    iifname @pinned drop
   }
   chain forward { type filter hook forward priority filter; policy accept;
     goto zones

@@ -205,6 +205,7 @@ test('preview: the managers refuse each way to the objects of another stack, als
     'published ports': publishing(8080),
     'the host shop.test': { Labels: { 'shoal.http.host': 'shop.test', 'shoal.http.port': '80' } },
     'a socket of the API': { Labels: { 'shoal.api': 'deployer' } },
+    "the cloud's metadata": { Labels: { 'shoal.reach.metadata': 'true' } },
     'the namespaces of shop_db': { Labels: { [SERVICE_SETTINGS.joins.label]: 'shop_db' } },
     'true as task.container.privileged': { container: { Privileged: true } },
     'the capability SYS_ADMIN': { container: { CapabilityAdd: ['SYS_ADMIN'] } },
