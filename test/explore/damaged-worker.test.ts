@@ -25,6 +25,8 @@ function isChosen(path: string, at: number): boolean {
 /** Returns every path that the daemon keeps, so that files of later releases are tested, too. */
 function pathsIn(root: string, folder = ''): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+    // The damage would hit the link's target, such as /proc/mounts.
+    if (entry.isSymbolicLink()) return [];
     const path = join(folder, entry.name);
     return [path, ...(entry.isDirectory() && !OPAQUE.test(path) ? pathsIn(root, path) : [])];
   });
