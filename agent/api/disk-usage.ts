@@ -13,6 +13,8 @@ const TYPES = ['container', 'image', 'volume', 'build-cache'];
 type VolumeRecords = ReturnType<ListedEngine['modules']['volumes']['list']>;
 
 interface UsageModules {
+  /** Returns a container's item as the caller may see it. */
+  readonly shown?: (item: Readonly<Record<string, unknown>>) => unknown;
   readonly engine: ListedEngine;
   /** Default: all local volumes. */
   readonly volumes?: VolumeRecords;
@@ -46,17 +48,15 @@ export async function diskUsage(modules: UsageModules, request: ApiRequest): Pro
   return { ...summaries(usages, verbose), ...(!verbose && lists(usages)) };
 }
 
-async function measure(
-  { engine, images, volumes, keptLogBytes }: UsageModules,
-  { query, version }: ApiRequest,
-): Promise<Usages> {
+async function measure(modules: UsageModules, { query, version }: ApiRequest): Promise<Usages> {
+  const { engine, images, volumes } = modules;
   const types = query.getAll('type');
   const unknown = types.find((type) => !TYPES.includes(type));
   if (unknown !== undefined) throw invalid(`unknown object type: ${unknown}`);
   const wants = (type: string): boolean => types.length === 0 || types.includes(type);
   return {
     images: wants('image') ? imageUsage(images, version) : undefined,
-    containers: wants('container') ? await containerUsage(engine, keptLogBytes) : undefined,
+    containers: wants('container') ? await containerUsage(modules) : undefined,
     volumes: wants('volume') ? usageOf(await volumeItems(engine, volumes)) : undefined,
     buildCache: wants('build-cache') ? usageOf(await cacheItems(images)) : undefined,
   };
@@ -108,16 +108,20 @@ function imageUsage(images: ImageStoreInfo | undefined, version: ApiVersion): Us
 }
 
 /** The kept logs of tasks belong to no container, so only the total has them. */
-async function containerUsage(
-  engine: ListedEngine,
+async function containerUsage({
+  engine,
   keptLogBytes = engine.modules.keptLogs.bytes(),
-): Promise<Usage> {
-  const { items, bytes } = usageOf(await containerItems(engine));
+  shown = (item) => item,
+}: UsageModules): Promise<Usage> {
+  const { items, bytes } = usageOf(await containerItems(engine, shown));
   return { items, bytes: bytes + keptLogBytes };
 }
 
 /** Unlike Docker's, the sizes include the logs: clients add up `SizeRw`, and logs are what most often fills a disk. */
-function containerItems({ containers, modules }: ListedEngine): Promise<Item[]> {
+function containerItems(
+  { containers, modules }: ListedEngine,
+  shown: NonNullable<UsageModules['shown']>,
+): Promise<Item[]> {
   const nowMs = modules.clock.wallMs();
   return Promise.all(
     containers.all().map(async (container) => {
@@ -125,7 +129,7 @@ function containerItems({ containers, modules }: ListedEngine): Promise<Item[]> 
       const logs = await logBytes(modules.rootfs.logPath(id));
       const SizeRw = logs + (await modules.rootfs.changedBytes(id));
       const SizeRootFs = logs + (await modules.rootfs.totalBytes(id, imageId));
-      const view = { ...listView(container, nowMs), SizeRw, SizeRootFs };
+      const view = shown({ ...listView(container, nowMs), SizeRw, SizeRootFs });
       return { view, isActive: container.isRunning, bytes: SizeRw };
     }),
   );

@@ -42,13 +42,13 @@ const STREAM_TYPES = ['application/jsonl', 'application/x-ndjson', JSON_SEQUENCE
 /** Begins each text of a JSON sequence (RFC 7464). */
 const RECORD_SEPARATOR = '\x1e';
 
-/** Handles GET /events. Without `isVisible`, the caller sees all events. */
+/** Handles GET /events. Without `shown`, the caller sees all events as they are. */
 export function events(
   { modules }: Engine,
   { query, headers, version, signal }: ApiRequest,
-  isVisible?: Wanted['isVisible'],
+  shown?: Wanted['shown'],
 ): Reply {
-  const wanted = { ...wantedEvents(query, modules.clock.wallMs()), isVisible };
+  const wanted = { ...wantedEvents(query, modules.clock.wallMs()), shown };
   const isOld = version.minor < FORMATS_SINCE_MINOR;
   const type = (isOld ? undefined : preferredType(headers.accept, STREAM_TYPES)) ?? 'application/json';
   const prefix = type === JSON_SEQUENCE ? RECORD_SEPARATOR : '';
@@ -61,7 +61,8 @@ interface Wanted {
   readonly since: bigint | undefined;
   readonly until: bigint | undefined;
   readonly filters: Filters;
-  readonly isVisible?: ((event: EngineEvent) => Promise<boolean>) | undefined;
+  /** Returns an event as the caller sees it; undefined if it is hidden. */
+  readonly shown?: ((event: EngineEvent) => Promise<EngineEvent | undefined>) | undefined;
 }
 
 function wantedEvents(query: URLSearchParams, nowMs: number): Wanted {
@@ -81,7 +82,7 @@ function momentNs(text: string, nowMs: number): bigint {
 
 async function* lines(
   { events, clock }: Pick<Engine['modules'], 'events' | 'clock'>,
-  { since, until, filters, isVisible }: Wanted,
+  { since, until, filters, shown }: Wanted,
   format: (event: EngineEvent) => string,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
@@ -96,7 +97,9 @@ async function* lines(
     const source = past ? events.since(since ?? 0n) : events.stream(since, stop);
     for await (const event of source) {
       if (signal.aborted) return;
-      if (chosen(event) && (isVisible === undefined || (await isVisible(event)))) yield format(event);
+      const seen = shown && chosen(event) ? await shown(event) : event;
+      // A filter must not match what is hidden, or it would confirm a guess.
+      if (seen !== undefined && chosen(seen)) yield format(seen);
     }
   } finally {
     cancel?.();

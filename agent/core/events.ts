@@ -28,7 +28,7 @@ export interface EngineEvent {
   readonly owner?: EventOwner;
 }
 
-/** The project of an object of the cluster, or the service of a task's container. */
+/** The project of an object of the cluster, or the service of a task's container. Projects are given by their ids. */
 interface EventOwner {
   readonly project?: string | undefined;
   readonly serviceId?: string | undefined;

@@ -1,8 +1,10 @@
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
+import type { LazyTask } from '#proto/types/lazy-task.ts';
 import type { Task } from '#proto/types/objects.ts';
 import type { TaskState } from '#proto/types/states.ts';
 import type { TableView } from '../store/row-tables.ts';
 import type { TaskTable } from '../store/tasks/task-table.ts';
+import { redactedTask } from './redacted-errors.ts';
 
 /* Tables that show some of the rows of another table. */
 
@@ -66,9 +68,15 @@ export function namedRowsOf<Id extends string, Row extends object, More extends 
   });
 }
 
-/** Returns the tasks of the services for which `sees` is true. */
-export function tasksOf(tasks: TaskTable, sees: (id: ServiceId) => boolean): TaskTable {
+/** How much a caller sees of a project. `logs` is `redacted` with the output of tasks. */
+export type Sight = 'none' | 'redacted' | 'logs' | 'all';
+
+/** Returns the tasks as a caller sees them. */
+export function tasksOf(tasks: TaskTable, sightOf: (id: ServiceId) => Sight): TaskTable {
+  const sees = (id: ServiceId): boolean => sightOf(id) !== 'none';
   const isSeen = ({ serviceId }: Pick<Task, 'serviceId'>): boolean => sees(serviceId);
+  const redacted = (task: Task): Task => (sightOf(task.serviceId) === 'all' ? task : redactedTask(task));
+  const shown = (all: readonly Task[]): Task[] => all.filter(isSeen).map(redacted);
   const revisions = () => [...tasks.revisions()].filter(isSeen);
   const servicesOn = (id: NodeId): Set<ServiceId> => new Set([...tasks.servicesOn(id)].filter(sees));
   return {
@@ -77,25 +85,40 @@ export function tasksOf(tasks: TaskTable, sees: (id: ServiceId) => boolean): Tas
     },
     get(id) {
       const task = tasks.get(id);
-      return task && isSeen(task) ? task : undefined;
+      return task && isSeen(task) ? redacted(task) : undefined;
     },
-    all: () => Iterator.from(tasks.all()).filter(isSeen),
-    lazyByService: (id) => (sees(id) ? tasks.lazyByService(id) : []),
-    byService: (id) => (sees(id) ? tasks.byService(id) : []),
-    byNode: (id) => tasks.byNode(id).filter(isSeen),
+    all: () => Iterator.from(tasks.all()).filter(isSeen).map(redacted),
+    lazyByService(id) {
+      const all = sees(id) ? tasks.lazyByService(id) : [];
+      return sightOf(id) === 'all' ? all : all.map(redactedLazily);
+    },
+    byService: (id) => (sees(id) ? tasks.byService(id).map(redacted) : []),
+    byNode: (id) => shown(tasks.byNode(id)),
     serviceTaskCount: (id) => (sees(id) ? tasks.serviceTaskCount(id) : 0),
     pageAfter(id, max) {
       let page = tasks.pageAfter(id, max);
       while (page.length > 0 && !page.some(isSeen)) page = tasks.pageAfter(page.at(-1)?.id, max);
-      return page.filter(isSeen);
+      return shown(page);
     },
-    byIdPrefix: (prefix) => tasks.byIdPrefix(prefix).filter(isSeen),
-    drafted: () => tasks.drafted().filter(isSeen),
-    assignedInDraft: () => tasks.assignedInDraft().filter(isSeen),
+    byIdPrefix: (prefix) => shown(tasks.byIdPrefix(prefix)),
+    drafted: () => shown(tasks.drafted()),
+    assignedInDraft: () => shown(tasks.assignedInDraft()),
     countByState: () => countByState(tasks, new Set(revisions().map(({ serviceId }) => serviceId))),
     revisions,
     servicesOn,
     nodeIds: () => new Set([...tasks.nodeIds()].filter((id) => servicesOn(id).size > 0)),
+  };
+}
+
+function redactedLazily(lazy: LazyTask): LazyTask {
+  const { serviceId, specVersion, slot, nodeId, state, desired, hasOomKill } = lazy;
+  let task: Task | undefined;
+  return {
+    ...{ serviceId, specVersion, slot, nodeId, state, desired, hasOomKill },
+    get task() {
+      task ??= redactedTask(lazy.task);
+      return task;
+    },
   };
 }
 

@@ -1,8 +1,9 @@
 import { memoize } from '#proto/base/memoize.ts';
-import { type Action, mayTake } from '#proto/http/access.ts';
+import { type Action, mayTake, seesCommands } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
-import { hasRole } from '#proto/types/access/rights.ts';
+import { isOfProject, projectIdOf } from '#proto/types/access/project-id.ts';
+import { HIDDEN_CAUSE } from '#proto/types/access/shown-labels.ts';
 import { type Alert, withSeenEffects } from '#proto/types/alert.ts';
 import { HIDDEN_DETAILS } from '#proto/types/conditions.ts';
 import type { Deployment, Stack } from '#proto/types/deployment.ts';
@@ -15,12 +16,12 @@ import type { Volume } from '#proto/types/volumes/volume.ts';
 import { isWildcard, wantedCertificates } from '../orchestrator/certificates/wanted.ts';
 import { isSharedWith } from '../orchestrator/policy/networks.ts';
 import { type Draft, type ReadonlyTables, type StoreView, wholeOf } from '../store/view.ts';
-import { REDACTED, withoutKeys } from './redaction.ts';
-import { hidden, listOf, namedRowsOf, rowsOf, type Show, tasksOf } from './scoped-tables.ts';
+import { type Redactions, redactedNode, redactionsOf, withoutKeys } from './redaction.ts';
+import { hidden, listOf, namedRowsOf, rowsOf, type Show, type Sight, tasksOf } from './scoped-tables.ts';
 
 /**
- * Returns what a caller sees of a view: the rows of the projects in which it may take the action, without environment and
- * config data where it is only a viewer. Rows are filtered when they are read, so no table is copied.
+ * Returns what a caller sees of a view: the rows of the projects in which it may take the action, without commands,
+ * environment and config data where it is only a viewer. Rows are filtered when they are read, so no table is copied.
  */
 export function scopedView(view: StoreView, caller: Caller, action: Action): StoreView {
   if (caller.rights.isAdministrator) return view;
@@ -73,7 +74,7 @@ function ownedTables(view: StoreView, scope: Scope): Pick<ReadonlyTables, OwnedT
     revisions: rowsOf(revisions, revision, {
       byService: (id: ServiceId) => listOf(revisions.byService(id), revision),
     }),
-    tasks: tasksOf(view.tasks, (id) => scope.sightOfService(id) !== 'none'),
+    tasks: tasksOf(view.tasks, (id) => scope.sightOfService(id)),
     networks: namedRowsOf(view.networks, scope.network),
     secrets: namedRowsOf(view.secrets, scope.secret),
     configs: namedRowsOf(view.configs, scope.config),
@@ -97,10 +98,10 @@ function otherTables(
   scoped: () => StoreView,
 ): Omit<ReadonlyTables, OwnedTable> {
   return {
-    nodes: rowsOf(view.nodes, REDACTED.node, {
-      managers: rowsOf(view.nodes.managers, REDACTED.node),
-      peers: rowsOf(view.nodes.peers, REDACTED.node),
-      withoutMeshIndex: rowsOf(view.nodes.withoutMeshIndex, REDACTED.node),
+    nodes: rowsOf(view.nodes, redactedNode, {
+      managers: rowsOf(view.nodes.managers, redactedNode),
+      peers: rowsOf(view.nodes.peers, redactedNode),
+      withoutMeshIndex: rowsOf(view.nodes.withoutMeshIndex, redactedNode),
     }),
     clusters: rowsOf(view.clusters, withoutKeys),
     // The authorities serve all projects. No reply contains their keys, nor those of certificates.
@@ -135,9 +136,6 @@ function servesHostOf(view: StoreView, name: string): boolean {
   return wanted.has(name) || (isWildcard(name) && wanted.keys().some((host) => wildcardOf(host) === name));
 }
 
-/** `logs` is `redacted` with the output of tasks. */
-type Sight = 'none' | 'redacted' | 'logs' | 'all';
-
 /** The projects of services, for as long as no owner changes. A list would otherwise search the owners twice for each row. */
 const projectsOfServices = memoize(new WeakMap<object, WeakMap<Service, string>>(), () => new WeakMap());
 
@@ -145,14 +143,16 @@ const projectsOfServices = memoize(new WeakMap<object, WeakMap<Service, string>>
 class Scope {
   readonly sightOf: (project: string) => Sight;
   readonly #view: StoreView;
+  readonly #redacted: Redactions;
   /** The services that were seen so far. Lists read their revisions and tasks next. */
   readonly #seen = new Map<ServiceId, Sight>();
 
   constructor(view: StoreView, caller: Caller, action: Action) {
     this.#view = view;
+    this.#redacted = redactionsOf(view.cluster);
     this.sightOf = memoize(new Map<string, Sight>(), (project): Sight => {
       if (!mayTake(caller, action, project)) return 'none';
-      if (hasRole(caller.rights, 'deployer', project)) return 'all';
+      if (seesCommands(caller, project)) return 'all';
       return mayTake(caller, 'logs', project) ? 'logs' : 'redacted';
     });
   }
@@ -164,24 +164,24 @@ class Scope {
     return service === undefined ? 'none' : this.#sightOfService(service);
   }
 
-  readonly service: Show<Service> = (row) => shown(this.#sightOfService(row), row, REDACTED.service);
+  readonly service: Show<Service> = (row) => shown(this.#sightOfService(row), row, this.#redacted.service);
 
   readonly revision: Show<Revision> = (row) =>
-    shown(this.sightOfService(row.serviceId), row, REDACTED.revision);
+    shown(this.sightOfService(row.serviceId), row, this.#redacted.revision);
 
   /** No reply contains a secret's data, and routes are checked against it. */
   readonly secret: Show<SecretOrConfig> = (row) =>
     shown(this.#sight(row, projectOf(this.#view, 'secret', row)), row);
 
   readonly config: Show<SecretOrConfig> = (row) =>
-    shown(this.#sight(row, projectOf(this.#view, 'config', row)), row, REDACTED.config);
+    shown(this.#sight(row, projectOf(this.#view, 'config', row)), row, this.#redacted.config);
 
   readonly volume: Show<Volume> = (row) =>
-    shown(this.#sight(row, projectOfName(this.#view, 'volume', row.id)), row);
+    shown(this.#sight(row, projectOfName(this.#view, 'volume', row.id)), row, this.#redacted.volume);
 
   readonly deployment: Show<Deployment> = (row) => {
     const sight = this.#sight(row, projectOfName(this.#view, 'stack', row.stack));
-    return shown(sight, row, sight === 'logs' ? REDACTED.deploymentWithLog : REDACTED.deployment);
+    return shown(sight, row, sight === 'logs' ? this.#redacted.deploymentWithLog : this.#redacted.deployment);
   };
 
   readonly stack: Show<Stack> = (row) =>
@@ -189,9 +189,11 @@ class Scope {
 
   readonly restoreTest: Show<RestoreTest> = (row) => {
     const sight = this.#sight(row, projectOfName(this.#view, 'stack', row.id));
-    return sight === 'redacted' && row.last
-      ? { ...row, last: { ...row.last, logLines: [] } }
-      : shown(sight, row);
+    return shown(
+      sight,
+      row,
+      sight === 'logs' ? this.#redacted.restoreTestWithLog : this.#redacted.restoreTest,
+    );
   };
 
   readonly network: Show<Network> = (row) => {
@@ -201,13 +203,16 @@ class Scope {
 
   /** Alerts of nodes are visible to all, with the effects in the caller's projects. */
   readonly alert: Show<Alert> = (row) => {
-    const sees = (of: { readonly project?: string }): boolean =>
-      of.project === undefined || this.sightOf(of.project) !== 'none';
+    // An alert stays after its end, when another project may have the name.
+    const sees = ({ project: name }: { readonly project?: string }): boolean =>
+      name === undefined ||
+      (this.sightOf(name) !== 'none' && isOfProject(projectIdOf(this.#view, name), name, row.beganAtMs));
     const { type, project } = row.subject;
     if (type === 'receiver' || (type === 'host' && project === undefined) || !sees(row.subject))
       return undefined;
     // The message of a condition can name the objects of any project.
-    const cause = row.kind === 'node-condition' ? HIDDEN_DETAILS : row.cause;
+    const ofNode = row.kind === 'node-condition' ? HIDDEN_DETAILS : row.cause;
+    const cause = project !== undefined && this.sightOf(project) !== 'all' ? HIDDEN_CAUSE : ofNode;
     return withSeenEffects({ ...row, cause, deliveries: [] }, sees);
   };
 

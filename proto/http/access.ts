@@ -46,6 +46,7 @@ export const ACTIONS = {
   },
   view: { role: 'viewer', changesNothing: true, text: 'list and inspect objects; read events and metrics' },
   logs: { role: 'log-viewer', changesNothing: true, text: 'read the output of containers' },
+  processes: { role: 'deployer', changesNothing: true, text: 'list the processes of containers' },
   deploy: {
     role: 'deployer',
     text: 'change services, networks, secrets and configs; ask registries about images',
@@ -79,6 +80,11 @@ export function mayTake(caller: Caller, action: Action, project?: string): boole
   if (role === 'anyone') return true;
   if (role === 'any user') return !isAnonymous(caller);
   return role === 'administrator' ? rights.isAdministrator : hasRole(rights, role, project);
+}
+
+/** Whether a caller may read the commands and environment variables of a project. */
+export function seesCommands({ rights }: Caller, project: string): boolean {
+  return hasRole(rights, 'deployer', project);
 }
 
 /** Returns the refusal of `what`, which needs an action that the caller may not take. It says how to get that right. */

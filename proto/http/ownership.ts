@@ -1,7 +1,7 @@
 import type { Caller } from '../types/access/caller.ts';
 
-/** How a node names the objects whose projects it needs. `host` is a host name of an HTTP route. */
-export const NAME_KINDS = ['service id', 'service name', 'volume', 'host'] as const;
+/** How a node names the objects whose projects it needs. `host` is a host name of an HTTP route. A `project` yields its id. */
+export const NAME_KINDS = ['service id', 'service name', 'volume', 'host', 'project'] as const;
 export type NameKind = (typeof NAME_KINDS)[number];
 
 /** What the routes of one node ask the managers, for a caller who is not an administrator. */

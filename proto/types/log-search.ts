@@ -19,6 +19,8 @@ export interface LogRights {
   readonly deniedServices: readonly string[];
   /** For all other services: the projects in which their tasks may have started, or ALL_PROJECTS. */
   readonly projects: readonly string[];
+  /** The ids that `projects` have now. A manager of 0.6.0 sends none. */
+  readonly projectIds?: readonly string[];
 }
 
 /** Selects lines: those that meet all conditions. */

@@ -27,7 +27,6 @@ viewer:
   - GET /containers/{id}/changes
   - GET /containers/{id}/checkpoints
   - GET /containers/{id}/stats
-  - GET /containers/{id}/top
   - POST /containers/{id}/wait
   - GET /events
   - GET /images/search
@@ -91,6 +90,7 @@ log-viewer:
   - GET /shoal/stacks/{name}/deployments/{number}/log
   - GET /tasks/{id}/logs
 deployer:
+  - GET /containers/{id}/top
   - POST /auth
   - POST /build
   - POST /build/cancel

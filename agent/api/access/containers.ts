@@ -1,17 +1,19 @@
 import { ShoalError } from '#proto/base/errors.ts';
+import { seesCommands } from '#proto/http/access.ts';
 import { json } from '#proto/http/types.ts';
-import { hasRole } from '#proto/types/access/rights.ts';
 import { TASK_LABEL } from '#proto/types/specs.ts';
 import type { Container } from '../../core/containers/container.ts';
 import { checkedBody } from '../body-shape.ts';
 import { listContainers } from '../containers/container-list.ts';
 import { EXEC } from '../containers/container-shape.ts';
+import { redactedInspection, redactedListItem } from './redaction.ts';
 import {
   changedReply,
   onlyAdministrators,
   type Rule,
   requireAction,
   type Scope,
+  type VisibleContainers,
   visibleContainers,
 } from './scope.ts';
 
@@ -22,9 +24,20 @@ interface ContainerScope extends Scope {
 }
 
 export const listOwnContainers: Rule = async (scope) => {
-  const { containers } = await visibleContainers(scope);
-  return json(await listContainers({ ...scope.engine, containers }, scope.request));
+  const visible = await visibleContainers(scope);
+  const items = await listContainers({ ...scope.engine, containers: visible.containers }, scope.request);
+  return json(items.map((item) => shownListItem(scope, visible, item)));
 };
+
+/** Returns an item of a list of containers as the caller may see it. */
+export function shownListItem(
+  { request }: Scope,
+  { containers, projectOf }: VisibleContainers,
+  item: Readonly<Record<string, unknown>>,
+): unknown {
+  const container = containers.get(String(item['Id']));
+  return container && seesCommands(request.caller, projectOf(container)) ? item : redactedListItem(item);
+}
 
 /** Returns a rule for a route that names a container. `rule` gets a request with the container's full id. */
 export function onContainer(rule: (scope: ContainerScope) => ReturnType<Rule>): Rule {
@@ -45,20 +58,11 @@ async function admit(scope: Scope, container: Container, project: string): Promi
     await ownership().checkEntry(request.caller, container.spec.config.Labels?.[TASK_LABEL] ?? '');
 }
 
-interface Inspection {
-  readonly Config: object;
-  readonly State: { readonly Health?: object };
-}
-
-/** Viewers see neither the environment nor the output of health checks. */
-export const inspectContainer = onContainer((scope) => {
-  if (hasRole(scope.request.caller.rights, 'deployer', scope.project)) return scope.handle(scope.request);
-  return changedReply<Inspection>(scope, ({ Config, State, ...rest }) => ({
-    ...rest,
-    Config: { ...Config, Env: [] },
-    State: { ...State, ...(State.Health && { Health: { ...State.Health, Log: [] } }) },
-  }));
-});
+export const inspectContainer = onContainer((scope) =>
+  seesCommands(scope.request.caller, scope.project)
+    ? scope.handle(scope.request)
+    : changedReply(scope, redactedInspection),
+);
 
 /** `ps` runs on the machine. Its options can show environments, and pass off other processes as the container's. */
 export const listProcesses = onContainer(({ handle, request }) => {

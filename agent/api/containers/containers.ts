@@ -34,7 +34,7 @@ export function containerRoutes({ engine }: { readonly engine: Engine }): Route[
     route('POST /containers/create', 'engine', (request) => create(engine, request)),
     route('POST /containers/prune', 'engine', (request) => prune(engine, request)),
     route('GET /containers/{id*}/json', 'view', (request) => inspect(engine, request)),
-    route('GET /containers/{id}/top', 'view', (request) => top(engine, request)),
+    route('GET /containers/{id}/top', 'processes', (request) => top(engine, request)),
     route('GET /containers/{id}/logs', 'logs', (request) => logs(engine, request)),
     route('GET /containers/{id}/stats', 'view', (request) => stats(engine, request)),
     route('POST /containers/{id}/attach', 'exec', (request) => attach(engine, request)),

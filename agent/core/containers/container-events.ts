@@ -12,7 +12,8 @@ export function emitContainer(
 ): void {
   const { config, extras } = container.spec;
   const attributes = { ...config.Labels, ...extra, image: config.Image, name: container.name };
-  const owner = { serviceId: serviceIdOf(container), firstProject: extras?.origin?.project, isRoutine };
+  const firstProject = extras?.origin?.projectId ?? extras?.origin?.project;
+  const owner = { serviceId: serviceIdOf(container), firstProject, isRoutine };
   events.emit('container', action, container.id, attributes, 'local', owner);
 }
 

@@ -63,7 +63,8 @@ export function containerOf(
 
 export function originOf({ task, revision }: TaskContext): NonNullable<TaskExtras['origin']> {
   const stack = revision.serviceLabels?.[STACK_LABEL];
-  return { project: task.project ?? DEFAULT_PROJECT, ...(stack !== undefined && { stack }) };
+  const { project = DEFAULT_PROJECT, projectId } = task;
+  return { project, ...(projectId !== undefined && { projectId }), ...(stack !== undefined && { stack }) };
 }
 
 export function templateFactsOf({ task, revision, node }: TaskContext): TemplateFacts {

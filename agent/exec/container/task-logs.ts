@@ -57,8 +57,8 @@ function queryOf(request: LogSearchRequest): LogQuery {
     ...rangeOf(request),
   };
   if (!rights) return query;
-  const { nodeId, allowedServices, deniedServices, projects } = rights;
-  return { ...query, rights: { nodeId, allowedServices, deniedServices, projects } };
+  const { nodeId, allowedServices, deniedServices, projects, projectIds } = rights;
+  return { ...query, rights: { nodeId, allowedServices, deniedServices, projects, projectIds } };
 }
 
 /** Returns the part of a log that a manager asks for. */

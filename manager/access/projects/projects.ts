@@ -7,6 +7,7 @@ import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
 import type { Project, Quota } from '#proto/types/access/project.ts';
 import { DEFAULT_PROJECT, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
+import { settingsOf } from '#proto/types/settings/read.ts';
 import { checkProjectPolicy } from '../../orchestrator/policy/grants.ts';
 import { hostsOverlap, parseHost, parsePorts, portsOverlap } from '../../projects/addresses.ts';
 import { type Adopted, adopt } from '../../projects/adoption.ts';
@@ -230,7 +231,7 @@ function objectsOf(view: StoreView, project: string): string[] {
   ];
 }
 
-/** A later project of the same name would give them its objects. */
+/** A later project of the same name would give them its objects or alerts. */
 function holdersOf(view: StoreView, project: string): string[] {
   const names = (rights: Rights | undefined): boolean =>
     rights?.grants.some((grant) => grant.project === project) ?? false;
@@ -242,6 +243,12 @@ function holdersOf(view: StoreView, project: string): string[] {
       .map(({ kind, name }) => `${kind} ${name}`),
     ...[...view.trustRules.all()].filter(({ rights }) => names(rights)).map(({ id }) => `trust rule ${id}`),
     ...groups.filter(({ rights }) => names(rights)).map(({ group }) => `group ${group}`),
+    ...[...view.services.all()]
+      .filter(({ spec }) => settingsOf(spec).apiProjects?.includes(project))
+      .map(({ spec }) => `the socket of service ${spec.name}`),
+    ...[...view.alertReceivers.all()]
+      .filter(({ projects }) => projects.includes(project))
+      .map(({ id }) => `alert receiver ${id}`),
   ];
 }
 

@@ -3,6 +3,7 @@ import { mayTake } from '#proto/http/access.ts';
 import type { NameKind } from '#proto/http/ownership.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf, projectOfName } from '#proto/types/access/owners.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import type { ServiceId, TaskId } from '#proto/types/ids.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
 import type { Service } from '#proto/types/objects.ts';
@@ -20,12 +21,14 @@ export function visibleProjectsOf(
   kind: NameKind,
   names: readonly string[],
 ): string[] {
+  if (kind === 'project')
+    return names.map((name) => (mayTake(caller, 'view', name) ? projectIdOf(view, name) : ''));
   return names.map(
     (name) => projectsUsing(view, kind, name).find((project) => mayTake(caller, 'view', project)) ?? '',
   );
 }
 
-function projectsUsing(view: StoreView, kind: NameKind, name: string): string[] {
+function projectsUsing(view: StoreView, kind: Exclude<NameKind, 'project'>, name: string): string[] {
   const of = (...services: (Service | undefined)[]): string[] =>
     services.flatMap((service) => (service ? [projectOf(view, 'service', service)] : []));
   switch (kind) {

@@ -1,5 +1,6 @@
 import type { Clock } from '#proto/base/clock.ts';
 import { type Owners, projectOf, projectOfName } from '#proto/types/access/owners.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import type { Network, Node, SecretOrConfig, Service } from '#proto/types/objects.ts';
 import type { ServiceMode } from '#proto/types/specs.ts';
 import { PREDEFINED_LABEL } from '#proto/types/specs.ts';
@@ -10,7 +11,7 @@ import { type EventBatch, notifies, type Store, type StoreEvent, type StoreView 
 import { type StackEvent, stackEvents } from './stacks.ts';
 import { type VolumeEvent, volumeEvents } from './volumes.ts';
 
-/** An event of the cluster in GET /events (scope `swarm`). Those of nodes have no project. */
+/** An event of the cluster in GET /events (scope `swarm`). `project` is an id. Those of nodes have none. */
 export type ClusterEvent = (ObjectEvent | TaskEvent | VolumeEvent | StackEvent) & {
   readonly project?: string | undefined;
   /** Tells this event from others with the same content. It is the same on every manager. */
@@ -84,7 +85,8 @@ export class ClusterEvents implements AsyncDisposable {
     for (const event of events)
       for (const each of clusterEventsOf(event, store)) {
         owners ??= ownersWithRemoved(store.view(), events);
-        tell({ project: projectOfEvent(owners, event, each.id), ...each, key: keyOf(event) });
+        const name = each.project ?? projectOfEvent(owners, event, each.id);
+        tell({ ...each, project: name && projectIdOf(store.view(), name), key: keyOf(event) });
       }
   }
 }

@@ -1,5 +1,6 @@
 import { yieldToEventLoop } from '#proto/base/yield-to-event-loop.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { MachineLoad, TaskLoad } from '#proto/types/load.ts';
 import type { Node, Service } from '#proto/types/objects.ts';
@@ -59,7 +60,7 @@ export function serviceSubject(view: StoreView, service: Service): Subject {
     kind: 'service',
     id: service.id,
     name: service.spec.name,
-    project: projectOf(view, 'service', service),
+    project: projectIdOf(view, projectOf(view, 'service', service)),
   };
 }
 

@@ -6,6 +6,9 @@ import { mayTake } from '#proto/http/access.ts';
 import { parseMoment } from '#proto/http/filters.ts';
 import type { Route } from '#proto/http/router.ts';
 import { type ApiRequest, json } from '#proto/http/types.ts';
+import { projectOf } from '#proto/types/access/owners.ts';
+import { isOfProject, projectIdOf, projectNameOf } from '#proto/types/access/project-id.ts';
+import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import type { ServiceId } from '#proto/types/ids.ts';
 import { timestamp } from '../../api/convert/time.ts';
 import type { Handlers } from '../../api/handlers.ts';
@@ -66,7 +69,7 @@ function clusterLoad(view: StoreView, current: CurrentLoad | undefined): Cluster
         const counts = taskCounts(view, view.nodes, service);
         const Idle = idlenessOf(view, service, counts);
         const tasks = { Tasks: counts.running, DesiredTasks: counts.desired, ...(Idle && { Idle }) };
-        return { ...named(subject), Project: subject.project, ...tasks };
+        return { ...named(subject), Project: projectNameOf(subject.project), ...tasks };
       })
       .sort(byLoad),
     Nodes: [...view.nodes.all()]
@@ -86,13 +89,16 @@ function findSeries(
   kind: Subject['kind'],
   { ref, caller }: ApiRequest,
 ): Pick<ChartView, 'ID' | 'Name' | 'Removed'> & { readonly series: readonly Series[] } {
-  // A service that exists belongs to its present project, whichever was recorded.
-  const isVisible = ({ id, project }: Series): boolean => {
-    const service = wholeOf(view).services.get(id as ServiceId);
-    return (
-      kind === 'node' ||
-      mayTake(caller, 'view', service ? serviceSubject(wholeOf(view), service).project : project)
-    );
+  const whole = wholeOf(view);
+  const isOf = (projectId: string, { project, first }: Series): boolean =>
+    isOfProject(projectId, project, first * MINUTE_MS);
+  const isVisible = (series: Series): boolean => {
+    if (kind === 'node' || mayTake(caller, 'view', ALL_PROJECTS)) return true;
+    // A service that exists belongs to its present project, whichever was recorded.
+    const service = whole.services.get(series.id as ServiceId);
+    if (service !== undefined) return mayTake(caller, 'view', projectOf(whole, 'service', service));
+    const name = projectNameOf(series.project);
+    return mayTake(caller, 'view', name) && isOf(projectIdOf(whole, name), series);
   };
   const recorded = frames.seriesOf(kind, ref).filter(isVisible);
   const present = findPresent(view, kind, ref);
@@ -100,7 +106,7 @@ function findSeries(
   const subject = isExact ? present : (recorded[0] ?? present);
   if (subject === undefined)
     throw new ShoalError('NOT_FOUND', `${kind} ${ref} not found, nor any history of it`);
-  const earlier = recorded.filter(({ id, project }) => id !== subject.id && project === subject.project);
+  const earlier = recorded.filter((each) => each.id !== subject.id && isOf(subject.project, each));
   const own = frames.seriesOf(kind, subject.id).filter(({ id }) => id === subject.id);
   const series = [...own, ...earlier].slice(0, SERIES_MAX);
   return { ID: subject.id, Name: subject.name, Removed: subject !== present, series };

@@ -36,7 +36,7 @@ export interface Subject {
   readonly kind: 'service' | 'node';
   readonly id: string;
   readonly name: string;
-  /** Empty for a node. */
+  /** The project's id; empty for a node. */
   readonly project: string;
 }
 

@@ -2,6 +2,7 @@ import { codeOf, messageOf, ShoalError } from '#proto/base/errors.ts';
 import { mayTake } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { projectOf } from '#proto/types/access/owners.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import { type LineConditions, type LogRights, unknownNameWarning } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { runsRelease } from '../../store/releases.ts';
@@ -81,7 +82,7 @@ function nodeLogOf(query: LogSearchQuery, { store, dialer }: ClusterReadingModul
   };
 }
 
-type Rights = Omit<LogRights, 'nodeId'>;
+type Rights = Required<Omit<LogRights, 'nodeId'>>;
 
 /** `view` has the services of all projects. Returns undefined for an administrator. */
 function rightsOf(view: StoreView, caller: Caller): Rights | undefined {
@@ -89,12 +90,14 @@ function rightsOf(view: StoreView, caller: Caller): Rights | undefined {
   const { allowed = [], denied = [] } = Object.groupBy(view.services.all(), (service) =>
     mayTake(caller, 'logs', projectOf(view, 'service', service)) ? 'allowed' : 'denied',
   );
+  const projects = caller.rights.grants
+    .map(({ project }) => project)
+    .filter((name) => mayTake(caller, 'logs', name));
   return {
     allowedServices: allowed.map(({ id }) => id),
     deniedServices: denied.map(({ id }) => id),
-    projects: caller.rights.grants
-      .map(({ project }) => project)
-      .filter((name) => mayTake(caller, 'logs', name)),
+    projects,
+    projectIds: projects.map((name) => projectIdOf(view, name)),
   };
 }
 

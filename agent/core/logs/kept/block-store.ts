@@ -5,7 +5,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { BLOCK_BYTES } from './log-file.ts';
 import type { FileKey } from './queue.ts';
 import { lastStampIn, type Stamp } from './stamps.ts';
-import { type LoggedTask, shareOf } from './tasks.ts';
+import { type LoggedTask, shareOf, type TaskFilter } from './tasks.ts';
 
 /** `files` has the bytes of each file that were handled. It outlives their blocks, so that no file is stored twice. */
 const SCHEMA = `
@@ -83,12 +83,12 @@ export class BlockStore implements Disposable {
   }
 
   /** Returns the tasks that have a line since a time and pass the filter, from the oldest to the newest. */
-  tasksSince(since: Stamp, accepts: (task: LoggedTask) => boolean): StoredTask[] {
+  tasksSince(since: Stamp, accepts: TaskFilter): StoredTask[] {
     const rows = this.#prepared('SELECT first, json FROM tasks WHERE last >= ? ORDER BY last').iterate(since);
     const found: StoredTask[] = [];
     for (const row of rows) {
       const stored = storedTask(row);
-      if (accepts(stored.task)) found.push(stored);
+      if (accepts(stored.task, stored.first)) found.push(stored);
     }
     return found;
   }

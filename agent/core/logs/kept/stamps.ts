@@ -22,6 +22,11 @@ export function stampOfMs(ms: number): Stamp {
   return stampOfNs(BigInt(Math.max(0, Math.floor(ms))) * NS_PER_MS);
 }
 
+/** Returns 0 for EARLIEST. */
+export function msOfStamp(stamp: Stamp): number {
+  return STAMP.test(stamp) ? Date.parse(`${stamp}Z`) : 0;
+}
+
 export function later(a: Stamp, b: Stamp): Stamp {
   if (a > b) return a;
   return b;

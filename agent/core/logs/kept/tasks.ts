@@ -1,7 +1,9 @@
+import { isOfProject, projectNameOf } from '#proto/types/access/project-id.ts';
 import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import type { LogRights, TaskSelection } from '#proto/types/log-search.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
 import type { ContainerSpec } from '../../containers/record.ts';
+import { EARLIEST, msOfStamp, type Stamp } from './stamps.ts';
 
 type TaskSpec = Pick<ContainerSpec, 'config' | 'extras'>;
 
@@ -16,6 +18,8 @@ export interface LoggedTask {
   readonly stack?: string;
   /** Absent if a release before 0.4.0 has created the container. */
   readonly project?: string;
+  /** Absent for the default project, and if a release before 0.7.0 has created the container. */
+  readonly projectId?: string;
 }
 
 /** A task whose container exists. */
@@ -55,9 +59,13 @@ export function shareOf({ project = '', service }: LoggedTask): string {
   return `${project}/${service}`;
 }
 
-export function taskFilter({ names, rights }: TaskSelection): (task: LoggedTask) => boolean {
+/** `first` is the time of the task's first line, which is known once the task is stored. */
+export type TaskFilter = (task: LoggedTask, first?: Stamp) => boolean;
+
+export function taskFilter({ names, rights }: TaskSelection): TaskFilter {
   const mayRead = rights ? readableBy(rights) : () => true;
-  return (task) => (names.length === 0 || names.some((name) => isNamed(task, name))) && mayRead(task);
+  return (task, first) =>
+    (names.length === 0 || names.some((name) => isNamed(task, name))) && mayRead(task, first);
 }
 
 /** The Docker CLI shortens ids to this length. */
@@ -74,11 +82,14 @@ function isNamed(task: LoggedTask, name: string): boolean {
   );
 }
 
-function readableBy({ nodeId, projects, ...services }: LogRights): (task: LoggedTask) => boolean {
+function readableBy({ nodeId, projects, projectIds = [], ...services }: LogRights): TaskFilter {
   const [allowed, denied] = [new Set(services.allowedServices), new Set(services.deniedServices)];
-  return ({ serviceId, project = ALL_PROJECTS, ...task }) => {
+  const ids = new Map(projectIds.map((id) => [projectNameOf(id), id]));
+  return ({ serviceId, project = ALL_PROJECTS, projectId = project, ...task }, first = EARLIEST) => {
     if (allowed.has(serviceId)) return true;
     if (denied.has(serviceId) || task.nodeId !== nodeId) return false;
-    return projects.includes(project) || projects.includes(ALL_PROJECTS);
+    if (projects.includes(ALL_PROJECTS)) return true;
+    const id = ids.get(project);
+    return projects.includes(project) && (id === undefined || isOfProject(id, projectId, msOfStamp(first)));
   };
 }

@@ -127,18 +127,49 @@ test('kept events: a viewer reads those of its project, also of removed services
     });
   }
   daemon.bus.emit('container', 'start', 'moved', {}, 'local', { serviceId: 's', firstProject: 'shop' });
+  t.deepEqual((await eventsOfViewer(daemon, 'shop@0')).match(IDS), ['task of shop', 'removed of shop']);
+});
+
+const IDS = /(?<="ID":")[^"]+/g;
+
+/** Returns the events that a viewer of the project `shop` gets, if that has this id. */
+async function eventsOfViewer(daemon: Daemon, projectId: string, filters = {}): Promise<string> {
   await daemon.clock.advance(1_000);
   const engine = {
     modules: { events: daemon.bus, clock: daemon.clock, containers: new Map([['moved', {}]]) },
   };
   const caller = { rights: { isAdministrator: false, grants: [{ role: 'viewer', project: 'shop' }] } };
-  const ownership = () => ({ projectsOf: async () => [''] });
+  const ownership = () => ({
+    projectsOf: async (_: unknown, kind: string) => [kind === 'project' ? projectId : ''],
+  });
   const events = route('GET /events', 'view', (request) =>
     streamOwnEvents({ engine, ownership, request: { ...request, caller } } as unknown as Scope),
   );
-  const call = { method: 'GET', target: '/events?until=0s', headers: {}, body: Buffer.alloc(0) };
-  const { body } = await callRoutes([events], call);
-  t.deepEqual(body.toString().match(/(?<="ID":")[^"]+/g), ['task of shop', 'removed of shop']);
+  const target = `/events?until=0s&filters=${encodeURIComponent(JSON.stringify(filters))}`;
+  const { body } = await callRoutes([events], { method: 'GET', target, headers: {}, body: Buffer.alloc(0) });
+  return body.toString();
+}
+
+test('kept events: a new project gets none of a removed one with its name', async (t) => {
+  using daemon = new Daemon();
+  daemon.bus.emit('task', 'fail', 'of 0.6.0', {}, 'swarm', { project: 'shop' });
+  await daemon.clock.advance(1_000);
+  const id = `shop@${daemon.clock.wallMs()}`;
+  daemon.bus.emit('task', 'fail', 'late', {}, 'swarm', { project: 'shop@1' });
+  daemon.bus.emit('container', 'die', 'left', {}, 'local', { serviceId: 's', firstProject: 'shop@1' });
+  daemon.bus.emit('task', 'fail', 'own', {}, 'swarm', { project: id });
+  t.deepEqual((await eventsOfViewer(daemon, id)).match(IDS), ['own']);
+});
+
+test('kept events: a viewer gets no command and no error, and no filter confirms one', async (t) => {
+  using daemon = new Daemon();
+  const owner = { serviceId: 's', firstProject: 'shop', isRoutine: true };
+  daemon.bus.emit('container', 'exec_start: ping sesame', 'check', {}, 'local', owner);
+  daemon.bus.emit('task', 'fail', 'task', { error: 'ping sesame: denied' }, 'swarm', { project: 'shop' });
+  const text = await eventsOfViewer(daemon, 'shop@0');
+  t.deepEqual([text.match(IDS), text.includes('sesame')], [['check', 'task'], false]);
+  t.is(await eventsOfViewer(daemon, 'shop@0', { event: ['exec_start: ping sesame'] }), '');
+  t.regex(await eventsOfViewer(daemon, 'shop@0', { event: ['exec_start'] }), /hidden from viewers/);
 });
 
 test('kept events: damage that SQLite does not notice stops neither readers nor the daemon', async (t) => {

@@ -1,10 +1,15 @@
 import test from 'ava';
+import { historyRows } from '#deploy/cli/revisions/service-revisions.ts';
+import { revisionRows } from '#deploy/console/model/service/revisions.ts';
+import type { RevisionView } from '#proto/api/services.ts';
 import { assert } from '#proto/base/assert.ts';
 import { seededRandom } from '#proto/base/random.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { HIDDEN, shownLabels } from '#proto/types/access/shown-labels.ts';
 import { withConditions } from '#proto/types/conditions.ts';
 import { newId } from '#proto/types/ids.ts';
+import { TaskState } from '#proto/types/states.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { configReference, file, secretReference } from '../deployments/api/stack-lab.ts';
 import { ANN, BOB, ProjectLab, routed, spec } from './lab.ts';
@@ -181,6 +186,95 @@ test.serial('a viewer finds no variable and no config data in any answer', async
   };
   t.deepEqual(await found(ANN), values);
   t.deepEqual(await found(callerOf('vi', { shop: 'viewer', blog: 'operator' })), ['cart_web']);
+});
+
+/** A stack that has `sesame-NAME` in each place for a command or a credential. */
+function stackWithCommands(version: string) {
+  const volume = { Labels: { 'shoal.backup.command': 'dump sesame-dump' } };
+  const container = {
+    ...{ Command: ['sesame-entrypoint'], Args: [`sesame-args-${version}`] },
+    Healthcheck: { Test: ['CMD-SHELL', 'ping sesame-check'] },
+    Mounts: [{ Type: 'volume', Source: 'cart_data', Target: '/data', VolumeOptions: volume }],
+  };
+  const labels = {
+    ...{ 'shoal.http.host': 'cart.localhost', 'shoal.http.port': '80' },
+    'shoal.http.request-headers': 'Authorization: sesame-header',
+    ...{ 'shoal.http.api.host': 'api.localhost', 'shoal.http.api.port': '80' },
+    'shoal.http.api.request-headers': 'Authorization: sesame-named',
+    'shoal.hook.pre-stop': '[{"command":["sesame-hook"]}]',
+    'shoal.restore-test.check': 'sesame-test',
+  };
+  return { ...stackOf('cart', 30_020, 'two'), Services: [spec('cart_web', { container, labels })] };
+}
+
+/** Gives all rows of the stack errors that quote a command's output. */
+function failEverything({ view, store }: ProjectLab): void {
+  const [service, deployment] = [view.services.byName('cart_web'), view.deployments.byStack('cart').at(-1)];
+  const [task, volume] = [service && view.tasks.byService(service.id).at(-1), view.volumes.get('cart_data')];
+  if (!service || !deployment || !task?.nodeId || !volume) throw new Error('the stack is not deployed');
+  const error = 'dockerexec: unhealthy container: health check exited with 1: sesame-output';
+  const failure = { stage: 'updating', message: 'task is unhealthy: sesame-failure' } as const;
+  const update = { state: 'paused', startedAtMs: 1, targetVersion: service.specVersion } as const;
+  const outcome = {
+    id: 9,
+    kind: 'backup',
+    nodeId: task.nodeId,
+    startedAtMs: 1,
+    endedAtMs: 2,
+    failures: 1,
+  } as const;
+  store.write([
+    { kind: 'setTaskStatus', taskId: task.id, status: { ...task.status, state: TaskState.Failed, error } },
+    {
+      kind: 'setUpdateStatus',
+      serviceId: service.id,
+      update: { ...update, message: 'update paused because sesame-update' },
+    },
+    {
+      kind: 'putDeployment',
+      deployment: { ...deployment, status: { ...deployment.status, result: 'rolled-back', failure } },
+    },
+    { kind: 'putVolume', volume: { ...volume, outcomes: [{ ...outcome, error: 'sesame-backup' }] } },
+  ]);
+}
+
+test.serial(
+  'viewers find no command, header or output of a check in any answer, and see that one has changed',
+  async (t) => {
+    await using lab = await ProjectLab.open();
+    await planted(lab, 4);
+    lab.api.caller = ANN;
+    for (const version of ['old', 'new']) await lab.deploy(stackWithCommands(version), 'cart');
+    failEverything(lab);
+    const found = async (caller: Caller): Promise<string[]> => {
+      let text = '';
+      const references = { ...referencesOf(lab, 'cart'), services: ['cart_web'] };
+      for (const request of requestsOf(lab, references).filter(isRead))
+        text += await answerOf(lab, caller, request);
+      return [...new Set(text.match(/(?<=sesame-)\w+/g))].sort();
+    };
+    t.deepEqual(await found(ANN), [
+      ...['args', 'backup', 'check', 'dump', 'entrypoint', 'failure'],
+      ...['header', 'hook', 'named', 'output', 'test', 'update'],
+    ]);
+    for (const role of ['viewer', 'log-viewer'] as const)
+      t.deepEqual(await found(callerOf('vi', { shop: role, blog: 'operator' })), [], role);
+    const viewer = callerOf('vi', { shop: 'viewer' });
+    t.regex(JSON.stringify(await lab.must(viewer, 'GET', '/shoal/routes')), /api\.localhost/);
+    const revisions = await lab.must<RevisionView[]>(viewer, 'GET', '/shoal/services/cart_web/revisions');
+    const changes = revisionRows(revisions)[0]?.changes ?? [];
+    t.deepEqual(
+      changes.map(({ Field }) => Field),
+      ['TaskTemplate.ContainerSpec.Args'],
+    );
+    t.regex(changes[0]?.Added.join() ?? '', /hidden from viewers/);
+    t.is(historyRows(revisions, 0)[0]?.[3], 'args');
+  },
+);
+
+test('a label of Shoal is hidden from viewers until it is classified', (t) => {
+  const labels = { 'shoal.new': 'x', 'shoal.http.api.new': 'x', 'shoal.qos': 'x', 'traefik.enable': 'x' };
+  t.deepEqual(Object.values(shownLabels(labels)), [HIDDEN, HIDDEN, 'x', 'x']);
 });
 
 test('the conditions of nodes name no object of another project', async (t) => {

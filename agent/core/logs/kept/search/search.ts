@@ -2,7 +2,7 @@ import type { FoundLine, LineConditions, TaskSelection } from '#proto/types/log-
 import { BlockStore, type StoredTask } from '../block-store.ts';
 import { LogQueue } from '../queue.ts';
 import { EARLIEST, LATEST, later, type Stamp, stampOfMs, stampOfNs } from '../stamps.ts';
-import { type LoggedTask, type PresentTask, taskFilter } from '../tasks.ts';
+import { type LoggedTask, type PresentTask, type TaskFilter, taskFilter } from '../tasks.ts';
 import { Cursor } from './cursor.ts';
 import { type LineFilter, lineFilter } from './line-filter.ts';
 import { type Line, textOf } from './line-parser.ts';
@@ -64,7 +64,7 @@ const ENCODER = new TextEncoder();
 export class LogSearch implements Disposable {
   readonly #folder: string;
   readonly #query: LogQuery;
-  readonly #isSelected: (task: LoggedTask) => boolean;
+  readonly #isSelected: TaskFilter;
   readonly #matches: LineFilter;
   readonly #until: Stamp;
   readonly #places: LogPlaces;
@@ -170,10 +170,12 @@ export class LogSearch implements Disposable {
       task.id,
       this.#cursors.get(task.id) ?? new Cursor(task, first, new TaskLog(task.id, this.#places), this.#query),
     ];
-    const unstored = [...queued, ...present].filter(this.#isSelected).map((task) => ({
-      task,
-      first: EARLIEST,
-    }));
+    const unstored = [...queued, ...present]
+      .filter((task) => this.#isSelected(task))
+      .map((task) => ({
+        task,
+        first: EARLIEST,
+      }));
     this.#cursors = new Map([...stored, ...unstored].map(cursorOf));
   }
 

@@ -7,6 +7,7 @@ import type { ChartView, ClusterLoadView } from '#proto/api/observing.ts';
 import { nullLog } from '#proto/base/log.ts';
 import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
+import { projectIdOf } from '#proto/types/access/project-id.ts';
 import type { NodeId, ServiceId } from '#proto/types/ids.ts';
 import { latencyBucketOf } from '#proto/types/ingress/measured-requests.ts';
 import type { TaskLoad } from '#proto/types/load.ts';
@@ -167,6 +168,25 @@ test('history: a removed service stays with its project, also when another proje
   t.is(await seenBy('default', WEB.id), 404);
   for (const ref of ['web', id]) t.is(await seenBy('former', ref), 404);
   t.deepEqual(((await lab.get('/shoal/load')).body as ClusterLoadView).Services, []);
+});
+
+test('history: a new project gets none of a removed one with its name, also within one minute', async (t) => {
+  using frames = new FramesLab();
+  await using lab = await ApiLab.open({ history: { frames: frames.frames, current: () => undefined } });
+  const now = Math.floor(lab.opened.clock.wallMs() / 60_000) - START;
+  await lab.call('POST', '/shoal/projects', { Name: 'shop' });
+  await frames.put(now - 2, { restarts: 1 }, { ...WEB, name: 'old', id: 'old' });
+  await frames.put(now - 1, { restarts: 1 }, { ...WEB, project: projectIdOf(lab.view, 'shop') });
+  const statusOf = async (name: string): Promise<number> => {
+    lab.caller = viewerOf('shop');
+    return (await lab.get(`/shoal/history/services/${name}`)).status;
+  };
+  t.deepEqual([await statusOf('web'), await statusOf('old')], [200, 404]);
+  lab.caller = ADMINISTRATOR;
+  await lab.call('DELETE', '/shoal/projects/shop');
+  await lab.opened.clock.advance(1);
+  await lab.call('POST', '/shoal/projects', { Name: 'shop' });
+  t.is(await statusOf('web'), 404);
 });
 
 test('recorder: a task on a node that is down does not count as running', async (t) => {

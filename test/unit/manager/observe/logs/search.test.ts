@@ -145,7 +145,13 @@ test('search: nodes are told only the projects and services in which the caller 
   const rightsOf = async (roles: Parameters<typeof callerOf>[1]): Promise<unknown> =>
     JSON.parse((await search(at, { n1 }, { caller: callerOf('ann', roles) })).join());
   t.deepEqual(await rightsOf({ default: 'viewer', shop: 'deployer' }), {
-    ...{ nodeId: 'n1', projects: ['shop'], allowedServices: [], deniedServices: ['web'] },
+    ...{
+      nodeId: 'n1',
+      projects: ['shop'],
+      projectIds: ['shop'],
+      allowedServices: [],
+      deniedServices: ['web'],
+    },
   });
   t.like(await rightsOf({ default: 'operator' }), { allowedServices: ['web'], projects: ['default'] });
 });

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { serviceViolations } from '#manager/orchestrator/policy/violations.ts';
-import { REDACTED } from '#manager/projects/redaction.ts';
+import { redactionsOf } from '#manager/projects/redaction.ts';
 import { credentialHider } from '#proto/text/credentials.ts';
 import type { LabelMap, ServiceSpec } from '#proto/types/specs.ts';
 import { ShopCluster, specOf } from './shop.ts';
@@ -41,9 +41,10 @@ test('hooks: viewers do not see their variables, and plans hide their passwords'
   const sim = new ShopCluster();
   const hooks = '[{"command":["a"],"environment":["PASSWORD=sesame"]}]';
   const service = sim.get(sim.service('shop_side', side({ 'shoal.hook.pre-stop': hooks })));
-  const revisions = sim.view.revisionsOf(service.id).map(REDACTED.revision);
+  const redacted = redactionsOf(sim.view.cluster);
+  const revisions = sim.view.revisionsOf(service.id).map(redacted.revision);
   const shown = [
-    REDACTED.service(service),
+    redacted.service(service),
     revisions,
     credentialHider([])('Labels.shoal.hook.pre-stop', hooks),
   ];

@@ -254,6 +254,27 @@ test('selection: a later service of the same name in another project does not ex
   t.deepEqual(found({ projects: ['shop'], deniedServices: ['s3'], allowedServices: ['s1'] }), ['earlier']);
 });
 
+test('selection: lines belong to the id of a project; those of 0.6.0 to the project that had the name at their time', (t) => {
+  using lab = new LogLab();
+  const tasks = [
+    taskOf('web', 'removed', { project: 'shop', projectId: 'shop@1' }),
+    taskOf('web', 'own', { project: 'shop', projectId: 'shop@2' }),
+    taskOf('web', 'unrecorded', { project: 'shop' }),
+  ];
+  for (const task of tasks) {
+    lab.write(task, task.id);
+    lab.remove(task);
+  }
+  lab.compress();
+  const found = (id: string): string[] =>
+    lab.find({
+      names: [],
+      rights: { nodeId: 'n1', allowedServices: [], deniedServices: [], projects: ['shop'], projectIds: [id] },
+    });
+  t.deepEqual(found('shop@2'), ['own', 'unrecorded']);
+  t.deepEqual(found(`shop@${Date.UTC(3000, 0)}`), []);
+});
+
 test('thread: a pattern that would run for ever is ended and refused', async (t) => {
   using lab = new LogLab();
   lab.write(WEB, `${'a'.repeat(100)}\n`);
