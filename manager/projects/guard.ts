@@ -7,6 +7,7 @@ import type { Change, Update } from '../store/changes.ts';
 import type { Store } from '../store/view.ts';
 import { Claims } from './claims.ts';
 import { judge } from './judge.ts';
+import { socketMakerChanges } from './makers.ts';
 import { scopedDraft, scopedView } from './scoped-view.ts';
 
 type RequestStore = Pick<Store, 'view' | 'update' | 'draft' | 'subscribe'>;
@@ -49,7 +50,9 @@ export function admitted(
   const { isAdministrator } = caller.rights;
   const before = store.view();
   assert(before.whole === undefined, 'a write is judged on the rows of all projects');
-  if (isAdministrator && before.owners.size === 0 && caller.project === undefined) return requested;
+  const makers = socketMakerChanges(store, caller, requested);
+  if (isAdministrator && before.owners.size === 0 && caller.project === undefined)
+    return [...makers, ...requested];
   const changes = isAdministrator ? requested : confined(requested);
   const draft = store.draft();
   const events = draft.apply(...changes);
@@ -57,5 +60,5 @@ export function admitted(
   claims.record(events);
   if (!isAdministrator) judge(claims, events);
   // With the owners first, subscribers know the project of each new object.
-  return [...claims.changes, ...changes];
+  return [...claims.changes, ...makers, ...changes];
 }

@@ -65,10 +65,19 @@ export interface CredentialView extends RightsView {
   readonly Kind: Credential['kind'];
   readonly Name: string;
   readonly User?: string;
-  /** For a login, what was exchanged for it; for a token, its creator. */
+  /** For a login, what was exchanged for it; for a token or an invitation, its maker. */
   readonly Origin: string;
   readonly CreatedAt: string;
   readonly ExpiresAt: string;
+}
+
+/** A credential or a task socket that ends with a user. It has these roles as far as the user has them. */
+export interface HoldingView extends RightsView {
+  readonly Kind: Credential['kind'] | 'socket';
+  /** For a socket, the name of its service. */
+  readonly Name: string;
+  /** The user lacks some of the roles. */
+  readonly Limited: boolean;
 }
 
 /** A new token, invitation or link. */
@@ -173,7 +182,11 @@ export const ACCESS_ROUTES = {
     body: { LifetimeSeconds?: number; Reset?: boolean };
     reply: CodeView;
   }>('administer'),
-  /** Removes a user with all credentials. */
+  /** Lists what ends with a user, or with a person `sso:NAME`. The user may be removed already. Since 0.7.0. */
+  'GET /shoal/access/users/{name}/holdings': operation<{ reply: readonly HoldingView[] }>('administer'),
+  /** Gives the tokens and task sockets that a user has made to the user `To`, who must have their roles. Since 0.7.0. */
+  'POST /shoal/access/users/{name}/hand-over': operation<{ body: { To: string } }>('administer'),
+  /** Removes a user, or a person `sso:NAME`, and ends their logins, tokens, invitations and task sockets. */
   'DELETE /shoal/access/users/{name}': operation('administer'),
   /** Creates a token with at most the caller’s roles. Only this reply contains it. */
   'POST /shoal/access/tokens': operation<{ body: CreationJson; reply: CodeView }>('account'),

@@ -214,6 +214,8 @@ administrator:
   - POST /shoal/access/users
   - DELETE /shoal/access/users/{name}
   - GET /shoal/access/users/{name}
+  - POST /shoal/access/users/{name}/hand-over
+  - GET /shoal/access/users/{name}/holdings
   - POST /shoal/access/users/{name}/invite
   - POST /shoal/access/users/{name}/roles
   - GET /shoal/alert-receivers

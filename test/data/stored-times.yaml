@@ -73,6 +73,8 @@ of repositories and nodes, which have their own clocks:
   - volume.operation.status.asOfMs
   - volume.operation.status.backup.atMs
 records, and delays that may come early or late once:
+  - credential.maker.userAtMs
+  - owner.maker.userAtMs
   - alert.beganAtMs
   - alert.endedAtMs
   - alertReceiver.failure.sinceMs

@@ -2,11 +2,12 @@ import { Command } from 'commander';
 import type { CodeView, UserView } from '#proto/api/access.ts';
 import { callApi } from '#proto/api/client.ts';
 import { rolesText } from '#proto/text/access.ts';
-import { clientFor, runForEachName } from '../context.ts';
+import { clientFor } from '../context.ts';
 import { addList, type ListOpts, printList } from '../list.ts';
 import { minuteOf } from '../output.ts';
 import { askHidden, askNewPassword, inputLines } from '../secret-input.ts';
 import { consoleLink } from './browser.ts';
+import { addUserRemoval, warnOfLimitedHoldings } from './holdings.ts';
 import { addRoleCommands, expiresOption, type RoleOpts, rightsOf, withRoleOptions } from './roles.ts';
 
 interface InviteOpts {
@@ -19,9 +20,12 @@ interface InviteOpts {
 export function userCommand(): Command {
   const user = new Command('user');
   addInvitations(user);
-  addRoleCommands(user, 'user', (name, body) =>
-    callApi(clientFor(user), 'POST /shoal/access/users/{name}/roles', { name, body }),
-  );
+  addRoleCommands(user, 'user', async (name, body) => {
+    const client = clientFor(user);
+    const changed = await callApi(client, 'POST /shoal/access/users/{name}/roles', { name, body });
+    await warnOfLimitedHoldings(client, name);
+    return changed;
+  });
   addList(user, 'ls', 'names')
     .description('List the users with their roles')
     .action(async (opts: ListOpts) => {
@@ -33,14 +37,7 @@ export function userCommand(): Command {
         key: ({ Name }) => Name,
       });
     });
-  user
-    .command('rm <name...>')
-    .description('Remove users, with their logins and tokens')
-    .action((names: string[]) =>
-      runForEachName(names, (name) =>
-        callApi(clientFor(user), 'DELETE /shoal/access/users/{name}', { name }),
-      ),
-    );
+  addUserRemoval(user);
   user
     .command('password')
     .description('Change your own password, and end your other logins')

@@ -19,6 +19,7 @@ import {
   bodyOf,
   creationBody,
   enableBody,
+  handOverBody,
   invitationBody,
   type LoginProof,
   loginBody,
@@ -32,7 +33,7 @@ import type { Logins } from '../login/logins.ts';
 import { loginAddressOf, portAddressesOf, portStatus, sshAddressesOf } from '../login/port-status.ts';
 import { credentialsWhere, isKept, type Minted } from '../login/rows.ts';
 import { requireUser } from '../login/users.ts';
-import { codeView, credentialView, identityView, userView } from '../login/views.ts';
+import { codeView, credentialView, holdingViews, identityView, userView } from '../login/views.ts';
 import type { AccessManager } from './manager.ts';
 
 type Modules = Pick<ClusterApiModules<AccessManager>, 'manager' | 'clock'>;
@@ -63,6 +64,7 @@ export function accessRoutes({ reads, writes }: Handlers<AccessManager>, modules
     ...portRoutes(handlers),
     ...loginRoutes(handlers, view),
     ...userRoutes(handlers),
+    ...holdingRoutes(handlers, modules),
     ...credentialRoutes(handlers, modules),
   ];
 }
@@ -174,7 +176,7 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
       writes(async ({ users }, request) => {
         const body = await bodyOf(request, creationBody);
         request.note({ object: body.name });
-        const invitation = await users.create(body.name, body, body);
+        const invitation = await users.create(body.name, body, body, request.caller);
         noteRoles(request, { isAdministrator: body.isAdministrator ?? false, grants: body.grants ?? [] });
         return json(shown(invitation), 201);
       }),
@@ -190,13 +192,34 @@ function userRoutes({ reads, writes, shown }: AccessHandlers): Route[] {
     implement(
       'POST /shoal/access/users/{name}/invite',
       writes(async ({ users }, request) =>
-        json(shown(await users.invite(request.ref, await bodyOf(request, invitationBody))), 201),
+        json(
+          shown(await users.invite(request.ref, await bodyOf(request, invitationBody), request.caller)),
+          201,
+        ),
       ),
     ),
     implement(
       'DELETE /shoal/access/users/{name}',
       writes(async ({ users }, { ref }) => {
         await users.remove(ref);
+        return emptyReply();
+      }),
+    ),
+  ];
+}
+
+function holdingRoutes({ reads, writes }: AccessHandlers, { clock }: Modules): Route[] {
+  return [
+    implement(
+      'GET /shoal/access/users/{name}/holdings',
+      reads((view, { ref }) => json(holdingViews(view, ref, clock.wallMs()))),
+    ),
+    implement(
+      'POST /shoal/access/users/{name}/hand-over',
+      writes(async ({ users }, request) => {
+        const { to } = await bodyOf(request, handOverBody);
+        await users.handOver(request.ref, to);
+        request.note({ object: `${request.ref} to ${to}` });
         return emptyReply();
       }),
     ),

@@ -82,6 +82,13 @@ export const invitationBody = objectField<InvitationOpts, BodyOf<'POST /shoal/ac
   resets: ['Reset', booleanField],
 });
 
+export const handOverBody = objectField<
+  { readonly to: string },
+  BodyOf<'POST /shoal/access/users/{name}/hand-over'>
+>({
+  to: ['To', withDefault(textField, '')],
+});
+
 export interface LoginProof {
   readonly user?: string;
   /** With an invitation: the new password. */

@@ -1,11 +1,14 @@
 import type { CodeKind } from '#proto/api/access.ts';
 import { codeDigest, parseCode, sameDigest, sessionDigest } from '#proto/api/login-codes.ts';
+import { ADMINISTRATOR } from '#proto/http/access.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { ACCESS_PORT_ID, type Credential } from '#proto/types/access/login.ts';
 import { commonRights, type Rights } from '#proto/types/access/rights.ts';
 import type { Stored } from '#proto/types/objects.ts';
+import { makerOfCredential, tokenOf } from '../../projects/makers.ts';
 import type { StoreView } from '../../store/view.ts';
 import { externalRights } from './external-rights.ts';
+import { limitedByMaker } from './maker-rights.ts';
 
 /* Finds the caller that a credential stands for. Nothing is cached, so a change of the store applies to the next request. */
 
@@ -42,14 +45,26 @@ export function credentialOf(
   return isValid ? row : undefined;
 }
 
-/** Returns undefined if the credential's user, or the rule that gave its rights, is gone. */
+/** Returns undefined if the credential's user or maker, or the rule that gave its rights, is gone. */
 export function callerOf(view: StoreView, credential: NewCredential, address: string): Caller | undefined {
   const { id, name, project } = credential;
   const rights = rightsOf(view, credential);
   return rights && { name, credential: id, address, rights, ...(project !== undefined && { project }) };
 }
 
-export function rightsOf(view: StoreView, { user, rights, external }: NewCredential): Rights | undefined {
+export function rightsOf(view: StoreView, credential: NewCredential): Rights | undefined {
+  const rights = ownRightsOf(view, credential);
+  const token = tokenOf(view, credential);
+  return rights && token ? limitedByMaker(view, rights, makerOfCredential(view, token)) : rights;
+}
+
+/** Whether the maker of an invitation could still make it. */
+export function isBacked(view: StoreView, invitation: Credential): boolean {
+  const rights = limitedByMaker(view, ADMINISTRATOR.rights, makerOfCredential(view, invitation));
+  return rights?.isAdministrator === true;
+}
+
+function ownRightsOf(view: StoreView, { user, rights, external }: NewCredential): Rights | undefined {
   if (external !== undefined) return externalRights(view, external);
   if (user === undefined) return rights;
   const ofUser = view.users.get(user)?.rights;

@@ -12,6 +12,7 @@ import type { Change } from '../../store/changes.ts';
 import {
   callerOf,
   credentialOf,
+  isBacked,
   type LoginFields,
   type NewCredential,
   proofOfCode,
@@ -220,7 +221,8 @@ export class Logins {
   #require(kind: CodeKind, code: string): Credential {
     const { store, clock } = this.#modules;
     const credential = credentialOf(store.view(), proofOfCode(kind, code), clock.wallMs());
-    if (credential === undefined) throw unauthenticated();
+    if (credential === undefined || (kind === 'invitation' && !isBacked(store.view(), credential)))
+      throw unauthenticated();
     return credential;
   }
 

@@ -5,8 +5,11 @@ import { DAY_MS } from '#proto/base/duration.ts';
 import { refused, ShoalError } from '#proto/base/errors.ts';
 import type { Mutex } from '#proto/base/mutex.ts';
 import type { Random } from '#proto/base/random.ts';
+import type { Caller } from '#proto/types/access/caller.ts';
 import { ACCESS_PORT_ID, type AccessPort, type Credential } from '#proto/types/access/login.ts';
 import { newId } from '#proto/types/ids.ts';
+import { sameValue } from '#proto/types/same-value.ts';
+import { makerOfCaller, storesMakers } from '../../projects/makers.ts';
 import type { Change } from '../../store/changes.ts';
 import type { Store, StoreView } from '../../store/view.ts';
 import type { NewCredential } from './callers.ts';
@@ -54,6 +57,13 @@ export function mint(
   const id = newId(random);
   const code = newCode({ kind: fields.kind, id, fingerprint: fingerprintOf(root) }, random);
   return { code, credential: { ...fields, id, secret: codeDigest(code) } };
+}
+
+/** Returns the fields that say who makes a token or an invitation. */
+export function madeBy(view: StoreView, caller: Caller): Pick<Credential, 'origin' | 'maker'> {
+  const maker = makerOfCaller(view, caller);
+  const isStored = storesMakers(view) && !sameValue(maker, { name: caller.name });
+  return { origin: caller.name, ...(isStored && { maker }) };
 }
 
 /** Returns the changes that store a credential. A holder with too many logins of one kind loses the oldest. */

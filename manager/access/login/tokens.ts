@@ -12,6 +12,7 @@ import {
   credentialsWhere,
   type LoginModules,
   type Minted,
+  madeBy,
   mint,
   requirePort,
   revocationsOf,
@@ -27,7 +28,7 @@ export interface TokenRequest {
   readonly lifetimeMs?: number | undefined;
 }
 
-/** Creates a token. An administrator's belongs to the cluster; any other belongs to its user, whose rights limit it. */
+/** Creates a token. The rights of its maker limit it. Unless that is an administrator, its name has the maker's in it. */
 export function createToken(request: TokenRequest, caller: Caller, modules: LoginModules): Promise<Minted> {
   const { store, clock, random, mutex } = modules;
   const { rights, lifetimeMs = TOKEN_MS } = request;
@@ -48,7 +49,13 @@ export function createToken(request: TokenRequest, caller: Caller, modules: Logi
         `token ${request.name} already exists: remove it, or choose another name`,
       );
     const expiresAtMs = endOf(nowMs, lifetimeMs, TOKEN_DAYS_MAX);
-    const fields = { name, rights, origin: caller.name, expiresAtMs, ...(user !== undefined && { user }) };
+    const fields = {
+      name,
+      rights,
+      ...madeBy(view, caller),
+      expiresAtMs,
+      ...(user !== undefined && { user }),
+    };
     const minted = mint({ kind: 'token', ...fields }, port, random);
     await store.update({
       changes: [...revocationsOf(view, namesakes), ...additionOf(view, minted.credential)],

@@ -9,7 +9,7 @@ export interface OidcModules {
   readonly store: Pick<Store, 'view' | 'update'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs' | 'timer'>;
   readonly random: Random;
-  readonly logins: Pick<Logins, 'issue'>;
+  readonly logins: Pick<Logins, 'issue' | 'users'>;
   readonly issuers: Issuers;
   /** Held from a check to its write, but never while an issuer is asked. Only the leader writes. */
   readonly mutex: Mutex;

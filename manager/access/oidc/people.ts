@@ -6,6 +6,7 @@ import type { ApiRequest } from '#proto/http/types.ts';
 import type { SsoProvider } from '#proto/types/access/oidc.ts';
 import type { Certified, LoginClient } from '../login/clients.ts';
 import { rightsOfGroups } from '../login/external-rights.ts';
+import { SSO_PREFIX } from '../login/holdings.ts';
 import { requirePort } from '../login/rows.ts';
 import type { Redirect } from './bodies.ts';
 import { type Claims, hasTooManyGroups, lacksProof, listClaim, printable, textClaim } from './claims.ts';
@@ -74,13 +75,14 @@ export class People {
   ): Promise<IdentityView & Given> {
     const { store, clock, logins, mutex } = this.#modules;
     const subject = String(claims['sub']);
-    const name = `sso:${printable(textClaim(claims, provider.nameClaim) ?? textClaim(claims, 'email') ?? subject)}`;
+    const name = `${SSO_PREFIX}${printable(textClaim(claims, provider.nameClaim) ?? textClaim(claims, 'email') ?? subject)}`;
     note({ user: name });
     const all = lacksProof(claims, provider.groupsClaim)
       ? undefined
       : listClaim(claims, provider.groupsClaim);
     const external = { source: provider.source, subject, groups: keptGroups(provider, all ?? []) };
     return mutex.run(async () => {
+      await logins.users.renewMaker({ name, external });
       const outdated = logoutsOf(
         store.view(),
         (each) =>

@@ -16,7 +16,9 @@ import { sameValue } from '#proto/types/same-value.ts';
 import { isTerminal } from '#proto/types/states.ts';
 import { freshView } from '../../api/handlers.ts';
 import { type ClusterApiModules, requireManager } from '../../api/manager.ts';
+import { makerOfSocket, socketSpecOf } from '../../projects/makers.ts';
 import type { StoreView } from '../../store/view.ts';
+import { limitedByMaker } from '../login/maker-rights.ts';
 
 /* What a manager does for the routes of single nodes, and for the sockets of tasks (proto/relay.proto). */
 
@@ -107,25 +109,35 @@ export interface TaskClaim {
  * Returns the caller of the requests on a task's socket; undefined if the task has no rights. A task that was created with
  * other labels has none: it must neither keep withdrawn rights, nor get those that are meant for its successor's image.
  */
-export function taskCallerOf(view: StoreView, { taskId, nodeId }: TaskClaim): Caller | undefined {
+export function taskCallerOf(view: StoreView, claim: TaskClaim): Caller | undefined {
+  const socket = socketOf(view, claim);
+  const rights = socket && limitedByMaker(view, socket.rights, socket.maker);
+  if (socket === undefined || rights === undefined) return undefined;
+  const { service, project } = socket;
+  const caller = { name: TASK_CALLER_PREFIX + service, credential: claim.taskId, address: '', rights };
+  return hasRole(rights, 'viewer', project) ? { ...caller, project } : caller;
+}
+
+function socketOf(view: StoreView, { taskId, nodeId }: TaskClaim) {
   const task = view.tasks.get(taskId as TaskId);
   if (task?.nodeId === undefined || task.nodeId !== nodeId || isTerminal(task.status.state)) return undefined;
   const service = view.services.get(task.serviceId);
-  if (service === undefined || service.pendingDelete) return undefined;
+  const revision = view.revision(task.serviceId, task.specVersion);
+  if (service === undefined || service.pendingDelete || revision === undefined) return undefined;
   const project = projectOf(view, 'service', service);
   const rights = socketRightsOf(service.spec, project);
-  const labels = view.revision(task.serviceId, task.specVersion)?.serviceLabels;
-  if (rights === undefined || !haveSameSockets(labels, service.spec.labels)) return undefined;
-  const caller = { name: TASK_CALLER_PREFIX + service.spec.name, credential: taskId, address: '', rights };
-  return hasRole(rights, 'viewer', project) ? { ...caller, project } : caller;
+  if (rights === undefined || !haveSameSockets(revision.serviceLabels, service.spec.labels)) return undefined;
+  return { service: service.spec.name, project, rights, maker: makerOfSocket(view, socketSpecOf(revision)) };
 }
 
 /** Like `taskCallerOf`; throws FORBIDDEN if the task has no rights. */
 function requireTaskCaller(view: StoreView, claim: TaskClaim): Caller {
   const caller = taskCallerOf(view, claim);
   if (caller !== undefined) return caller;
-  throw new ShoalError(
-    'FORBIDDEN',
-    `the socket of task ${claim.taskId} has no rights: the task has ended, or the labels shoal.api… of its service have changed, which apply to new tasks`,
-  );
+  const maker = socketOf(view, claim)?.maker.name;
+  const why =
+    maker === undefined
+      ? 'the task has ended, or the labels shoal.api… of its service have changed, which apply to new tasks'
+      : `its maker ${maker} no longer has access. An administrator can run "shoal user hand-over ${maker} USER"`;
+  throw new ShoalError('FORBIDDEN', `the socket of task ${claim.taskId} has no rights: ${why}`);
 }

@@ -1,7 +1,8 @@
 import type * as wire from '../../gen/shoal.ts';
 import type { AccessPort, Credential, User } from '../../types/access/login.ts';
+import { MAKERS, type Maker } from '../../types/access/maker.ts';
 import { rowConverter } from '../common.ts';
-import { flag, list, optional, text, uint32, uint64, word } from '../shape.ts';
+import { flag, list, messageConverter, optional, since, text, uint32, uint64, word } from '../shape.ts';
 import { rights } from './caller.ts';
 import { externalIdentity } from './oidc.ts';
 
@@ -18,6 +19,16 @@ export const accessPort = rowConverter<AccessPort, wire.AccessPort>('access port
 
 export const user = rowConverter<User, wire.User>('user', { id: text, rights, secret: optional(text) });
 
+export const maker = since(
+  MAKERS,
+  messageConverter<Maker, wire.Maker>('maker', {
+    name: text,
+    userAtMs: optional(uint64),
+    external: optional(externalIdentity),
+    isRemoved: optional(flag),
+  }),
+);
+
 export const credential = rowConverter<Credential, wire.Credential>('credential', {
   id: text,
   kind: word<Credential['kind']>('kind of credential', {
@@ -31,6 +42,7 @@ export const credential = rowConverter<Credential, wire.Credential>('credential'
   user: optional(text),
   rights: optional(rights),
   external: optional(externalIdentity),
+  maker: optional(maker),
   project: optional(text),
   origin: text,
   secret: text,

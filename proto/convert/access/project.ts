@@ -3,6 +3,7 @@ import type { Owner, Project, Quota } from '../../types/access/project.ts';
 import { rowConverter } from '../common.ts';
 import { EXPIRING_STACKS } from '../deployment.ts';
 import { flag, list, messageConverter, optional, since, text, uint64 } from '../shape.ts';
+import { maker } from './login.ts';
 
 const quota = messageConverter<Quota, wire.Quota>('quota', {
   nanoCpus: optional(uint64),
@@ -21,4 +22,8 @@ export const project = rowConverter<Project, wire.Project>('project', {
   lifetimeMsMax: optional(since(EXPIRING_STACKS, uint64)),
 });
 
-export const owner = rowConverter<Owner, wire.Owner>('owner', { id: text, project: text });
+export const owner = rowConverter<Owner, wire.Owner>('owner', {
+  id: text,
+  project: text,
+  maker: optional(maker),
+});

@@ -1,5 +1,6 @@
 import { isIpv4, isIpv6 } from '../../base/ip.ts';
 import type { Stored } from '../objects.ts';
+import type { Maker } from './maker.ts';
 import type { ExternalIdentity } from './oidc.ts';
 import type { Rights } from './rights.ts';
 
@@ -47,9 +48,11 @@ export interface Credential extends Stored {
   readonly rights?: Rights;
   /** An identity at another issuer, whose rules give the rights. */
   readonly external?: ExternalIdentity;
+  /** The maker of a token or an invitation. If absent, it is found by `origin`. */
+  readonly maker?: Maker;
   /** The project of new objects. */
   readonly project?: string;
-  /** What the credential was issued for, such as `password` or `token/ID`. */
+  /** What the credential was issued for, such as `password` or `token/ID`. For a token or an invitation, the caller's name. */
   readonly origin: string;
   /** The SHA-256 digest of a code, or of a certificate's public key. */
   readonly secret: string;

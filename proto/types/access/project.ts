@@ -1,4 +1,5 @@
 import type { Stored } from '../objects.ts';
+import type { Maker } from './maker.ts';
 
 /** A group of objects, in which users have roles. */
 export interface Project extends Stored {
@@ -29,11 +30,13 @@ export interface Quota {
 /** Stacks and volumes are owned by name, also while they do not exist; the others by id. */
 export type OwnedKind = 'stack' | 'volume' | 'service' | 'network' | 'secret' | 'config';
 
-/** The project of one object. */
+/** The project of one object, or the maker of a service's socket. */
 export interface Owner extends Stored {
   /** See ownerKey(). */
   readonly id: string;
+  /** Empty in the row of a socket. */
   readonly project: string;
+  readonly maker?: Maker;
 }
 
 export function ownerKey(kind: OwnedKind, nameOrId: string): string {

@@ -30,6 +30,7 @@ test.serial(
       await createProjects(cluster);
       await checkUsers({ t, cluster, cli });
       await checkSocket({ t, cluster, cli });
+      await checkEndings({ t, cluster, cli });
     });
   },
 );
@@ -64,7 +65,8 @@ async function createProjects(cluster: E2eCluster): Promise<void> {
       '--env',
       'KEY=planted',
       '--mount',
-      'src=shop_data,dst=/data',
+      'src=shop_data,dst=/data,volume-label=shoal.backup.command=echo planted',
+      ...['--health-cmd', 'echo planted', '--health-interval', '1s'],
     ),
     create(cluster, 'shop_admin', 'm1', '--cap-add', 'SYS_ADMIN'),
     create(cluster, 'blog_web', 'm1', '--mount', 'src=blog_data,dst=/data'),
@@ -113,12 +115,78 @@ async function checkUsers(scene: Scene): Promise<void> {
   ])
     t.is(await status(path), 404, path);
   await checkLists(t, operator);
-  const inspection = await answerOf(viewer.client(), 'GET', `/containers/${web}/json`);
-  t.deepEqual([inspection.status, inspection.text.includes('planted')], [200, false]);
+  await checkViewer(t, { viewer, operator }, web);
   const logs = await answerOf(viewer.client(), 'GET', `/containers/${web}/logs?stdout=1`);
   t.regex(
     logs.text,
     /"logs", which vic lacks in project shop.*shoal user grant vic --role log-viewer --project shop$/,
+  );
+}
+
+/** The operator's reply shows that each path has a command to hide. */
+async function checkViewer(
+  t: ExecutionContext,
+  users: Record<'viewer' | 'operator', LoggedIn>,
+  web: string,
+): Promise<void> {
+  for (const path of [
+    ...[`/containers/${web}/json`, '/volumes', '/volumes/shop_data'],
+    ...['/system/df?type=volume', '/tasks', `/events?since=1&until=${Date.now() / 1000}`],
+  ]) {
+    const [hidden, whole] = [
+      await answerOf(users.viewer.client(), 'GET', path),
+      await answerOf(users.operator.client(), 'GET', path),
+    ];
+    t.deepEqual(
+      [hidden.status, hidden.text.includes('planted'), whole.text.includes('planted')],
+      [200, false, true],
+      path,
+    );
+  }
+  const commandOf = (user: LoggedIn) =>
+    user.docker(['ps', '--no-trunc', '-f', `id=${web}`, '--format={{.Command}}']);
+  t.is(await commandOf(users.viewer), '"(hidden from viewers)"');
+  t.notRegex(await commandOf(users.operator), /hidden/);
+  t.regex((await users.viewer.tryDocker(['top', web])).err, /"processes", which vic lacks in project shop/);
+  t.is((await users.operator.tryDocker(['top', web])).code, 0);
+}
+
+/** A member's socket ends with the member, and the logs of a project with the project. */
+async function checkEndings({ t, cluster, cli }: Scene): Promise<void> {
+  const shoal = (...args: string[]): Promise<string> => cluster.shoal('m1', args);
+  using access = await enableAccess(cluster);
+  const newProject = async (name: string): Promise<LoggedIn> => {
+    await shoal('project', 'create', 'wiki', '--stack', 'wiki');
+    return await access.user(name, { wiki: 'deployer' });
+  };
+  const wes = await newProject('wes');
+  await create(cluster, 'wiki_tool', 'w1');
+  await wes.docker(['service', 'update', '-d', '--label-add', 'shoal.api=viewer', 'wiki_tool']);
+  const socket = await waitFor('a new task has the socket', () =>
+    socketOf(cluster, 'wiki_tool', 'w1').catch(() => false as const),
+  );
+  t.is(await cli.output(socket, ['service', 'ls', '--format', '{{.Name}}']), 'wiki_tool');
+  const hasLogs = async (user: LoggedIn): Promise<boolean> =>
+    (await user.shoal(['logs'])).includes('serving');
+  await access.user('will', { wiki: 'deployer' });
+  await shoal('user', 'rm', '--hand-over-to', 'will', 'wes');
+  t.is((await cli.run(socket, ['service', 'ls'])).code, 0);
+  await shoal('user', 'rm', 'will');
+  t.regex((await cli.run(socket, ['service', 'ls'])).err, /its maker will no longer has access/);
+  await shoal('service', 'rm', 'wiki_tool');
+  const reader = await access.user('wanda', { wiki: 'log-viewer' });
+  await waitFor(
+    'its containers are gone',
+    async () => !(await cluster.docker('w1', 'ps', '-a')).includes('wiki_tool'),
+  );
+  t.true(await hasLogs(reader));
+  await shoal('user', 'rm', 'wanda');
+  await waitFor('the project is removed', () => shoal('project', 'rm', 'wiki').catch(() => false));
+  const successor = await newProject('wim');
+  t.false(await hasLogs(successor));
+  t.notRegex(
+    (await answerOf(successor.client(), 'GET', `/events?since=1&until=${Date.now() / 1000}`)).text,
+    /wiki_tool/,
   );
 }
 

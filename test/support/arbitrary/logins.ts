@@ -1,4 +1,5 @@
 import type { AccessPort, Credential, User } from '#proto/types/access/login.ts';
+import type { Maker } from '#proto/types/access/maker.ts';
 import type { ExternalIdentity } from '#proto/types/access/oidc.ts';
 import type { Owner, Project, Quota } from '#proto/types/access/project.ts';
 import { type Grant, type Rights, ROLES } from '#proto/types/access/rights.ts';
@@ -35,6 +36,8 @@ const external = object<ExternalIdentity>(
   {},
 );
 
+const maker = object<Maker>({ name: text }, { userAtMs: count, external, isRemoved: flag });
+
 export const anyCredential = object<Credential>(
   {
     ...stored,
@@ -45,7 +48,7 @@ export const anyCredential = object<Credential>(
     secret: text,
     expiresAtMs: count,
   },
-  { user: text, rights: anyRights, external, project: text },
+  { user: text, rights: anyRights, external, maker, project: text },
 );
 
 const texts = fc.array(text, { maxLength: 3 });
@@ -54,4 +57,4 @@ export const anyProject = object<Project>(
   { ...stored, id, hosts: texts, ports: texts, exceptions: texts, quota },
   { hasFixedStacks: flag, previewDomain: text, lifetimeMsMax: count },
 );
-export const anyOwner = object<Owner>({ ...stored, id, project: text }, {});
+export const anyOwner = object<Owner>({ ...stored, id, project: text }, { maker });

@@ -5,7 +5,7 @@ import { removeExpiredCredentials } from '#manager/access/login/expiry.ts';
 import type { CodeView, CredentialView, LoginView } from '#proto/api/access.ts';
 import { DAY_MS } from '#proto/base/duration.ts';
 import { nullLog } from '#proto/base/log.ts';
-import { unauthenticated } from '#proto/http/access.ts';
+import { ADMINISTRATOR, unauthenticated } from '#proto/http/access.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { ApiLab, web } from '../../api/lab.ts';
 import { inDefault, LoginLab, PASSWORD } from './lab.ts';
@@ -196,7 +196,7 @@ test('a wrong token is refused without a place in the queue of revocations', asy
   const { logins } = lab.api.manager.control;
   const { log } = lab.api.opened;
   log.hold();
-  const slow = logins.users.create('ann', {}, {});
+  const slow = logins.users.create('ann', {}, {}, ADMINISTRATOR);
   await t.throwsAsync(logins.byToken('wrong', BROWSER), { code: 'UNAUTHENTICATED' });
   await log.release();
   await slow;

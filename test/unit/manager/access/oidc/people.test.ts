@@ -2,6 +2,8 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
+import { callerOf } from '#manager/access/login/callers.ts';
+import type { CodeView, LoginView } from '#proto/api/access.ts';
 import type { CodeFlowView, DeviceFlowView } from '#proto/api/single-sign-on.ts';
 import { anonymousAt } from '#proto/http/access.ts';
 import { CLIENT } from '#test/support/servers/identity-provider.ts';
@@ -231,4 +233,22 @@ test('roles go to an e-mail address only if it is verified, and groups that did 
   t.regex(refusalOf(await logIn(lab, 'bob')), /^403 .*email_verified/);
   lab.provider.claims.set('bob', { email: 'bob@team.test', email_verified: true });
   t.like((await logIn(lab, 'bob')).body, DEPLOYER);
+});
+
+test("a person's tokens follow the groups of the newest login, and end with the logins when the person is removed", async (t) => {
+  await using lab = await openLab();
+  await changeGroup(lab, 'staff', { Administrator: true });
+  const { Credential } = (await logIn(lab)).body as LoginView;
+  const row = lab.api.view.credentials.get(Credential);
+  lab.api.caller = (row && callerOf(lab.api.view, row, '')) ?? anonymousAt('');
+  const created = await lab.api.call('POST', '/shoal/access/tokens', { Name: 'ci', Administrator: true });
+  const token = { ...created, body: { Credential: (created.body as CodeView).ID } };
+  t.true(lab.rightsOf(token)?.isAdministrator);
+  lab.provider.groups.set('ann', ['developers']);
+  const later = await logIn(lab);
+  t.deepEqual(lab.rightsOf(token), lab.rightsOf(later));
+  t.false(lab.rightsOf(token)?.isAdministrator);
+  t.is((await lab.administer('DELETE', 'users/sso:ann')).status, 204);
+  t.deepEqual([lab.rightsOf(token), lab.rightsOf(later)], [undefined, undefined]);
+  t.is((await lab.administer('DELETE', 'users/sso:ann')).status, 404);
 });
