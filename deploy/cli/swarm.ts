@@ -4,11 +4,13 @@ import { invalid, refused, ShoalError } from '#proto/base/errors.ts';
 import { labelWarnings } from '#proto/types/settings/check.ts';
 import { SWARM_SETTINGS } from '#proto/types/settings/table.ts';
 import { INHERITED_SETTINGS } from '#proto/types/settings/volume-table.ts';
+import { WIREGUARD_PORT } from '#proto/types/wireguard.ts';
 import { addRestoredCommands, printSuspended } from './backup/restored.ts';
 import { printPlanHeading } from './cluster-name.ts';
 import { nameLabels, nameOption } from './cluster-name-option.ts';
 import { confirm, yesOption } from './confirm.ts';
 import { clientFor, collectValues, parseKeyValues } from './context.ts';
+import { noEncryptOption, tunnelPortOption } from './fleet/commands.ts';
 import { availabilityOption, parseWhole } from './option-values.ts';
 import { unlessNotFound } from './progress/retry.ts';
 import { withProgress } from './progress/waiting.ts';
@@ -55,7 +57,7 @@ export function swarmCommand(addBackups: (swarm: Command) => void): Command {
 function addInit(swarm: Command): void {
   swarm
     .command('init')
-    .description('Create a cluster with this node as its manager')
+    .description('Create an encrypted cluster with this node as its manager')
     .addOption(nameOption().conflicts('forceNewCluster'))
     .option('--advertise-addr <address>', 'address that other nodes use', '')
     .option('--listen-addr <address>', 'where managers listen', DEFAULT_LISTEN)
@@ -68,27 +70,35 @@ function addInit(swarm: Command): void {
     )
     .option('--data-path-port <port>', 'UDP port of overlay networks (default: 4789)', parseWhole)
     .option('--mesh-addr-pool <subnet>', 'range for the routing mesh, a /20 per node (default: 248.0.0.0/10)')
+    .addOption(tunnelPortOption().conflicts(['encrypt', 'forceNewCluster']))
+    .addOption(noEncryptOption().conflicts('forceNewCluster'))
     .option('--force-new-cluster', 'continue alone with the cluster of this manager ("swarm recover")', false)
-    .action(async (opts: InitOpts, command: Command) => {
-      const client = clientFor(command);
-      const body = {
-        AdvertiseAddr: opts.advertiseAddr,
-        ListenAddr: opts.listenAddr,
-        Availability: opts.availability,
-        DefaultAddrPool: opts.defaultAddrPool,
-        SubnetSize: opts.defaultAddrPoolMaskLength,
-        DataPathPort: opts.dataPathPort,
-        MeshAddrPool: opts.meshAddrPool,
-        ForceNewCluster: opts.forceNewCluster,
-        Spec: opts.name === undefined ? {} : { Labels: nameLabels(opts.name) },
-      };
-      const nodeId = await withProgress(
-        'creating the cluster',
-        callApi(client, 'POST /swarm/init', { body }),
-      );
-      console.log(`Swarm initialized: current node (${nodeId}) is now a manager.\n`);
-      console.log(await joinHint(command, 'worker'));
-    });
+    .action(initSwarm);
+}
+
+async function initSwarm(opts: InitOpts, command: Command): Promise<void> {
+  const client = clientFor(command);
+  const body = {
+    AdvertiseAddr: opts.advertiseAddr,
+    ListenAddr: opts.listenAddr,
+    Availability: opts.availability,
+    DefaultAddrPool: opts.defaultAddrPool,
+    SubnetSize: opts.defaultAddrPoolMaskLength,
+    DataPathPort: opts.dataPathPort,
+    MeshAddrPool: opts.meshAddrPool,
+    ForceNewCluster: opts.forceNewCluster,
+    Spec: opts.name === undefined ? {} : { Labels: nameLabels(opts.name) },
+  };
+  const nodeId = await withProgress('creating the cluster', callApi(client, 'POST /swarm/init', { body }));
+  // A recovered cluster keeps its settings.
+  const port = opts.encrypt && !opts.forceNewCluster ? (opts.tunnelPort ?? WIREGUARD_PORT) : undefined;
+  if (port !== undefined) await (await import('./fleet/tunnels.ts')).encryptNewCluster(client, port);
+  console.log(`Swarm initialized: current node (${nodeId}) is now a manager.\n`);
+  if (port !== undefined)
+    console.log(
+      `WireGuard is on. Each node needs wireguard-tools, and UDP port ${port} open to the others.\n`,
+    );
+  console.log(await joinHint(command, 'worker'));
 }
 
 interface InitOpts {
@@ -100,6 +110,8 @@ interface InitOpts {
   readonly defaultAddrPoolMaskLength?: number;
   readonly dataPathPort?: number;
   readonly meshAddrPool?: string;
+  readonly encrypt: boolean;
+  readonly tunnelPort?: number;
   readonly forceNewCluster: boolean;
 }
 

@@ -82,6 +82,8 @@ async function ask(url: string, ...opts: readonly string[]): Promise<string> {
 
 test.serial('install: the daemon runs, and reads its settings again on reload', async (t) => {
   await follow('Install Shoal', servers);
+  // The servers share this machine's kernel, which may lack WireGuard.
+  await Promise.all(servers.map((server) => server.run('apt install wireguard-go')));
   const settings = JSON.stringify({ 'registry-mirrors': [registry.url] });
   for (const server of servers) {
     t.is(await server.run('systemctl is-active shoal.service shoal.socket'), 'active\nactive');

@@ -26,8 +26,8 @@ export function clusterCommand(): Command {
       "accept the terms of Let's Encrypt, so that routes get public certificates",
       false,
     )
-    .option('--tunnel-port <port>', `UDP port of WireGuard (default: ${WIREGUARD_PORT})`, parseWhole)
-    .option('--no-encrypt', 'leave the traffic between nodes unencrypted, as on a network that encrypts it')
+    .addOption(tunnelPortOption())
+    .addOption(noEncryptOption())
     .option(
       '--default-addr-pool <subnet>',
       'range for overlay networks (default: 10.0.0.0/8; repeatable)',
@@ -55,6 +55,16 @@ export function clusterCommand(): Command {
       (await import('./tunnels.ts')).showTunnels(clientFor(command), json),
     );
   return cluster;
+}
+
+export function tunnelPortOption(): Option {
+  const help = `UDP port of WireGuard (default: ${WIREGUARD_PORT})`;
+  return new Option('--tunnel-port <port>', help).argParser(parseWhole);
+}
+
+export function noEncryptOption(): Option {
+  const help = 'leave the traffic between nodes unencrypted, as on a network that encrypts it';
+  return new Option('--no-encrypt', help);
 }
 
 async function create(

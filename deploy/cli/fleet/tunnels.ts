@@ -54,6 +54,23 @@ export async function encrypt(
   await showTunnels(client, false);
 }
 
+/**
+ * Turns WireGuard on in a cluster that was just created. If that fails, the node leaves the cluster again, because nodes that
+ * joined it would send in clear text.
+ */
+export async function encryptNewCluster(client: EngineClient, port: number): Promise<void> {
+  try {
+    await callApi(client, 'POST /shoal/wireguard', { body: { Port: port } });
+    await awaitTunnels(client);
+  } catch (cause) {
+    const outcome = await callApi(client, 'POST /swarm/leave', { query: { force: true } }).then(
+      () => 'No cluster was created. Solve that and repeat the command, or add --no-encrypt.',
+      () => 'The cluster exists without encryption: run "shoal cluster encrypt" before a node joins.',
+    );
+    throw refused(`cannot turn WireGuard on: ${messageOf(cause)}\n${outcome}`, { cause });
+  }
+}
+
 /** `shoal cluster tunnels`. */
 export async function showTunnels(client: EngineClient, asJson: boolean): Promise<void> {
   const view = await callApi(client, 'GET /shoal/wireguard');

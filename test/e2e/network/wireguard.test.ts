@@ -1,6 +1,10 @@
+import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { SHOALD } from '#deploy/local/daemon.ts';
 import { runCommand } from '#deploy/local/lan.ts';
 import type { WireguardView } from '#proto/api/fleet.ts';
+import { findProgram } from '#proto/base/find-program.ts';
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { Traffic } from '#test/support/e2e/traffic.ts';
 import { buildWebImage } from '#test/support/e2e/web-image.ts';
@@ -169,6 +173,29 @@ test.serial(
   },
 );
 
+async function dissolve(cluster: E2eCluster): Promise<void> {
+  for (const { name } of cluster.nodes.toReversed()) await cluster.docker(name, 'swarm', 'leave', '--force');
+}
+
+function initArgs(cluster: E2eCluster): string[] {
+  return ['cluster', 'init', '--advertise-addr', cluster.node('m1').address];
+}
+
+/** Runs the command that `cluster init` has printed. */
+function joinAsPrinted(cluster: E2eCluster, node: string, printed: string): Promise<string> {
+  return cluster.shoal(node, /swarm join .*/.exec(printed)?.[0].split(' ') ?? []);
+}
+
+test.serial('WireGuard: after cluster init, nothing is readable between the nodes', (t) =>
+  withCluster(t, { managers: 1, workers: 1 }, async (cluster) => {
+    await dissolve(cluster);
+    await joinAsPrinted(cluster, 'w1', await cluster.shoal('m1', initArgs(cluster)));
+    await startWeb(cluster, 'w1', true);
+    await startClients(cluster, 'm1');
+    t.deepEqual(await readablePaths(cluster, 'm1'), []);
+  }),
+);
+
 /** Restarts each daemon. Datagrams are not repeated, so each counts. */
 async function survivesRestarts(t: ExecutionContext, cluster: E2eCluster, node: string): Promise<void> {
   const ping = 'ping -q -i 0.02 -W 1 tasks.web >/pings 2>&1';
@@ -311,4 +338,44 @@ releaseTest(
       );
     });
   },
+);
+
+/** Restarts a daemon with a PATH that lacks `wg`. Returns the function that installs it. */
+async function restartWithoutWg(cluster: E2eCluster, node: string): Promise<() => void> {
+  const [bin, program] = [join(cluster.folder, `${node}-bin`), join(cluster.folder, `${node}-shoald`)];
+  mkdirSync(bin);
+  for (const name of readdirSync('/usr/bin')) symlinkSync(join('/usr/bin', name), join(bin, name));
+  for (const name of ['wg', 'node']) rmSync(join(bin, name), { force: true });
+  symlinkSync(process.execPath, join(bin, 'node'));
+  writeFileSync(program, `#!/bin/sh\nPATH=${bin} exec ${SHOALD} "$@"\n`, { mode: 0o755 });
+  await cluster.stop(node);
+  await cluster.start(node, program);
+  return () => symlinkSync(findProgram('wg') ?? 'wg', join(bin, 'wg'));
+}
+
+releaseTest('WireGuard: cluster init and status name a missing package and a closed port', (t) =>
+  withCluster(t, { managers: 1, workers: 2 }, async (cluster) => {
+    await dissolve(cluster);
+    const installOnManager = await restartWithoutWg(cluster, 'm1');
+    t.regex((await cluster.tryShoal('m1', initArgs(cluster))).err, /apt install wireguard-tools/);
+    t.is(await cluster.docker('m1', 'info', '--format', '{{.Swarm.LocalNodeState}}'), 'inactive');
+    await cluster.shoal('m1', [...initArgs(cluster), '--no-encrypt']);
+    await cluster.docker('m1', 'swarm', 'leave', '--force');
+    installOnManager();
+    const printed = await cluster.shoal('m1', initArgs(cluster));
+
+    const installOnWorker = await restartWithoutWg(cluster, 'w1');
+    await blockDefaultPort(cluster, 'w2');
+    const status = async (): Promise<string> => (await cluster.tryShoal('m1', ['status'])).out;
+    await joinAsPrinted(cluster, 'w1', printed);
+    await waitFor('the package is named', async () => /apt install wireguard-tools/.test(await status()));
+    await joinAsPrinted(cluster, 'w2', printed);
+    await waitFor('the port is named', async () => /allow UDP port 51820/.test(await status()));
+
+    installOnWorker();
+    await inNode(cluster, 'w2', [NFT, 'delete table ip provider']);
+    await startWeb(cluster, 'w1', true);
+    await startClients(cluster, 'w2');
+    t.deepEqual(await readablePaths(cluster, 'w2'), []);
+  }),
 );

@@ -19,7 +19,7 @@ export type DebianRelease = 'bookworm' | 'trixie';
 
 /** Returns a folder with a small Debian and systemd. */
 export function debianRoot(release: DebianRelease): Promise<string> {
-  return serverRoot(release, '', FETCHED);
+  return serverRoot(release, '', `${FETCHED} wireguard-tools wireguard-go`);
 }
 
 /** Returns a folder with Debian 13, or that of SHOAL_TEST_DEBIAN, as a provider delivers it: with sshd, sudo and ufw, which is off. */
