@@ -41,6 +41,10 @@ export interface StackJson {
   readonly PullPolicies?: readonly PullPolicyJson[];
   /** The project's directory on the client. The deployment is refused while a container outside services writes to a part that it copies. */
   readonly Directory?: string;
+  /** A preview's secrets that may have a value of production, by their short names or environment variables. */
+  readonly SharedSecrets?: readonly string[];
+  /** The full names of a preview's secrets with another source than in production. Needed if the caller may not read production's. */
+  readonly OwnSecrets?: readonly string[];
   /** The deployment is refused if the running stack has a value at one of these places. */
   readonly UnsetVariables?: readonly UnsetVariableJson[];
 }

@@ -10,6 +10,9 @@ export interface Preview {
   readonly of: string;
 }
 
+/** The key of a Compose file that lists the secrets in which a preview may have a value of production. */
+export const SHARED_SECRETS_KEY = 'x-shoal-shared-secrets';
+
 /** Leaves 30 characters for the names of services, secrets and configs, and for the further hosts of the preview. */
 const STACK_CHARS_MAX = 32;
 const LABEL_CHARS_MAX = 63;

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import type { FileFilter } from './checkout/checkout.ts';
 import { type ComposeBuild, type ComposeDataReference, entryOf } from './model.ts';
 import { type ServiceContext, serviceNameOf } from './project.ts';
 import { readFile, readVariable } from './secrets-and-configs.ts';
@@ -14,6 +15,8 @@ export interface StackBuild {
   readonly build: ComposeBuild;
   readonly platform?: string;
   readonly secrets: readonly BuildSecret[];
+  /** Limits the files of its contexts. */
+  readonly filter?: FileFilter;
 }
 
 /** Has either the absolute path of a file, or the value of a variable. */
@@ -33,6 +36,7 @@ export function buildsOf(context: ServiceContext): StackBuild[] {
       image: imageOf(context),
       build,
       ...(platform === undefined ? {} : { platform }),
+      ...(context.project.isTracked && { filter: context.project.isTracked }),
       secrets: (build.secrets ?? []).flatMap((reference) => secretOf(context, reference)),
     },
   ];

@@ -11,6 +11,7 @@ interface Place {
 
 const SHOAL_EXTENSIONS = [
   'x-shoal-cluster',
+  'x-shoal-shared-secrets',
   'services.*.secrets.x-shoal-environment',
   'services.*.volumes.x-shoal-path',
   'services.*.volumes.x-shoal-labels',
@@ -52,7 +53,7 @@ function checkExtension(name: string, { path, key }: Place, report: Report): voi
   if (name.startsWith('x-shoal') && !SHOAL_EXTENSIONS.includes(path))
     report.warn(
       key,
-      "has no effect: Shoal's extensions are `x-shoal-cluster` at the top level, `x-shoal-environment` in an item of a service's `secrets`, `x-shoal-path` and `x-shoal-labels` in an item of its `volumes`, and `x-shoal-decrypt` in a secret or config",
+      "has no effect: Shoal's extensions are `x-shoal-cluster` and `x-shoal-shared-secrets` at the top level, `x-shoal-environment` in an item of a service's `secrets`, `x-shoal-path` and `x-shoal-labels` in an item of its `volumes`, and `x-shoal-decrypt` in a secret or config",
     );
 }
 

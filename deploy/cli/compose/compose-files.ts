@@ -10,7 +10,7 @@ import { type ComposeModel, entryOf } from './model.ts';
 import { parseModel, parseOutput } from './parse-output.ts';
 import { servicesOf } from './project.ts';
 import type { LoadOpts } from './project-files.ts';
-import { defaultFilesOf, directoryOf, withAbsolutePaths } from './project-files.ts';
+import { defaultFilesOf, directoryOf, textOf, withAbsolutePaths } from './project-files.ts';
 import { keysNamedByRoutes } from './route-labels.ts';
 
 const PREVIEW_FILES = ['compose.preview.yaml', 'compose.preview.yml'];
@@ -27,8 +27,8 @@ export class ComposeFiles {
     const program = await findCompose(given, fetchedPlugin('compose'));
     const input = given.files?.includes('-') ? await buffer(process.stdin) : undefined;
     const files = new ComposeFiles(given, program, input);
-    const extra = PREVIEW_FILES.map((name) => join(files.directory, name)).find((path) => existsSync(path));
-    if (given.preview === undefined || extra === undefined) return files;
+    const extra = files.previewFile;
+    if (extra === undefined) return files;
     const opts = { ...given, files: [...(await files.#files()), extra], projectDirectory: files.directory };
     return new ComposeFiles(opts, program, input);
   }
@@ -42,6 +42,12 @@ export class ComposeFiles {
 
   get version(): string {
     return this.#program.version;
+  }
+
+  /** The file with the overrides for a preview; undefined for another stack. */
+  get previewFile(): string | undefined {
+    const paths = PREVIEW_FILES.map((name) => join(this.directory, name));
+    return this.#opts.preview && paths.find((path) => existsSync(path));
   }
 
   config(): Promise<ComposeOutput> {
@@ -60,6 +66,17 @@ export class ComposeFiles {
       profiles: ['*'],
     });
     return succeeded ? parseOutput(stdout) : undefined;
+  }
+
+  /** Returns a model that still has `env_file`; undefined if no file can have that key. Throws if Compose cannot print it. */
+  async withEnvFiles(): Promise<unknown> {
+    const texts = (await this.#files()).map(textOf);
+    if (texts.every((text) => text !== '' && !/env_file|include|extends/.test(text))) return undefined;
+    const { succeeded, stdout, stderr } = await this.#config(['--no-interpolate'], this.#opts.cwd);
+    if (succeeded) return parseOutput(stdout);
+    throw invalid(
+      `Docker Compose ${this.version} cannot list the files of env_file (${readMessages(stderr).error}): use the long syntax there, or a newer Compose`,
+    );
   }
 
   /**

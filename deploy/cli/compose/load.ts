@@ -21,10 +21,19 @@ import { type ComposeData, type ComposeModel, entryOf } from './model.ts';
 import { externalVolumesOf } from './mounts.ts';
 import { networksOf } from './networks.ts';
 import { parseModel } from './parse-output.ts';
+import { checkTrackedFiles, withTrackedVariables } from './preview/files.ts';
 import { previewVariablesOf } from './preview/hosts.ts';
 import { withPreviewObjects, withPreviewServices } from './preview/model.ts';
+import { previewSecretsOf } from './preview/secrets.ts';
+import { trackedFilter } from './preview/tracked.ts';
 import { Findings, type Project, type StackWarning, serviceNameOf, servicesOf } from './project.ts';
-import { type LoadOpts, projectNameOf, validNameOf } from './project-files.ts';
+import {
+  directoryOf,
+  type LoadOpts,
+  projectNameOf,
+  validNameOf,
+  withAbsolutePaths,
+} from './project-files.ts';
 import { pullPoliciesOf } from './pull-policy.ts';
 import { dataObjectsOf } from './secrets-and-configs.ts';
 import { serviceOf } from './service.ts';
@@ -54,28 +63,22 @@ export async function loadStack(
   stateOf: StateReader = async () => NEW_STACK,
 ): Promise<LoadedStack> {
   const decrypted = new Decrypted(given);
+  const findings = new Findings();
+  const isTracked = given.preview && trackedFilter(directoryOf(withAbsolutePaths(given)));
   const opts = await decrypted.withVariables({
-    ...given,
+    ...(isTracked ? withTrackedVariables(given, isTracked, findings.reportFor()) : given),
     env: { ...given.env, ...previewVariablesOf(given) },
   });
   const files = await ComposeFiles.open(opts);
-  const [{ succeeded, stdout, stderr }, all] = await Promise.all([files.config(), files.allServices()]);
-  const { unsetVariables, warnings, error } = readMessages(stderr);
-  const model = succeeded ? parseModel(stdout) : undefined;
-  const findings = new Findings();
-  const UnsetVariables = await checkVariables(unsetVariables, { files, opts, model }, findings);
-  if (model === undefined)
-    throw unreadable(
-      decrypted.hide((await unreadableEnvFile(files)) ?? explained(error, files)),
-      findings.problems,
-    );
-  requireText(model, findings);
+  const { model, all, warnings, UnsetVariables } = await readModel(files, opts, decrypted, findings);
   const whole = await files.withRouteFiles(withPreviewServices(model, opts, findings));
   const plain = await decrypted.apply(withPreviewObjects(whole, opts, findings), files, findings);
-  const { project, uploads } = await projectOf(files, plain, opts, stateOf);
+  const { project, uploads } = await projectOf(files, plain, { ...opts, isTracked }, stateOf);
   const variables = new Map([...project.variables, ...decrypted.variables]);
   const readable = { ...project, variables, decrypted: decrypted.files };
   const translation = translate(readable);
+  if (isTracked) await checkTrackedFiles(project, files, isTracked, findings);
+  const ofPreview = isTracked && (await previewSecretsOf(project, files, decrypted, findings));
   if (all.includes(project.stack)) await checkNamedLikeService(project, opts, stateOf);
   await checkSpelling(project, opts, stateOf);
   if (uploads.some(opensPrivateFile)) findings.reportFor().warn('volumes', UMASK_NOTE, 'note');
@@ -87,6 +90,7 @@ export async function loadStack(
     stack: {
       ...translation.stack,
       ...startsOf(project),
+      ...ofPreview,
       Background: backgroundServicesOf(readable, textsBelow),
       Inactive,
       UnsetVariables,
@@ -106,6 +110,34 @@ export async function loadStack(
       ...translation.warnings,
     ].map(decrypted.hideInProblem),
   };
+}
+
+interface ReadModel {
+  readonly model: ComposeModel;
+  /** The names of the services of all profiles. */
+  readonly all: readonly string[];
+  readonly warnings: readonly string[];
+  readonly UnsetVariables: UnsetVariableJson[];
+}
+
+/** Runs Compose. Throws if it cannot read the files. */
+async function readModel(
+  files: ComposeFiles,
+  opts: LoadOpts,
+  decrypted: Decrypted,
+  findings: Findings,
+): Promise<ReadModel> {
+  const [{ succeeded, stdout, stderr }, all] = await Promise.all([files.config(), files.allServices()]);
+  const { unsetVariables, warnings, error } = readMessages(stderr);
+  const model = succeeded ? parseModel(stdout) : undefined;
+  const UnsetVariables = await checkVariables(unsetVariables, { files, opts, model }, findings);
+  if (model === undefined)
+    throw unreadable(
+      decrypted.hide((await unreadableEnvFile(files)) ?? explained(error, files)),
+      findings.problems,
+    );
+  requireText(model, findings);
+  return { model, all, warnings, UnsetVariables };
 }
 
 function requireText(model: ComposeModel, findings: Findings): void {
@@ -189,7 +221,7 @@ function explained(error: string, { version, directory }: ComposeFiles): string 
 async function projectOf(
   files: ComposeFiles,
   model: ComposeModel,
-  opts: LoadOpts,
+  opts: LoadOpts & Pick<Project, 'isTracked'>,
   stateOf: StateReader,
 ): Promise<{ project: Project; uploads: Upload[] }> {
   const [{ directory }, stack] = [files, opts.name ?? model.name];
@@ -212,7 +244,7 @@ async function projectOf(
     spellings: spellingsOf(directory, opts.env['PWD']),
     relativeBinds,
     running,
-    isPreview: opts.preview !== undefined,
+    isTracked: opts.isTracked,
   };
   const binds = mounts.flatMap((each) => {
     const path = projectPathOf(facts, each.service, each.mount);
@@ -226,7 +258,7 @@ async function projectOf(
       (path) => path !== undefined,
     ),
   );
-  const checkout = new Checkout({ directory, named: [...wanted] });
+  const checkout = new Checkout({ directory, named: [...wanted], filter: opts.isTracked });
   const paths = new Map([...wanted].map((path) => [path, readLocalPath(path, checkout)]));
   const { places, uploads } = await findPlaces({ ...facts, paths, checkout }, binds);
   // Compose 2 prints `create_host_path` if it is true, later releases if it is false.

@@ -1,8 +1,8 @@
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '#proto/base/errors.ts';
 import { LIMITS } from '#proto/base/limits.ts';
-import { decodeFileName, nameOf } from '#proto/image/tar-entry.ts';
+import { decodeFileName, nameOf, pathOf } from '#proto/image/tar-entry.ts';
 import { isDesktopFile } from '#proto/types/volumes/folders.ts';
 import type { Checkout } from './checkout/checkout.ts';
 import { withoutCr } from './checkout/content.ts';
@@ -52,8 +52,13 @@ function readFolder(
   for (const { entry, onDisk } of entries) {
     const path = join(root, onDisk);
     const stats = statSync(path);
+    // The target of a link may be left out, although the link is not.
+    if (!checkout.includes(nameOf(path), stats)) continue;
     if (stats.isDirectory()) {
-      const names = readdirSync(path, 'latin1').filter(isRead);
+      const isIncluded = (child: string): boolean => checkout.includes(child, lstatSync(pathOf(child)));
+      const names = readdirSync(path, 'latin1').filter(
+        (name) => isRead(name) && isIncluded(`${nameOf(path)}/${name}`),
+      );
       if (entries.length + names.length > CONFIG_ENTRIES_MAX + 1)
         throw new Unusable(`is a directory with more than ${CONFIG_ENTRIES_MAX} entries`);
       for (const [spelled, name] of checkout.spell(nameOf(path), names))

@@ -9,6 +9,7 @@ type Texts = readonly string[];
 export interface ComposeModel {
   readonly name: string;
   readonly 'x-shoal-cluster'?: unknown;
+  readonly 'x-shoal-shared-secrets'?: unknown;
   readonly services?: Named<ComposeService>;
   readonly networks?: Named<ComposeNetwork>;
   readonly volumes?: Named<ComposeVolume>;

@@ -132,7 +132,7 @@ export function validNameOf(name: string): string {
 }
 
 /** Returns the YAML documents of a file, which Compose merges like several files. */
-function modelsIn(path: string, faults: string[]): Record<string, unknown>[] {
+export function modelsIn(path: string, faults: string[]): Record<string, unknown>[] {
   try {
     if (!existsSync(path) || !statSync(path).isFile()) throw invalid('there is no such file');
     const text = decodeText(readFileSync(path));

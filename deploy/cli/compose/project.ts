@@ -1,6 +1,7 @@
 import type { NoticeLevel, StackProblem } from '#proto/api/stacks.ts';
 import type { LabelMap } from '#proto/types/specs.ts';
 import { STACK_LABEL } from '#proto/types/stacks.ts';
+import type { FileFilter } from './checkout/checkout.ts';
 import type { Place, StackState } from './folders/places.ts';
 import type { Compose as Json } from './json.ts';
 import type { ComposeModel, ComposeObject, ComposeService } from './model.ts';
@@ -26,6 +27,8 @@ export interface Project {
   readonly variables: ReadonlyMap<string, string>;
   /** The plain text of the secrets and configs that SOPS has encrypted, by absolute path. */
   readonly decrypted?: ReadonlyMap<string, Uint8Array>;
+  /** The files that a preview may get; absent for other stacks. */
+  readonly isTracked?: FileFilter | undefined;
   /** The value of `create_host_path` where Compose has printed `bind` without it. */
   readonly createsHostPaths: boolean;
 }

@@ -67,8 +67,9 @@ function dataOf(project: Project, key: string, object: ComposeData, report: Repo
 
 export function readVariable(project: Project, name: string, refuse: (message: string) => void): string {
   const value = project.variables.get(name);
+  const file = project.isTracked ? 'a file of --env-file' : '.env';
   if (value === undefined)
-    refuse(`the environment variable ${name} is not set: set it in the shell or in .env`);
+    refuse(`the environment variable ${name} is not set: set it in the shell or in ${file}`);
   return value ?? '';
 }
 

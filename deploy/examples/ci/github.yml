@@ -55,6 +55,7 @@ jobs:
           npm install -g ./shoal.tgz
       - name: Log in
         run: shoal login "$SHOAL_CLUSTER" --ci --rule "$STACK-ci${BRANCH:+-previews}"
+      # A preview gets only files that Git tracks, and needs secrets of its own in compose.preview.yaml. See docs/guides/previews.md.
       - name: Deploy
         id: deploy
         if: github.event.action != 'closed'

@@ -58,6 +58,7 @@ production:
     name: production
     url: $URL
 
+# A preview gets only files that Git tracks, and needs secrets of its own in compose.preview.yaml. See docs/guides/previews.md.
 preview:
   extends: .deploy
   rules:

@@ -11,6 +11,7 @@ const INTRODUCTION = `<!-- Generated from deploy/cli/compose/keys.ts and deploy/
 \`include\`, \`extends\`, profiles and override files work as in Compose. This page explains how Shoal runs the result in a cluster.
 
 The top-level key \`x-shoal-cluster\` names the cluster of a project, or a list of clusters. Commands are then [refused on any other](../guides/staging.md).
+The top-level key \`x-shoal-shared-secrets\` lists the secrets in which a [preview](../guides/previews.md#secrets) may have a value of production.
 
 ## Environment variables
 
@@ -82,7 +83,7 @@ file, which is not readable for everyone, keeps its owner and mode, as MongoDB a
 ### Writable directories
 
 - **Data is copied once**, when the volume is new. Data means database files and files that Git ignores. The plan shows the size.
-  Stop a local database before you deploy. Previews do not get this data. Read-only mounts are sent whole, also to a preview.
+  Stop a local database before you deploy. Read-only mounts are sent whole. A preview gets no data, and [only files that Git tracks](../guides/previews.md#files).
 - **The project's other files are kept up to date.** Before a task starts, its volume gets the files that the project has added or changed
   since the last deployment. A rollback writes the earlier versions.
 - **Services that share a directory see its new files at once**, when the first of them starts a new task, or else when the deployment ends.

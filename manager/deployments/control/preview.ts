@@ -7,11 +7,11 @@ import { settingsOf } from '#proto/types/settings/read.ts';
 import { SERVICE_SETTINGS } from '#proto/types/settings/table.ts';
 import { VOLUME_SETTINGS } from '#proto/types/settings/volume-table.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
-import { STACK_LABEL, shortName } from '#proto/types/stacks.ts';
+import { STACK_LABEL } from '#proto/types/stacks.ts';
 import { powersOverNode } from '../../orchestrator/policy/grants.ts';
-import { stackOf } from '../../orchestrator/stacks.ts';
 import type { RowKind } from '../../projects/names.ts';
 import { namedReferencesOf } from '../../projects/references.ts';
+import { checkPreviewSecrets } from './preview-secrets.ts';
 import type { StackRequest } from './request.ts';
 import type { StackDraft } from './stack-draft.ts';
 
@@ -50,7 +50,7 @@ export function asPreview(
     for (const [key, found] of Object.entries(outsideUsesOf(draft, { ...request, preview }, spec)))
       for (const each of found)
         findings.add({ service: spec.name, key }, `a preview cannot have ${each}: ${REMEDY}`);
-  findings.warnings.push(...sameSecretWarnings(draft, request, preview));
+  checkPreviewSecrets(draft, { ...request, preview }, isolated);
   return isolated;
 }
 
@@ -129,25 +129,4 @@ function outsideMountOf(draft: StackDraft, { type, source, readOnly, volume }: M
   if (!source) return undefined;
   const isDeclared = volume?.labels?.[STACK_LABEL] === draft.stack;
   return isDeclared && isOwnName(draft, source) ? undefined : `the external volume ${source}`;
-}
-
-/** The files of production give a preview copies of production's secrets, unless they are overridden. */
-function sameSecretWarnings(
-  { view, stack }: StackDraft,
-  { secrets }: StackRequest,
-  { of }: Preview,
-): string[] {
-  const ofProduction = [...view.secrets.all()].filter((secret) => stackOf(secret) === of);
-  const same = secrets.filter(({ name, data }) => {
-    const counterpart = `${of}_${shortName(stack, name)}`;
-    return ofProduction.some(
-      ({ spec }) => spec.name === counterpart && Buffer.compare(spec.data, data) === 0,
-    );
-  });
-  const names = same.map(({ name }) => shortName(stack, name)).join(', ');
-  return same.length === 0
-    ? []
-    : [
-        `the preview has the same values as ${of} for the secrets ${names}: give it others in compose.preview.yaml`,
-      ];
 }

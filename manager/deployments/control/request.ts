@@ -42,6 +42,10 @@ export interface StackRequest {
   /** 0 removes the stack's expiry. If absent, an expiry is renewed. */
   readonly lifetimeMs?: number | undefined;
   readonly preview?: Preview | undefined;
+  /** The short names or variables of a preview's secrets that may have a value of production. */
+  readonly sharedSecrets?: readonly string[];
+  /** The names of a preview's secrets whose source is not that of production. */
+  readonly ownSecrets?: readonly string[];
   /** The project that has the stack, or would get it. Only previews need it. */
   readonly project?: string;
   readonly settings: Pick<

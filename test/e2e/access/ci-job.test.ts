@@ -7,6 +7,7 @@ import { busyboxContext } from '#test/support/busybox-image.ts';
 import { enableAccess } from '#test/support/e2e/access.ts';
 import { type Forge, runGithub, runGitlab } from '#test/support/e2e/ci-recipes.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
+import { trackAll } from '#test/support/git.ts';
 import { startIdentityProvider } from '#test/support/servers/identity-provider.ts';
 import { IS_RELEASE } from '#test/support/suite.ts';
 
@@ -38,6 +39,7 @@ test.serial('the recipes deploy main and its previews, and a branch can do nothi
     const { Fingerprint: fingerprint = '' } = await cluster.get<PortView>('m1', '/shoal/access/port');
     const checkout = busyboxContext(join(cluster.folder, 'checkout'));
     writeFileSync(join(checkout, 'compose.yaml'), COMPOSE);
+    trackAll(checkout);
     const forge = { cluster, provider, fingerprint, checkout, installs: IS_RELEASE };
     await administer(forge, GITHUB);
     await pushAndPreview(t, forge, runGithub);

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DATABASE_IMAGE } from '../databases/database-image.ts';
 import { POSTGRES } from '../databases/databases.ts';
+import { trackAll } from '../git.ts';
 import { waitFor } from '../wait-for.ts';
 import type { E2eCluster } from './e2e-cluster.ts';
 import { clusterSite } from './https/routes.ts';
@@ -53,6 +54,7 @@ export function writeShop(
   };
   mkdirSync(folder, { recursive: true });
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  trackAll(folder);
   return folder;
 }
 

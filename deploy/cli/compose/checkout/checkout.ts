@@ -16,6 +16,9 @@ export interface Form {
   readonly dropsCr: boolean;
 }
 
+/** Decides about the file or folder with these stats. The path is in latin1 form. */
+export type FileFilter = (path: string, stats: Stats) => boolean;
+
 export interface CheckoutOpts {
   /** The project's folder. */
   readonly directory: string;
@@ -23,6 +26,8 @@ export interface CheckoutOpts {
   readonly named?: readonly string[];
   /** Treats all files as tracked. Some may be private, so this only serves to recognise what the cluster already has. */
   readonly isLenient?: boolean;
+  /** Limits the files in a preview's folders; absent for other stacks. */
+  readonly filter?: FileFilter | undefined;
 }
 
 interface Location {
@@ -55,6 +60,15 @@ export class Checkout {
     const other = new Checkout({ ...this.#opts, isLenient: true });
     other.#folders = this.#folders;
     return other;
+  }
+
+  get isOfPreview(): boolean {
+    return this.#opts.filter !== undefined;
+  }
+
+  /** Whether the cluster may get a file or folder. */
+  includes(path: string, stats: Stats): boolean {
+    return this.#opts.filter?.(path, stats) ?? true;
   }
 
   /** Returns the names in a folder with their spelling in the cluster, sorted by that. */

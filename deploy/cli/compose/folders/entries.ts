@@ -49,7 +49,7 @@ export interface ListOpts {
 export interface Listing {
   /** Sorted, each folder before its content. */
   readonly entries: readonly Entry[];
-  /** The entries that are data, without what is in them. */
+  /** The entries that are data or that the checkout leaves out, without what is in them. */
   readonly data: readonly Entry[];
 }
 
@@ -68,9 +68,10 @@ export function list(
   let bytes = 0;
   for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
     const entry = hollow.has(next.name) ? { ...next, isHollow: true } : next;
-    const children =
-      entry.stats.isDirectory() && !entry.isHollow ? childrenOf(entry, isData !== undefined) : [];
-    if (!entry.isHollow && isData?.(entry, children)) {
+    const isLeftOut = !entry.isHollow && checkout?.includes(entry.path, entry.stats) === false;
+    const isRead = entry.stats.isDirectory() && !entry.isHollow && !isLeftOut;
+    const children = isRead ? childrenOf(entry, isData !== undefined) : [];
+    if (isLeftOut || (!entry.isHollow && isData?.(entry, children))) {
       data.push(entry.stats.isDirectory() ? entry : withNameOnDisk(entry));
       continue;
     }

@@ -39,8 +39,7 @@ export interface Bind extends FolderUse {
   readonly path: string;
 }
 
-type Facts = BindFacts &
-  Pick<Project, 'paths' | 'ownerUid'> & { readonly checkout: Checkout; readonly isPreview?: boolean };
+type Facts = BindFacts & Pick<Project, 'paths' | 'ownerUid'> & { readonly checkout: Checkout };
 
 /** Reads the folders that are not sent as configs, and decides where each is in the cluster. */
 export async function findPlaces(
@@ -120,7 +119,8 @@ class PlaceFinder {
     const hollow = this.#hollowOf(path);
     const listed = (checkout?: Checkout): Entry[] => {
       const { entries } = list([checkedKind(top)], { hollow, checkout, hasDesktopFiles: !checkout });
-      return withMountPoints(entries, hollow).map((entry) => inImage(entry, this.#isPersonal));
+      const orEmpty = entries.length > 0 ? entries : [{ ...top, isHollow: true }];
+      return withMountPoints(orEmpty, hollow).map((entry) => inImage(entry, this.#isPersonal));
     };
     const { checkout } = this.#project;
     const others = (): Entry[][] => [listed(), listed(checkout.lenient())];
@@ -201,7 +201,8 @@ class PlaceFinder {
   }
 
   async #readRoot(root: string): Promise<Root> {
-    const { running, directory, isPreview } = this.#project;
+    const { running, directory, checkout } = this.#project;
+    const isPreview = checkout.isOfPreview;
     const [name, shown] = [this.#nameOf(root), this.#shown(root)];
     const binds = this.#binds.filter(({ path }) => rootOf(path, this.#roots) === root);
     const split = await this.#split(root, binds);
@@ -225,7 +226,9 @@ class PlaceFinder {
       ...unsentDataNotes(
         shown,
         unsent,
-        isPreview ? 'a preview starts without data' : `volume ${name} has its own`,
+        isPreview
+          ? 'a preview starts without data, and gets only files that Git tracks'
+          : `volume ${name} has its own`,
       ),
     ];
     const folder = relativeName(directory, this.#spellings.get(root) ?? root);
@@ -271,6 +274,8 @@ class PlaceFinder {
 
   /** Returns the files as 0.5.0 or another checkout has sent them if they are unchanged since, so that no task is replaced; else `current`. */
   #formerUploadOf(path: string, others: () => Entry[][], last: string | undefined, current: Upload): Upload {
+    // The former files may be some that a preview must not get.
+    if (this.#project.checkout.isOfPreview) return current;
     if (countOf(last) < countOf(current.image) || hasSameFiles(last, current.image)) return current;
     const listings = others()
       .flatMap((entries) => [entries, entries.filter(({ name }) => !isDesktopFile(name))])
@@ -291,7 +296,7 @@ class PlaceFinder {
     const folders = files.filter(({ stats }) => stats.isDirectory());
     const hasEmptyFolders = folders.length > 1 && fileCountOf(files) === 0;
     if (data.length === 0 && !hasEmptyFolders) return undefined;
-    const sent = this.#project.isPreview
+    const sent = this.#project.checkout.isOfPreview
       ? this.#placesFor(root, data)
       : list(data, { hollow: this.#hollowOf(root), hasDesktopFiles: true }).entries;
     const entries = [...folders, ...sent].map((entry) => inVolume(entry, rule, true));

@@ -93,7 +93,7 @@ async function git(folder: string, args: readonly string[]): Promise<string> {
   }
 }
 
-function failureText(checkout: string, { code, stderr = '' }: Failure): string {
+export function failureText(checkout: string, { code, stderr = '' }: Failure): string {
   if (code === 'ENOENT') return 'Git is not installed: install it';
   const reason = decodeFileName(stderr).trim().split('\n')[0] || `status ${code}`;
   const isForeign = [checkout, join(checkout, '.git')].some(
@@ -106,7 +106,7 @@ function failureText(checkout: string, { code, stderr = '' }: Failure): string {
 }
 
 /** Like Git, looks no further than the folder's file system. */
-function checkoutAround(folder: string): string | undefined {
+export function checkoutAround(folder: string): string | undefined {
   if (existsSync(join(folder, '.git'))) return folder;
   const parent = dirname(folder);
   return parent === folder || statSync(parent).dev !== statSync(folder).dev

@@ -249,13 +249,19 @@ function isOfSops(name: string, environment: Named<string | null>): boolean {
   return name.startsWith('sops_') && 'sops_mac' in environment;
 }
 
-async function envFilePathsOf(written: unknown, service: string, files: ComposeFiles): Promise<EnvFile[]> {
+/** Returns the `env_file` of a service in a model as it is written, with absolute paths. */
+export async function envFilePathsOf(
+  written: unknown,
+  service: string,
+  files: ComposeFiles,
+): Promise<EnvFile[]> {
   const listed = envFilesOf(writtenServices(written)[service]);
   const values = await files.variables(listed.flatMap(({ path }) => namesIn(path)));
   return listed.map(({ path, isRaw }) => ({
     path: resolve(
       files.directory,
-      interpolated(path, (name) => values.get(name)),
+      // Compose has put the project's folder before a variable, whose value may be an absolute path.
+      interpolated(path.replace(`${files.directory}/$`, '$$'), (name) => values.get(name)),
     ),
     isRaw,
   }));

@@ -157,7 +157,7 @@ function isDeployed(
   return entryOf<unknown>(model[section], name) !== undefined;
 }
 
-function isSection(key: string): key is Exclude<keyof ComposeModel, 'name' | 'x-shoal-cluster'> {
+function isSection(key: string): key is Exclude<keyof ComposeModel, 'name' | `x-${string}`> {
   return ['services', 'networks', 'volumes', 'secrets', 'configs'].includes(key);
 }
 

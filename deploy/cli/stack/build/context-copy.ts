@@ -15,8 +15,9 @@ import { piecesOf } from '../../compose/checkout/content.ts';
 import { type ContextEntry, type ContextFiles, contextEntries } from './context-hash.ts';
 
 /**
- * Returns the folder that buildx should send, which sends files as they are: the context itself, or a copy at `target` if this
- * machine has changed names, line ends, or who may read and execute. With `readsAll`, the copy also has the files that no step names.
+ * Returns the folder that buildx should send, which sends files as they are: the context itself, or a copy at `target` if the
+ * build is a preview's, or this machine has changed names, line ends, or who may read and execute.
+ * With `readsAll`, the copy also has the files that no step names.
  */
 export function portableContext(
   files: ContextFiles,
@@ -28,10 +29,15 @@ export function portableContext(
     form.dropsCr ||
     path !== join(files.folder, ...parts) ||
     (!stats.isSymbolicLink() && ((form.mode ^ stats.mode) & 0o555) !== 0);
+  const read = readsAll ? { ...files, paths: undefined } : files;
+  if (checkout.isOfPreview) return copyTo(target, contextEntries(read, checkout));
   const named = maybeEntries(files, checkout);
   if (!named?.some(differs)) return files.folder;
-  const entries = readsAll ? maybeEntries({ ...files, paths: undefined }, checkout) : named;
-  if (entries === undefined) return files.folder;
+  const entries = readsAll ? maybeEntries(read, checkout) : named;
+  return entries === undefined ? files.folder : copyTo(target, entries);
+}
+
+function copyTo(target: string, entries: readonly ContextEntry[]): string {
   mkdirSync(target);
   for (const entry of entries) copy(entry, join(target, ...entry.parts));
   return target;

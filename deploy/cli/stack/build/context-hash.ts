@@ -118,6 +118,7 @@ function* entriesOf(
     const match = ignored.match(parts.join('/'), parent.match);
     if ((match.isMatch && !ignored.hasExceptions) || !sources.some((each) => meets(each, parts))) continue;
     const stats = lstatSync(path);
+    if (checkout?.includes(nameOf(path), stats) === false) continue;
     const below = stats.isDirectory() ? [...entriesOf({ parts, path, match }, walk)] : [];
     if (!match.isMatch || below.length > 0)
       yield { parts, path, stats, form: checkout?.formOf(nameOf(path), stats) ?? formOnDisk(stats) };

@@ -2,7 +2,7 @@ import { nameBelow } from '#proto/types/access/image-names.ts';
 import type { StackBuild } from '../../compose/builds.ts';
 
 /** One run of buildx, for all services whose builds are equal. */
-export interface Recipe extends Pick<StackBuild, 'build' | 'secrets' | 'platform'> {
+export interface Recipe extends Pick<StackBuild, 'build' | 'secrets' | 'platform' | 'filter'> {
   readonly services: readonly StackBuild[];
 }
 
@@ -13,8 +13,14 @@ export function recipesOf(builds: readonly StackBuild[]): Recipe[] {
     JSON.stringify([build, secrets, platform]),
   );
   return [...groups.values()].map((services) => {
-    const { build, secrets, platform } = services[0] as StackBuild;
-    return { services, build, secrets, ...(platform !== undefined && { platform }) };
+    const { build, secrets, platform, filter } = services[0] as StackBuild;
+    return {
+      services,
+      build,
+      secrets,
+      ...(platform !== undefined && { platform }),
+      ...(filter && { filter }),
+    };
   });
 }
 

@@ -49,7 +49,8 @@ export function sourcesReader(
     if (views.has(view)) return views.get(view);
     known.set(recipe, views);
     const needs = order.get(recipe) ?? [];
-    const checkout = view === 'on-disk' ? undefined : checkoutOf(recipe, view === 'lenient');
+    const checkout =
+      view === 'on-disk' && !recipe.filter ? undefined : checkoutOf(recipe, view === 'lenient');
     const own = unlessInvalid(() => ownSources(recipe, needs, env, { checkout, hashes }));
     return views.set(view, joined([own, ...needs.map((each) => read(each, view))])).get(view);
   };
@@ -72,8 +73,8 @@ export function hashOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value, sorted)).digest('hex').slice(0, 32);
 }
 
-function checkoutOf({ build }: Recipe, isLenient = false): Checkout {
-  return new Checkout({ directory: build.context ?? '.', isLenient });
+function checkoutOf({ build, filter }: Recipe, isLenient = false): Checkout {
+  return new Checkout({ directory: build.context ?? '.', isLenient, filter });
 }
 
 /**

@@ -1,11 +1,18 @@
+import { execFileSync } from 'node:child_process';
+import { globSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'ava';
 import { ComposeFiles } from '#deploy/cli/compose/compose-files.ts';
-import { loadStack } from '#deploy/cli/compose/load.ts';
+import { type LoadedStack, loadStack } from '#deploy/cli/compose/load.ts';
 import { parseModel } from '#deploy/cli/compose/parse-output.ts';
 import { projectNameOf } from '#deploy/cli/compose/project-files.ts';
+import { recipesOf } from '#deploy/cli/stack/build/recipe.ts';
+import { portableRecipe } from '#deploy/cli/stack/build/sources.ts';
+import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
 import { decodeBody } from '#proto/api/specs/fields.ts';
 import { serviceSpec } from '#proto/api/specs/service-spec.ts';
 import { routesOf } from '#proto/types/ingress/labels.ts';
+import { trackAll } from '#test/support/git.ts';
 import { COMPOSE_ENV, writeProject } from './compose-project.ts';
 
 const PRODUCTION = `
@@ -83,6 +90,90 @@ test('preview: the files of production get hosts, data and secrets of their own'
   t.deepEqual(
     stack.Secrets?.map(({ Name }) => Name),
     ['shop-x_own'],
+  );
+});
+
+function loadPreview(cwd: string, env = {}): Promise<LoadedStack> {
+  const preview = { name: 'x', of: 'shop', project: 'default', httpsPort: 443 };
+  return loadStack({ cwd, env: { ...COMPOSE_ENV, ...env }, name: 'shop-x', preview });
+}
+
+/** Returns all text that a deployment sends, apart from builds. */
+function sentBy({ stack, uploads }: LoadedStack): string {
+  const configs = (stack.Configs ?? []).map(({ Data }) => Buffer.from(String(Data), 'base64'));
+  const archives = uploads.flatMap(({ entries }) => [...archiveOf(entries, () => undefined)]);
+  return JSON.stringify(stack.Services) + Buffer.concat([...configs, ...archives]).toString('latin1');
+}
+
+const FOLDERS = ['small', 'large', 'written', 'owned', 'context', 'extra'];
+const WITH_FOLDERS = `
+services:
+  web:
+    build: {context: context, dockerfile_inline: "FROM scratch\\nCOPY . /", additional_contexts: {extra: ./extra}}
+    environment: {PASSWORD: "$\{PASSWORD:-}"}
+    volumes: ["./small:/s:ro", "./large:/l:ro", "./written:/w", "./exports:/e:ro", "./dumps:/d:ro",
+      {type: bind, source: ./owned, target: /o, x-shoal-path: files}]
+`;
+
+for (const hasGit of [true, false])
+  test(`preview: folders, builds and .env give it only what Git tracks, with Git: ${hasGit}`, async (t) => {
+    const inFolders = (name: string, text: string): Record<string, string> =>
+      Object.fromEntries(FOLDERS.map((folder) => [`${folder}/${name}`, `${text} ${folder}`]));
+    const cwd = writeProject(t, {
+      ...{ 'compose.yaml': WITH_FOLDERS, '.gitignore': 'ignored\nclone\nexports\ndumps\n.env\n' },
+      ...{ ...inFolders('code', 'tracked'), ...inFolders('new', 'planted') },
+      ...{ ...inFolders('ignored/a', 'planted'), ...inFolders('clone/a', 'planted') },
+      ...{ 'large/video': 'x'.repeat(2e6), 'dumps/all': 'planted'.repeat(3e5) },
+      ...{ 'exports/a': 'planted', '.env': 'PASSWORD=planted' },
+    });
+    symlinkSync('../exports/a', join(cwd, 'small/link'));
+    if (hasGit) {
+      trackAll(cwd);
+      execFileSync('git', ['rm', '-q', '--cached', ...FOLDERS.map((folder) => `${folder}/new`)], { cwd });
+      for (const folder of FOLDERS) trackAll(join(cwd, folder, 'clone'));
+    }
+    const loaded = await loadPreview(cwd);
+    t.deepEqual(loaded.problems, []);
+    t.false(sentBy(loaded).includes('planted'));
+    t.deepEqual(
+      FOLDERS.filter((folder) => sentBy(loaded).includes(`tracked ${folder}`)),
+      hasGit ? ['small', 'large', 'written', 'owned'] : [],
+    );
+    const [recipe] = recipesOf(loaded.builds).map((each) => portableRecipe(each, writeProject(t, {}), false));
+    for (const context of [recipe?.build.context, recipe?.build.additional_contexts?.['extra']])
+      t.deepEqual(
+        globSync('**', { cwd: String(context) }).filter((name) => name !== '.'),
+        hasGit ? ['code'] : [],
+      );
+    t.regex(JSON.stringify(loaded.warnings), /does not read \.\/\.env.*\.\/exports is empty/);
+  });
+
+test('preview: single files must be tracked, and secrets of builds be its own or shared', async (t) => {
+  const compose = `
+services:
+  web:
+    build: {dockerfile_inline: FROM scratch, secrets: [npm, pip, gem]}
+    env_file: [tracked.env, $OTHER]
+    volumes: ["./a.private:/a:ro", "./b.private:/b", "./link:/c:ro", "./tracked.env:/d:ro"]
+    configs: [site]
+configs: {site: {file: site.private}}
+secrets: {npm: {file: a.private}, pip: {file: a.private}, gem: {file: a.private}}
+x-shoal-shared-secrets: [pip]`;
+  const cwd = writeProject(t, {
+    ...{ 'compose.yaml': compose, 'compose.preview.yaml': 'secrets: {gem: {file: b.private}}' },
+    ...{ '.gitignore': '*.private', 'tracked.env': 'A=1', 'env.private': 'B=1' },
+    ...{ 'a.private': 'a', 'b.private': 'b', 'site.private': 'site' },
+  });
+  symlinkSync('a.private', join(cwd, 'link'));
+  trackAll(cwd);
+  const { problems } = await loadPreview(cwd, { OTHER: join(cwd, 'env.private') });
+  t.deepEqual(
+    problems.map(({ Key, Message }) => `${Key} ${/\.\/\S+|^npm/.exec(Message)}`),
+    [
+      'configs.site ./site.private',
+      ...['volumes ./a.private', 'volumes ./b.private', 'volumes ./link'],
+      ...['env_file ./env.private', 'build.secrets npm'],
+    ],
   );
 });
 

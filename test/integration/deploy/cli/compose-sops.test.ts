@@ -9,6 +9,7 @@ import { decrypt } from '#deploy/cli/compose/sops/sops.ts';
 import { parseVariables } from '#deploy/cli/compose/sops/variables.ts';
 import type { NamedJson } from '#proto/api/stacks.ts';
 import { findProgram } from '#proto/base/find-program.ts';
+import { trackAll } from '#test/support/git.ts';
 import { specOf } from '../../../unit/deploy/cli/compose/translated.ts';
 import { COMPOSE_ENV, writeProject } from './compose-project.ts';
 
@@ -105,6 +106,23 @@ test('sops: an env_file gives the variables that Compose reads from its plain te
   t.notRegex(JSON.stringify(loaded.stack.Services), /planted|ENC|sops_/);
   t.is(parseVariables('A=own\nB=$A', {}, { path: 'a.env', earlier: [['A', 'first']] }).get('B'), 'own');
   t.is(parseVariables('A=pa$word', {}, { path: 'a.env' }).get('A'), 'pa$word');
+});
+
+test("sops: only the variables that a preview's file sets count as its own secrets", async (t) => {
+  const files = {
+    'compose.yaml': 'services: {web: {image: web, env_file: live.env}}',
+    'compose.preview.yaml': 'services: {web: {env_file: test.env}}',
+    'live.env': 'STRIPE=live\nSENTRY=live',
+    'test.env': 'STRIPE=test',
+  };
+  const opts = project(t, files, { 'live.env': 'dotenv', 'test.env': 'dotenv' });
+  trackAll(opts.cwd);
+  const preview = { name: 'x', of: 'shop', project: 'default', httpsPort: 443 };
+  const { Secrets = [], OwnSecrets } = (await loadStack({ ...opts, name: 'shop-x', preview })).stack;
+  t.deepEqual(Secrets.map((each) => `${textIn(each)} ${OwnSecrets?.includes(each.Name)}`).sort(), [
+    'live false',
+    'test true',
+  ]);
 });
 
 test('sops: secrets, configs, secrets of builds and .env are decrypted, and plans hide the values', async (t) => {

@@ -7,6 +7,7 @@ import { projectPathOf } from '#deploy/cli/compose/folders/binds.ts';
 import { findPlaces } from '#deploy/cli/compose/folders/find-places.ts';
 import { NEW_STACK, type StackState } from '#deploy/cli/compose/folders/places.ts';
 import { readLocalPath } from '#deploy/cli/compose/local-paths.ts';
+import { trackedFilter } from '#deploy/cli/compose/preview/tracked.ts';
 import type { FileReferenceJson, MountJson } from '#proto/api/docker.ts';
 import type { StackJson } from '#proto/api/stacks.ts';
 import { translatedService } from './translated.ts';
@@ -39,9 +40,10 @@ export async function deployed(
     const path = projectPathOf(facts, 'web', mount);
     return path === undefined ? [] : [{ service: 'web', mount, path }];
   });
-  const files = new Checkout({ directory, named: binds.map(({ path }) => path) });
+  const filter = isPreview ? trackedFilter(directory) : undefined;
+  const files = new Checkout({ directory, named: binds.map(({ path }) => path), filter });
   const paths = new Map(binds.map(({ path }) => [path, readLocalPath(path, files)]));
-  const { places, uploads } = await findPlaces({ ...facts, paths, isPreview, checkout: files }, binds);
+  const { places, uploads } = await findPlaces({ ...facts, paths, checkout: files }, binds);
   const translation = translatedService({ volumes }, {}, { ...facts, paths, places });
   const sent = uploads.map(({ entries }) =>
     entries.filter(({ stats }) => stats.isFile()).map(({ name }) => name),

@@ -9,6 +9,7 @@ import { chooseFolderImages } from '#deploy/cli/stack/folders/folder-images.ts';
 import { archiveOf } from '#deploy/cli/stack/folders/send-folders.ts';
 import { normalTaskOf } from '#manager/orchestrator/normal-spec.ts';
 import { ApiError } from '#proto/api/client.ts';
+import { trackAll } from '#test/support/git.ts';
 import { checkout, deployed, stateOf } from './checkout.ts';
 
 test('folders: a missing folder becomes a volume, and a path in it a subpath', async (t) => {
@@ -148,6 +149,7 @@ test.serial('folders: without Git, only a checkout is refused', async (t) => {
 test('folders: a preview gets no byte of data, and an empty file for a mounted database', async (t) => {
   const data = { 'app/a.sqlite3': 'customer', 'app/pg/PG_VERSION': 'customer', 'b.sqlite3': 'customer' };
   const directory = checkout(t, { ...data, 'app/main': 'code' });
+  trackAll(directory);
   const { sent, uploads, said } = await deployed(directory, { app: {}, 'b.sqlite3': {} }, NEW_STACK, true);
   t.deepEqual(sent, [[], ['/main'], ['']]);
   t.false(
