@@ -87,7 +87,7 @@ export interface FoundBackups {
 
 /**
  * Lists a location without the store. Workers write to the part `volumes`, so a backup of managers in there is ignored.
- * If the part `managers` has backups, no fault of the other repositories prevents their restore.
+ * If one repository has backups, a fault of another does not prevent their restore: a server may refuse the paths of parts.
  */
 export async function findBackups(
   access: RepositoryAccess,
@@ -95,12 +95,17 @@ export async function findBackups(
   signal: AbortSignal,
 ): Promise<FoundBackups> {
   const managers = partOf(access, 'managers');
-  const inPart = await listIfThere(managers, modules, signal);
-  if (inPart.length === 0)
-    return { backups: await listIfThere(access, modules, signal), accessOf: () => access };
-  const undivided = await listIfThere(access, modules, signal).catch(() => []);
-  const ofWorkers = await listIfThere(partOf(access, 'volumes'), modules, signal).catch(() => []);
-  signal.throwIfAborted();
+  const failures: unknown[] = [];
+  const list = (each: RepositoryAccess): Promise<StoredBackup[]> =>
+    listIfThere(each, modules, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      failures.push(error);
+      return [];
+    });
+  const inPart = await list(managers);
+  const undivided = await list(access);
+  if (inPart.length + undivided.length === 0 && failures.length > 0) throw failures[0];
+  const ofWorkers = inPart.length > 0 ? await list(partOf(access, 'volumes')) : [];
   return {
     backups: [...inPart, ...undivided, ...ofWorkers.filter(({ volume }) => volume)].sort(
       (a, b) => a.atMs - b.atMs,

@@ -3,6 +3,7 @@ import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { givenAccess } from '#manager/volumes/backups/trial.ts';
 import { volumesPasswordOf } from '#proto/base/volumes-password.ts';
 import { createParts, createRepository } from '#test/support/engine/restic-repository.ts';
 import { releaseTest } from '#test/support/suite.ts';
@@ -77,6 +78,17 @@ releaseTest("the managers' part in the place of a repository of 0.6.0 gives a wo
   await lab.setRepository(moved, PASSWORD);
   t.is((await lab.accessOfWorker()).password, volumesPasswordOf(PASSWORD));
 });
+
+releaseTest(
+  'a repository without parts is restored although the place of a part cannot be read',
+  async (t) => {
+    await using lab = await PasswordLab.open();
+    createRepository(lab.location, PASSWORD);
+    const id = await lab.saveState(givenAccess({ repository: lab.location, password: PASSWORD }));
+    createRepository(join(lab.location, 'managers'), 'another password');
+    t.is(await lab.chosenBackup(lab.location, PASSWORD), id);
+  },
+);
 
 test.serial(
   'a repository of 0.6.0 is restored and reported, until a new password protects a new one',
