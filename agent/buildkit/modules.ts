@@ -1,4 +1,5 @@
 import type { Log } from '#proto/base/log.ts';
+import type { BuildTerms } from '#proto/http/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { BuilderModules } from '../core/build/build.ts';
 import type { solve } from '../core/build/builder.ts';
@@ -12,6 +13,8 @@ export interface BuildkitModules extends BuilderModules {
   readonly entitlements?: readonly string[];
   /** The caller, unless it is an administrator. Its builds are limited to one project each (solve/project-rules.ts). */
   readonly deployer?: Caller;
+  /** What the cluster demands of the builds on one connection. */
+  readonly terms?: BuildTerms | undefined;
   /** Returns the address at which containers reach this machine. */
   readonly hostGateway?: () => string | undefined;
 }

@@ -41,14 +41,14 @@ export function buildkitRoutes(
 }
 
 async function connect(
-  { caller, recordCall }: ApiRequest,
+  client: ApiRequest,
   [request, socket, early]: UpgradeEvent,
   service: () => Promise<BuildkitService>,
 ): Promise<void> {
   const taken = await TakenSocket.take(socket, early);
   if (!taken) return;
-  if (request.url?.endsWith('/session')) await (await service()).openSession(caller, request, taken);
+  if (request.url?.endsWith('/session')) await (await service()).openSession(client.caller, request, taken);
   // Some clients connect only to see whether the daemon accepts them, which must not load BuildKit.
-  else if (await taken.hasData()) (await service()).serve(caller, taken, recordCall);
+  else if (await taken.hasData()) (await service()).serve(client, taken);
   else socket.destroy();
 }

@@ -17,6 +17,7 @@ import { uploadRoutes } from '#agent/api/images/uploads.ts';
 import { metricsRoutes } from '#agent/api/metrics.ts';
 import { missingFeatureRoutes } from '#agent/api/missing-features.ts';
 import { networkRoutes } from '#agent/api/networks.ts';
+import { withClusterBuilds } from '#agent/api/relay/builds.ts';
 import { withClusterTasks } from '#agent/api/relay/other-nodes.ts';
 import { systemRoutes } from '#agent/api/system.ts';
 import { volumeRoutes } from '#agent/api/volumes.ts';
@@ -37,7 +38,10 @@ import type { LazySwarm } from './swarm/lazy-swarm.ts';
 
 export interface NodeApiModules {
   readonly machine: Machine;
-  readonly swarm: Pick<LazySwarm, 'info' | 'networks' | 'ownership' | 'taskRelay'>;
+  readonly swarm: Pick<
+    LazySwarm,
+    'info' | 'networks' | 'ownership' | 'taskRelay' | 'buildRelay' | 'buildResultsOf'
+  >;
   /** Returns the metrics in Prometheus' text format. */
   readonly scrape: () => Promise<string>;
   readonly builder: BuilderModules;
@@ -90,7 +94,7 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     }),
   ];
   const guarded = guardedRoutes(ofMachine, { engine, cluster, ownership: () => swarm.ownership() });
-  return [
+  const all = [
     ...missingFeatureRoutes(),
     ...withClusterTasks(guarded, () => swarm.taskRelay()),
     ...buildRoutes(builder, buildkit),
@@ -99,4 +103,6 @@ export function nodeRoutes({ machine, swarm, builder, buildkit, log, scrape }: N
     ...buildkitRoutes({ log }, buildkit),
     ...distributionRoutes({ images, registries }),
   ];
+  const resultsOf = (managerId: string) => swarm.buildResultsOf(managerId);
+  return withClusterBuilds(all, { relay: () => swarm.buildRelay(), resultsOf, log });
 }

@@ -30,6 +30,8 @@ export interface NodeCallModules {
 export interface NodeRequest {
   readonly caller: Caller;
   readonly task?: RelayedTask;
+  /** Set for the requests of a build on a worker; empty for those without results. */
+  readonly buildId?: string;
   readonly method: string;
   readonly target: string;
   readonly headers?: OutgoingHttpHeaders;
@@ -66,17 +68,17 @@ export async function callNode(
   }
 }
 
-/** Returns a connection on which the node serves the caller's builds, once the node has accepted it. */
+/** Returns a connection on which a manager serves the caller's builds, once it has accepted it. */
 export function connectForBuilds(
   node: Node,
-  { caller, signal }: Pick<NodeRequest, 'caller' | 'signal'>,
+  { caller, signal, builderId }: Required<Pick<Opening, 'caller' | 'signal' | 'builderId'>>,
   modules: NodeCallModules,
 ): Promise<Duplex> {
   signal.throwIfAborted();
   const addr = addressOf(node);
   const ended = modules.calls?.add(nameOf(node), caller.name);
   return new Promise((resolve, reject) => {
-    const connection = connect(addr, { caller, signal, forBuilds: true }, modules, () => resolve(connection));
+    const connection = connect(addr, { caller, signal, builderId }, modules, () => resolve(connection));
     connection.once('close', () => {
       ended?.();
       reject(noAnswer(node, connection.errored ?? 'the connection was closed'));
@@ -118,13 +120,16 @@ function tooOld(node: Node): ShoalError {
   );
 }
 
-type Opening = Pick<NodeRequest, 'caller' | 'task' | 'signal'> & { readonly forBuilds?: boolean };
+type Opening = Pick<NodeRequest, 'caller' | 'task' | 'buildId' | 'signal'> & { readonly builderId?: string };
 
 function connect(addr: string, opening: Opening, modules: NodeCallModules, onAccepted?: () => void): Duplex {
-  const { caller, signal, task, forBuilds } = opening;
+  const { caller, signal, task, builderId, buildId } = opening;
+  const forBuilds = builderId !== undefined || buildId !== undefined;
   const start = {
     taskId: '',
     ...(forBuilds && { forBuilds }),
+    ...(builderId && { builderId }),
+    ...(buildId && { buildId }),
     caller: callerConverter.toWire(caller),
     ...(task && { task }),
   };

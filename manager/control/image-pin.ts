@@ -37,10 +37,11 @@ export interface ImageResolver {
   ): Promise<string | undefined>;
   /** Whether a node that answers has this `name@digest`. */
   isOnNode?(reference: string, signal: AbortSignal): Promise<boolean>;
-  /** Returns the tags of this name that managers have set by a build, an upload or by hand. This node's has no `holderId`. */
+  /** Returns the tags of this name that nodes of a role have set by a build, an upload or by hand. This node's has no `holderId`. */
   builtTags?(
     reference: string,
     signal: AbortSignal,
+    role: 'manager' | 'worker',
   ): Promise<readonly { readonly holderId?: string; readonly taggedAtMs?: number }[]>;
   /** Returns the digest that a build on this node would get for a name in FROM; undefined if only the build can tell. */
   baseDigest?(

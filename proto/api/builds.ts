@@ -4,21 +4,21 @@ import { operation } from './operation.ts';
 export interface BuilderView {
   readonly NodeID: string;
   readonly Hostname: string;
-  /** Whether the builder is the manager that has responded. */
+  /** Whether the client can build on the connection that it has, without `POST /shoal/builders/{id}/connect`. */
   readonly IsLocal: boolean;
   /** Such as `linux/amd64`. */
   readonly Platform: string;
-  /** Why this manager was chosen, for the user. */
+  /** Why this node was chosen, for the user. */
   readonly Reason: string;
   readonly Warnings: readonly string[];
-  /** Why no manager may build. The other fields then describe the manager that has responded. */
+  /** Why no node may build. The other fields then describe the manager that has responded. */
   readonly Problem?: string;
 }
 
 export interface BuilderQuery {
   /** The stack of which this one is a preview. */
   readonly of?: string;
-  /** The ids of managers that the client could not reach. */
+  /** The ids of nodes that the client could not reach. */
   readonly without?: readonly string[];
   /** The client builds, and the manager only receives the images. */
   readonly upload?: boolean;
@@ -33,9 +33,9 @@ export interface UploadedImageView {
 }
 
 export const BUILD_ROUTES = {
-  /** Returns the manager that should build the images of a stack. */
+  /** Returns the node that should build the images of a stack: a worker for a member, and otherwise a manager. */
   'GET /shoal/stacks/{name}/builder': operation<{ query: BuilderQuery; reply: BuilderView }>('build'),
-  /** Takes over the connection like an attach, and joins it to the API of another manager, for requests with the right `build`. */
+  /** Takes over the connection like an attach, and serves requests with the right `build` on it, for builds on that node. */
   'POST /shoal/builders/{id}/connect': operation<{ streams: 'tcp' }>('build'),
   /** Stores the image with this `Config` (base64) under the names `t`, or returns the layers that are `Missing` for that. */
   'POST /shoal/uploads/image': operation<{

@@ -41,6 +41,24 @@ export interface RawRequest {
 /** The arguments of the event `upgrade` of Node's server. `early` holds the bytes that arrived behind the request. */
 export type UpgradeEvent = readonly [request: IncomingMessage, socket: Duplex, early: Buffer];
 
+/** The fields of `RelayStart` in proto/relay.proto, and its sender. */
+export interface RelayedBuild {
+  readonly managerId: string;
+  readonly builderId?: string;
+  readonly buildId?: string;
+}
+
+/** What the cluster demands of a member's builds on this node. */
+export interface BuildTerms {
+  /** Every build fails with this error. Build clients do not show the reason of a refused connection. */
+  readonly refusal?: Error;
+  /** The manager that keeps the tags. `store` resolves when it has the image. */
+  readonly receiver?: {
+    readonly id: string;
+    store(names: readonly string[], digest: string, signal: AbortSignal): Promise<void>;
+  };
+}
+
 /** A request as its handler gets it. */
 export interface ApiRequest extends RawRequest {
   /** The id or name of the object in the path, decoded; empty if the route names none. */
@@ -55,6 +73,9 @@ export interface ApiRequest extends RawRequest {
   readonly recordCall?: ((object: string, status: number) => void) | undefined;
   /** The answers of the manager that has relayed the request to this node. */
   readonly ownership?: Ownership;
+  /** Set if a manager has relayed the connection of a build client to this node. */
+  readonly relayedBuild?: RelayedBuild;
+  readonly buildTerms?: BuildTerms;
   readonly query: URLSearchParams;
   /** The version in the path; without one, the newest supported version. */
   readonly version: ApiVersion;

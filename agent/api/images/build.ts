@@ -73,7 +73,7 @@ function buildkitBuilder(request: ApiRequest, uploads: BuildUploads, buildkit?: 
     }
     using upload = query.remote === UPLOAD ? await uploads.take(keyOf(caller, id), signal) : undefined;
     const source = upload ? { remote: '', body: upload.body } : { body: request.body };
-    return await (await buildkit()).build(caller, { ...query, ...source }, signal, (message) =>
+    return await (await buildkit()).build(request, { ...query, ...source }, signal, (message) =>
       out.write(message),
     );
   };

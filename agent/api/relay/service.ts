@@ -8,6 +8,7 @@ import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import { serveConnection } from '#proto/http/server.ts';
 import { isAboutContainer } from '#proto/http/task-relay.ts';
+import type { RelayedBuild } from '#proto/http/types.ts';
 import { relayService } from '#proto/rpc/relay.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 
@@ -28,7 +29,11 @@ export function managerRelayService(modules: Modules): Implementation<'ApiRelay'
     if (!start.caller || peer === undefined) throw invalid('the relay of a manager must name its caller');
     const api = await modules.wholeApi;
     const caller = callerConverter.fromWire(start.caller);
-    if (start.forBuilds) return serveConnection({ ...forBuilds(api), caller }, connection, modules);
+    if (start.forBuilds) {
+      const { builderId, buildId } = start;
+      const build = { managerId: peer.nodeId, ...(builderId && { builderId }), ...(buildId && { buildId }) };
+      return serveConnection({ ...forBuilds(api, build), caller }, connection, modules);
+    }
     const { routes, permits } = api;
     const origin = { forwardedBy: peer.nodeId, ownership: ownershipIn(start) };
     const offered = routes
@@ -38,11 +43,14 @@ export function managerRelayService(modules: Modules): Implementation<'ApiRelay'
   });
 }
 
-function forBuilds(api: Api): Api {
+function forBuilds(api: Api, relayedBuild: RelayedBuild): Api {
   const isOffered = ({ action, line }: Route): boolean =>
     action === 'ping' || (action === 'build' && line !== 'POST /shoal/builders/{id}/connect');
   const lazyRoutes = async (): Promise<Route[]> => ((await api.lazyRoutes?.()) ?? []).filter(isOffered);
-  return { ...api, routes: api.routes.filter(isOffered), lazyRoutes };
+  const routes = api.routes
+    .filter(isOffered)
+    .map((route): Route => ({ ...route, handle: (request) => route.handle({ ...request, relayedBuild }) }));
+  return { ...api, routes, lazyRoutes };
 }
 
 /** The manager has answered in advance, for the one task that the request names. */

@@ -72,6 +72,8 @@ export async function runBuild(
   const cancel = (): void => build.cancel();
   signal.addEventListener('abort', cancel, { once: true });
   try {
+    // Clients probe the daemon with internal builds, which run no steps.
+    if (modules.terms?.refusal && !request.internal) throw modules.terms.refusal;
     checkSolveRequest(request);
     if (modules.deployer) {
       const { entitlements, frontendAttrs: options } = request;

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { NS_PER_MS } from '#proto/base/duration.ts';
-import type { ApiRequest } from '#proto/http/types.ts';
+import type { ApiRequest, BuildTerms } from '#proto/http/types.ts';
 import type { BuildInput, BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { type Method, type Methods, method, serveCalls, type TunnelMethod } from '#proto/rpc/h2/server.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
@@ -18,6 +18,8 @@ import { BuildResultsById } from '../solve/results.ts';
 import { buildByQuery, type ClassicRequest, type WriteMessage } from './classic-route.ts';
 import { type ControlModules, controlMethods, solveMethod } from './control.ts';
 import { gatewayMethods } from './gateway.ts';
+
+export type BuildClient = Pick<ApiRequest, 'caller' | 'recordCall' | 'buildTerms'>;
 
 /** The sessions, builds and history of the clients that may see each other's. */
 export class BuildkitEndpoint {
@@ -56,9 +58,12 @@ export class BuildkitEndpoint {
     ]);
   }
 
-  /** `record` gets each build of this connection, for the audit records. */
-  serve(taken: TakenSocket, record: ApiRequest['recordCall']): void {
-    const methods = new Map([...this.#methods, solveMethod(this.#builds, this.#modules, record)]);
+  /** `recordCall` gets each build of this connection, for the audit records. */
+  serve(taken: TakenSocket, { recordCall, buildTerms: terms }: BuildClient): void {
+    const methods = new Map([
+      ...this.#methods,
+      solveMethod(this.#builds, { ...this.#modules, terms }, recordCall),
+    ]);
     serveCalls(taken, methods, this.#modules);
   }
 
@@ -66,8 +71,13 @@ export class BuildkitEndpoint {
     await this.#sessions.add(request.headers, taken);
   }
 
-  async build(query: ClassicRequest, signal: AbortSignal, write: WriteMessage): Promise<string | undefined> {
-    return await buildByQuery(this.#builds, query, signal, write, this.#modules);
+  async build(
+    query: ClassicRequest,
+    signal: AbortSignal,
+    write: WriteMessage,
+    terms: BuildTerms | undefined,
+  ): Promise<string | undefined> {
+    return await buildByQuery(this.#builds, query, signal, write, { ...this.#modules, terms });
   }
 }
 

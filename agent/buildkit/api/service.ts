@@ -1,12 +1,11 @@
 import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import type { ApiRequest } from '#proto/http/types.ts';
 import type { TakenSocket } from '#proto/rpc/h2/taken-socket.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import { ContextTrees } from '../files/context-trees.ts';
 import type { BuildkitModules } from '../modules.ts';
 import type { ClassicRequest, WriteMessage } from './classic-route.ts';
-import { BuildkitEndpoint } from './endpoint.ts';
+import { type BuildClient, BuildkitEndpoint } from './endpoint.ts';
 
 /** An endpoint that one connection or request uses until the disposal. */
 interface Use extends Disposable {
@@ -31,11 +30,11 @@ export class BuildkitService {
   }
 
   /** Serves `POST /grpc`: the client calls, the daemon answers. */
-  serve(caller: Caller, taken: TakenSocket, record: ApiRequest['recordCall']): void {
+  serve(client: BuildClient, taken: TakenSocket): void {
     if (taken.socket.destroyed) return;
-    const use = this.#use(caller);
+    const use = this.#use(client.caller);
     taken.socket.once('close', () => use[Symbol.dispose]());
-    use.endpoint.serve(taken, record);
+    use.endpoint.serve(taken, client);
   }
 
   /** Serves `POST /session`: the daemon calls, the client answers. Resolves when the client has disconnected. */
@@ -46,13 +45,13 @@ export class BuildkitService {
 
   /** Serves `POST /build?version=2`. Returns the id of the image, if the build stored one. */
   async build(
-    caller: Caller,
+    { caller, buildTerms }: BuildClient,
     query: ClassicRequest,
     signal: AbortSignal,
     write: WriteMessage,
   ): Promise<string | undefined> {
     using use = this.#use(caller);
-    return await use.endpoint.build(query, signal, write);
+    return await use.endpoint.build(query, signal, write, buildTerms);
   }
 
   #use(caller: Caller): Use {

@@ -1,4 +1,5 @@
 import { invalid } from '#proto/base/errors.ts';
+import type { BuildTerms } from '#proto/http/types.ts';
 import type { Digest } from '#proto/image/digest.ts';
 import {
   familiarName,
@@ -23,13 +24,16 @@ export interface ImageExportRequest {
   readonly session: ClientSession;
   /** `name`: names, joined by commas. `push`: whether to push them. */
   readonly attrs: Readonly<Record<string, string>>;
+  readonly receiver: BuildTerms['receiver'];
 }
+
+const SENDING = 'sending the image to the manager';
 
 /** Names an image in this node's store, and pushes it if the client wants: `docker build -t`, `--push`. */
 export async function exportImage(
   build: BuildRecord,
   exported: ExportedImage,
-  { session, attrs }: ImageExportRequest,
+  { session, attrs, receiver }: ImageExportRequest,
   images: Images,
 ): Promise<ExporterResponse> {
   const isPushed = isOn(attrs, 'push');
@@ -40,7 +44,18 @@ export async function exportImage(
   const isStored = !isOff(attrs, 'store');
   await build.show('exporting to image', async (vertex) => {
     vertex.progress('exporting layers', 0, { isDone: true });
-    if (isStored) await storeImage(exported, namesFor(names, exported.target.digest, attrs), vertex, images);
+    const { digest } = exported.target;
+    if (receiver && names.length > 0) {
+      vertex.progress(SENDING, 0);
+      await receiver.store(names.map(fullName), digest, build.signal);
+      vertex.progress(SENDING, 0, { isDone: true });
+    }
+    // As a copy, this node's tag gives way when a later build has moved the manager's.
+    const naming = {
+      names: namesFor(names, digest, attrs),
+      copiedFrom: receiver && `manager ${receiver.id}`,
+    };
+    if (isStored) await storeImage(exported, naming, vertex, images);
     const context = { build, vertex, session, isStored, isInsecure: isOn(attrs, 'registry.insecure') };
     if (isPushed) for (const name of names) await pushAs(name, exported, context, images);
   });
@@ -49,7 +64,7 @@ export async function exportImage(
 
 async function storeImage(
   { image, target }: ExportedImage,
-  names: readonly Reference[],
+  { names, copiedFrom }: { readonly names: readonly Reference[]; readonly copiedFrom: string | undefined },
   vertex: Vertex,
   { store }: Images,
 ): Promise<void> {
@@ -57,7 +72,7 @@ async function storeImage(
   vertex.progress(`writing image ${image.id}`, 0, { isDone: true });
   const { annotations: _, ...descriptor } = target;
   for (const name of names) {
-    await store.setName(name, { image, target: descriptor });
+    await store.setName(name, { image, target: descriptor, copiedFrom });
     store.event('tag', image.id, { name: familiarName(name) });
     vertex.progress(`naming to ${fullName(name)}`, 0, { isDone: true });
   }

@@ -1,5 +1,6 @@
 import { timerWithoutStalls } from '#proto/base/clock.ts';
 import { invalid } from '#proto/base/errors.ts';
+import type { BuildTerms } from '#proto/http/types.ts';
 import type { Digest } from '#proto/image/digest.ts';
 import type { BuildMessages } from '#proto/rpc/h2/buildkit-codec.ts';
 import { errorOfStatus } from '#proto/rpc/h2/status.ts';
@@ -55,7 +56,7 @@ async function exportAll(
   build: BuildRecord,
   result: BuildResult,
   { exporters, caches, session }: Targets,
-  { images }: FrontendModules,
+  { images, terms }: FrontendModules,
 ): Promise<ExporterResponse> {
   const { store } = images;
   using lease = store.lease();
@@ -63,7 +64,7 @@ async function exportAll(
   const built = await builtImages(result, caches, modules);
   let response: ExporterResponse = {};
   for (const [number, exporter] of exporters.entries()) {
-    const output = { ...exporter, number, session };
+    const output = { ...exporter, number, session, receiver: terms?.receiver };
     response = { ...response, ...(await exportResult(build, built, output, images, modules)) };
   }
   const { image, variants, steps } = result;
@@ -113,12 +114,13 @@ async function returnedResult(
 interface Output extends Exporter {
   readonly number: number;
   readonly session: ClientSession;
+  readonly receiver: BuildTerms['receiver'];
 }
 
 async function exportResult(
   build: BuildRecord,
   built: BuiltImages | undefined,
-  { type, attrs, number, session }: Output,
+  { type, attrs, number, session, receiver }: Output,
   images: Images,
   modules: VariantModules,
 ): Promise<ExporterResponse> {
@@ -136,5 +138,5 @@ async function exportResult(
   const exported = await exportedImageOf(built, imageOptionsOf(attrs, epoch), modules);
   if (type === 'oci' || type === 'docker')
     return await exportArchive(build, exported, { session, kind: type, number, attrs }, images.store);
-  return await exportImage(build, exported, { session, attrs }, images);
+  return await exportImage(build, exported, { session, attrs, receiver }, images);
 }

@@ -29,6 +29,7 @@ import {
   nameInProject,
   readConfig,
 } from './cluster/build-bases.ts';
+import { storeBuiltImage } from './cluster/built-elsewhere.ts';
 import { KeptImages } from './cluster/kept-images.ts';
 import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
 import { type KnownTag, workerThatSetTag } from './cluster/tag-choice.ts';
@@ -134,8 +135,8 @@ export class Images implements ImagesOfEngine {
     return this.#resolver.resolveInCluster(reference, { purpose: 'pin', signal, via });
   }
 
-  builtTags(reference: string, signal?: AbortSignal): Promise<KnownTag[]> {
-    return this.#resolver.builtTags(reference, signal);
+  builtTags(reference: string, signal?: AbortSignal, role?: 'manager' | 'worker'): Promise<KnownTag[]> {
+    return this.#resolver.builtTags(reference, signal, role);
   }
 
   /** Like `resolve`, but if the registry fails, throws its error instead of using a tag that was pulled earlier. */
@@ -293,6 +294,12 @@ export class Images implements ImagesOfEngine {
         await this.fetchForBuild(descriptor, opts).catch(() => signal?.throwIfAborted());
     }
     await this.kept.add(wanted.digest);
+  }
+
+  /** Fetches an image that a worker has built for this manager, and gives it these tags. */
+  storeBuilt(names: readonly Reference[], digest: Digest, signal: AbortSignal): Promise<void> {
+    const modules = { store: this.store, fetcher: this.#fetcher, source: this.#peersThen(NO_REGISTRY) };
+    return storeBuiltImage({ names, digest, signal }, modules);
   }
 
   #watch(reference: string, explain: Explain): Disposable {

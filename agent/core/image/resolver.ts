@@ -93,13 +93,20 @@ export class Resolver {
     return originals.find((tag) => isAuthoritative(tag) && tag.holderId === opts.via) ?? bestTag(originals);
   }
 
-  /** Returns the tags that this node and the managers have set for a name. A digest in the name is ignored. */
-  async builtTags(reference: string, signal: AbortSignal | undefined): Promise<KnownTag[]> {
+  /**
+   * Returns the tags that this node and the managers have set for a name. A digest in the name is ignored. The tags of the role
+   * `worker` tell only where a build cache may be.
+   */
+  async builtTags(
+    reference: string,
+    signal: AbortSignal | undefined,
+    role: 'manager' | 'worker' = 'manager',
+  ): Promise<KnownTag[]> {
     const { digest: _, ...name } = parseReference(reference);
     const wanted = withDefaultTag(name);
     const own = localTag(this.#modules.store.table, familiarName(wanted));
-    const { tags } = await this.#tagsOf('manager', wanted, { purpose: 'pin', signal });
-    return [...(own ? [own] : []), ...tags].filter(isAuthoritative);
+    const { tags } = await this.#tagsOf(role, wanted, { purpose: 'pin', signal });
+    return role === 'worker' ? [...tags] : [...(own ? [own] : []), ...tags].filter(isAuthoritative);
   }
 
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */

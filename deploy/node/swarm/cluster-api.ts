@@ -9,6 +9,7 @@ import { swarmInfo } from '#manager/api/info.ts';
 import type { ClusterApiModules, NoManager } from '#manager/api/manager.ts';
 import { type ClusterNetworkProvider, clusterNetworkProvider } from '#manager/api/networks.ts';
 import { type OperatorModules, operatorRoutes } from '#manager/api/operator.ts';
+import { WorkerBuilds } from '#manager/deployments/api/worker-builds.ts';
 import { type ControlModules, openControl, type WholeControl } from '#manager/features/control.ts';
 import type { WholeManager } from '#manager/features/routes.ts';
 import { clusterRoutes } from '#manager/features/routes.ts';
@@ -20,6 +21,7 @@ import type { Log } from '#proto/base/log.ts';
 import type { Random } from '#proto/base/random.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
+import type { BuildRelay } from '#proto/http/build-relay.ts';
 import type { Api } from '#proto/http/dispatch.ts';
 import type { SendHttp } from '#proto/http/outgoing/send.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
@@ -60,6 +62,7 @@ interface OfferedManager {
   readonly operator: OperatorModules;
   /** Loaded on demand. */
   relay?: Promise<TaskRelay>;
+  readonly buildRelay: BuildRelay;
 }
 
 /** The cluster part of this node's Engine API. */
@@ -90,6 +93,7 @@ export class ClusterApi {
     const clockOff = (): string | undefined => clockOffIn(machine.conditions.list());
     this.#manager = {
       of: manager,
+      buildRelay: this.#relayBuilds(manager, dialer),
       api: {
         ...{ nodeId, store, consensus, dialer, controlOf, logs: manager.logs },
         ...{ loads: manager.loads, requests: manager.requests, history: manager.history },
@@ -104,6 +108,13 @@ export class ClusterApi {
     };
     manager.use(serveFeatures({ ...manager, dialer }, { ...this.#modules, ...this.#cluster() }));
   };
+
+  #relayBuilds({ nodeId, store, server }: LocalManager, dialer: RpcDialer): BuildRelay {
+    const { machine, clock, random } = this.#modules;
+    const builds = new WorkerBuilds({ nodeId, store, dialer, clock, random, images: machine.images });
+    server.add('BuildResults', 'node', builds.results);
+    return (route, request) => builds.answer(route, request);
+  }
 
   /** Returns every route of the cluster; called once, when the swarm code is loaded. */
   routes(swarm: SwarmNode): Route[] {
@@ -143,6 +154,12 @@ export class ClusterApi {
       openTaskRelay({ ...manager.api, clock: this.#modules.clock }),
     );
     return manager.relay;
+  }
+
+  /** Returns undefined unless this node runs a manager. */
+  buildRelay(): BuildRelay | undefined {
+    const manager = this.#managerNow();
+    return typeof manager === 'string' ? undefined : manager.buildRelay;
   }
 
   /** Returns undefined unless this node runs a manager. */

@@ -5,9 +5,11 @@ import { withKnownNetworks } from '#agent/api/known-networks.ts';
 import { ShoalError } from '#proto/base/errors.ts';
 import type { AccessCheck } from '#proto/http/access.ts';
 import type { AuditSource } from '#proto/http/audit.ts';
+import type { BuildRelay } from '#proto/http/build-relay.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
 import type { Route } from '#proto/http/router.ts';
 import type { TaskRelay } from '#proto/http/task-relay.ts';
+import type { Client } from '#proto/rpc/types.ts';
 import type { Caller } from '#proto/types/access/caller.ts';
 import type { DaemonOpts } from '../config/flags.ts';
 import { withRoomForRemovals } from '../data-root/full-disk.ts';
@@ -79,6 +81,14 @@ export class LazySwarm implements AsyncDisposable {
 
   taskRelay(): Promise<TaskRelay> | undefined {
     return this.#loaded?.api.taskRelay();
+  }
+
+  buildRelay(): BuildRelay | undefined {
+    return this.#loaded?.api.buildRelay();
+  }
+
+  buildResultsOf(managerId: string): Client<'BuildResults'> | undefined {
+    return this.node?.buildResultsOf(managerId);
   }
 
   objects(): ClusterObjects | undefined {

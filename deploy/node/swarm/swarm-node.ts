@@ -10,6 +10,7 @@ import type {
 import type { LocalSwarmInfo, OperatorLifecycle, SwarmLifecycle } from '#manager/api/lifecycle.ts';
 import { refusalOf } from '#manager/api/manager.ts';
 import type { Ownership } from '#proto/http/ownership.ts';
+import type { Client } from '#proto/rpc/types.ts';
 import type { Absence } from '#proto/types/conditions.ts';
 import type { NodeId } from '#proto/types/ids.ts';
 import type { DaemonOpts } from '../config/flags.ts';
@@ -66,6 +67,13 @@ export class SwarmNode implements SwarmLifecycle, OperatorLifecycle, AsyncDispos
   /** The managers' answers for the sockets of this node's tasks; undefined while no agent runs. */
   get ownership(): Ownership | undefined {
     return this.#membership.services?.agent.ownership;
+  }
+
+  /** Returns the service to which this node sends what it builds for a manager; undefined if it does not know that manager. */
+  buildResultsOf(managerId: string): Client<'BuildResults'> | undefined {
+    const { managers, dialer } = this.#membership.services?.agent.membership ?? {};
+    const manager = managers?.all().find(({ nodeId }) => nodeId === managerId);
+    return manager && dialer?.client('BuildResults', manager.addr, 'manager');
   }
 
   async leaveBalancing(): Promise<void> {

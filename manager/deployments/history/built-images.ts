@@ -49,14 +49,18 @@ export class BuiltImages {
     });
   }
 
-  /** Returns the ids of the managers that have built or received images of these stacks: stack by stack, the latest first. */
+  /** Returns the ids of the nodes of a role that have built or received images of these stacks: stack by stack, the latest first. */
   async builders(
     stacks: readonly string[],
+    role: 'manager' | 'worker',
     { view, signal, nodeId }: Pick<Asking, 'view' | 'signal'> & { readonly nodeId: string },
   ): Promise<string[]> {
     const tagsOf = async (image: string) =>
-      (await this.#try(image, signal, async (stop) => await this.#modules.images.builtTags?.(image, stop))) ??
-      [];
+      (await this.#try(
+        image,
+        signal,
+        async (stop) => await this.#modules.images.builtTags?.(image, stop, role),
+      )) ?? [];
     const buildersOf = async (stack: string): Promise<string[]> => {
       const images = new Set(servicesOfStack(view, stack).map(({ spec }) => spec.task.container.image));
       const tags = (await Promise.all([...images].filter((image) => image.includes('@')).map(tagsOf))).flat();

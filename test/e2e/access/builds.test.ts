@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { busyboxContext } from '#test/support/busybox-image.ts';
 import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/support/e2e/access.ts';
+import type { E2eCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { withSharedPair } from '#test/support/e2e/shared-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
@@ -18,7 +19,7 @@ services:
     build:
       dockerfile_inline: |
         FROM shop-base
-        RUN echo built > /text
+        RUN echo built > /text && cat /proc/self/mountinfo > /mounts
     command: [sleep, '600']
     stop_signal: SIGKILL
     deploy:
@@ -39,12 +40,14 @@ test.serial(
       const cwd = busyboxContext(join(cluster.folder, 'shop'));
       writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
 
-      t.regex(await ann.shoal(['deploy', '--observe=1s'], { cwd }), /Deployment 1 of shop succeeded/);
+      const deployed = await ann.shoal(['deploy', '--observe=1s'], { cwd });
+      t.regex(deployed, /Building shop on w1: it is the only worker.*Deployment 1 of shop succeeded/s);
       const format = '--format={{.Spec.TaskTemplate.ContainerSpec.Image}}';
       const image = await ann.docker(['service', 'inspect', format, 'shop_web']);
       t.regex(image, BUILT);
       const [container = ''] = await cluster.lines('w1', 'ps', '-q');
       t.is(await cluster.docker('w1', 'exec', container, 'cat', '/text'), 'built');
+      t.is(nodesIn(cluster, await cluster.docker('w1', 'exec', container, 'cat', '/mounts')), 'w1');
       t.regex(await ann.shoal(['deploy'], { cwd }), /shop is up to date/);
       const named = 'services: { tool: { build: ., image: shoal.internal/shop/tool } }';
       await ann.docker(['compose', '--file=-', 'build'], { cwd, input: named });
@@ -81,6 +84,51 @@ test.serial(
     });
   },
 );
+
+/** Returns the nodes whose files a build step had mounted, such as its /etc/hosts. */
+function nodesIn(cluster: E2eCluster, mountinfo: string): string {
+  const nodes = cluster.nodes.filter(({ name }) => mountinfo.includes(`/${name}/`));
+  return nodes.map(({ name }) => name).join();
+}
+
+test.serial("a member's build steps run on a worker, and on a manager only with the exception", async (t) => {
+  await withSharedPair(t, async (cluster) => {
+    using access = await enableAccess(cluster);
+    await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
+    const ann = await access.user('ann', { shop: 'deployer' });
+    const cwd = busyboxContext(join(cluster.folder, 'placed'), 'RUN cat /proc/self/mountinfo > /mounts\n');
+    const image = 'shoal.internal/shop/placed';
+    const build = ['build', '--no-cache', `--tag=${image}`, cwd];
+    const builder = async (): Promise<string> =>
+      nodesIn(
+        cluster,
+        await cluster.docker('m1', 'run', '--rm', '--pull=never', '--network=none', image, 'cat', '/mounts'),
+      );
+    await ann.docker(build);
+    t.is(await builder(), 'w1');
+    await waitFor('the manager has recorded the build', async () =>
+      /ann .*build .*shop\/placed/.test(await cluster.shoal('m1', ['audit'])),
+    );
+    const classic = await ann.tryDocker(build, { env: { DOCKER_BUILDKIT: '0' } });
+    t.regex(classic.err, /may not use the classic builder/);
+
+    await cluster.kill('w1');
+    t.regex((await ann.tryDocker(build)).err, /no worker can build: w1 cannot be reached/);
+    writeFileSync(
+      join(cwd, 'compose.yaml'),
+      'name: shop\nservices: { web: { build: ., deploy: { replicas: 0 } } }',
+    );
+    const { out, err } = await ann.tryShoal(['deploy'], { cwd });
+    t.regex(out + err, /no worker can build: w1 cannot be reached/);
+    t.is(await builder(), 'w1', 'the manager has the image without the worker');
+
+    await cluster.shoal('m1', ['project', 'update', 'shop', '--allow', 'managers']);
+    await ann.docker(build);
+    t.is(await builder(), 'm1');
+    await cluster.start('w1');
+    await waitFor('w1 is ready', () => cluster.allReady('m1'));
+  });
+});
 
 async function checkRevocation(
   t: ExecutionContext,

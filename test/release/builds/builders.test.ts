@@ -8,7 +8,7 @@ import { type Access, answerOf, enableAccess, type LoggedIn } from '#test/suppor
 import { type E2eCluster, withCluster } from '#test/support/e2e/e2e-cluster.ts';
 import { waitFor } from '#test/support/wait-for.ts';
 
-/* `shoal deploy` of a project's member, who reaches only m1 by HTTPS, builds on the other managers. */
+/* `shoal deploy` of a project's member, who reaches only m1 by HTTPS, builds on workers, or with the exception on managers. */
 
 const COMPOSE = `
 services:
@@ -46,7 +46,7 @@ test('builders: a deployment follows the label, free memory, the cache, drains a
   t.timeout(600_000);
   await withCluster(t, { managers: 3, workers: 1 }, async (cluster) => {
     using access = await enableAccess(cluster);
-    await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop']);
+    await cluster.shoal('m1', ['project', 'create', 'shop', '--stack', 'shop', '--allow', 'managers']);
     const ann = await access.user('ann', { shop: 'deployer' });
     const cwd = join(cluster.folder, 'shop');
     const buildBase = (version: string): Promise<string> => {
@@ -86,11 +86,11 @@ async function checkChoices(t: ExecutionContext, shop: Shop): Promise<void> {
   t.regex(await cluster.shoal('m1', ['audit']), /ann .*build .*shop-web/);
 
   await update('--label-rm=shoal.builder', 'm3');
-  await update('--label-add=shoal.builder=true', 'w1');
   await buildBase('new');
-  const { out, err } = await ann.tryShoal(['deploy', '--observe=0s'], { cwd });
-  t.regex(out, /^Building shop on m2: it has the build cache/);
-  t.regex(out + err, /w1 has the label shoal\.builder=true, but only managers build/);
+  t.regex(
+    await ann.shoal(['deploy', '--observe=0s'], { cwd }),
+    /^Building shop on m2: it has the build cache/,
+  );
   t.is(await running(), 'new\n2', 'the builder follows a base that m1 has built again');
 
   const id = await cluster.docker('m1', 'node', 'inspect', '--format={{.ID}}', 'm2');
@@ -117,7 +117,7 @@ async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
   await waitFor('the step runs again', isStepRunning);
   await cluster.kill('m3');
   t.like(await endless, { code: 1 });
-  t.regex((await endless).err, /Manager m3 does not respond now/);
+  t.regex((await endless).err, /Node m3 does not respond now/);
   t.regex(await deploy('4'), /^Building shop on m2: m3 is unreachable/);
   t.is(await running(), 'new\n4');
 
@@ -132,3 +132,62 @@ async function checkLosses(t: ExecutionContext, shop: Shop): Promise<void> {
   });
   t.regex(sent, /Images go to m2: it has the layers of the last build\n.*succeeded/s);
 }
+
+test('builders: workers share bases through the managers, and keep their cache', async (t) => {
+  t.timeout(600_000);
+  await withCluster(t, { managers: 2, workers: 2 }, async (cluster) => {
+    using access = await enableAccess(cluster);
+    for (const project of [['shop'], ['blog', '--allow', 'managers']])
+      await cluster.shoal('m1', ['project', 'create', ...project, '--stack', project[0] ?? '']);
+    const ann = await access.user('ann', { shop: 'deployer', blog: 'deployer' });
+    const cwd = join(cluster.folder, 'shop');
+    const label = (value: boolean, node: string): Promise<string> =>
+      cluster.docker('m1', 'node', 'update', `--label-add=shoal.builder=${value}`, node);
+    const buildBase = (version: string): Promise<string> =>
+      ann.docker(['build', `--tag=${BASE}`, busyboxContext(cwd, `RUN echo ${version} > /base\n`)]);
+    const deploy = (text: string): Promise<string> => {
+      writeFileSync(join(cwd, 'text'), `echo ${text} > /result`);
+      return ann.shoal(['deploy', '--observe=0s'], { cwd });
+    };
+    const running = (): Promise<string> =>
+      cluster.docker('m1', 'exec', 'shop_web.1', 'cat', '/base', '/result');
+
+    await label(true, 'w1');
+    await buildBase('old');
+    await label(false, 'w1');
+    await buildBase('new');
+    await label(true, 'w1');
+    writeFileSync(join(cwd, 'compose.yaml'), COMPOSE);
+    t.regex(await deploy('1'), /^Building shop on w1: it has the label/);
+    t.is(await running(), 'new\n1', 'w1 follows a base that w2 has built again');
+    await cluster.docker('m1', 'node', 'update', '--label-rm=shoal.builder', 'w1');
+    await cluster.docker('m1', 'node', 'update', '--label-rm=shoal.builder', 'w2');
+    t.regex(await deploy('2'), /^Building shop on w1: it has the build cache/);
+
+    const blog = join(cwd, 'blog.yaml');
+    writeFileSync(blog, 'services: { web: { build: ., deploy: { replicas: 0 } } }');
+    t.regex(
+      await ann.shoal(['deploy', '--observe=0s', '-f', blog, 'blog']),
+      /^Building blog on m\d: .*succeeded/s,
+    );
+
+    writeFileSync(join(cwd, 'Several'), 'FROM scratch\nCOPY text /');
+    const several = 'shoal.internal/shop/several';
+    await ann.docker(['build', '--platform=linux/amd64,linux/arm64', '-f', 'Several', '-t', several, '.'], {
+      cwd,
+    });
+    await cluster.kill('w1');
+    for (const platform of ['linux/amd64', 'linux/arm64'])
+      await cluster.docker(
+        'm1',
+        'save',
+        `--platform=${platform}`,
+        '-o',
+        join(cluster.folder, 'saved.tar'),
+        several,
+      );
+    t.regex(await deploy('3'), /Building shop on w2: w1 is unreachable/);
+    t.is(await running(), 'new\n3');
+    await cluster.start('w1');
+  });
+});

@@ -17,7 +17,7 @@ import { type Recipe, tagsOf, withPrefix } from './recipe.ts';
 import { type BuildImage, onDaemon } from './run-builds.ts';
 import { sendImage } from './send-image.ts';
 
-/** Where the images of a deployment are built: on a manager, or with the user's Docker. */
+/** Where the images of a deployment are built: on a node, or with the user's Docker. */
 export interface BuildSite {
   /** The manager that will have the images. */
   readonly client: EngineClient;
@@ -37,7 +37,7 @@ export interface SiteOpts {
 
 export async function findBuildSite(connected: Connected, { buildOn, of }: SiteOpts): Promise<BuildSite> {
   const query = of === undefined ? {} : { of };
-  if (buildOn === undefined) return onManager(await findBuilder(connected, query));
+  if (buildOn === undefined) return onNode(await findBuilder(connected, query));
   const address = ownDockerAddress(buildOn, connected.address);
   await requireOwnDocker(address);
   const { view, client } = await findBuilder(connected, { ...query, upload: true });
@@ -51,7 +51,7 @@ export async function findBuildSite(connected: Connected, { buildOn, of }: SiteO
   };
 }
 
-function onManager({ view, client, address }: Builder): BuildSite {
+function onNode({ view, client, address }: Builder): BuildSite {
   return {
     client,
     description: view ? ` on ${view.Hostname}: ${view.Reason}` : '',
@@ -67,15 +67,15 @@ function onManager({ view, client, address }: Builder): BuildSite {
         const earlier = losses.length;
         return runBuildx(call, { ...opts, address: opened }).catch((error: unknown) => {
           const lost = losses.slice(earlier).at(-1);
-          return blameLostManager(lost ? withSentence(error, lost) : error, { view, client }, opts.signal);
+          return blameLostNode(lost ? withSentence(error, lost) : error, { view, client }, opts.signal);
         });
       });
     },
   };
 }
 
-/** Throws the error of a build or upload, and adds if its manager does not respond. A busy one may only be slow. */
-async function blameLostManager(
+/** Throws the error of a build or upload, and adds if its node does not respond. A busy one may only be slow. */
+async function blameLostNode(
   error: unknown,
   { view, client }: Pick<Builder, 'view' | 'client'>,
   signal: AbortSignal,
@@ -83,7 +83,7 @@ async function blameLostManager(
   if (!signal.aborted)
     await probe(client).catch((silence: unknown) => {
       if (silence instanceof ApiError && silence.status < 500) return;
-      const manager = view ? `Manager ${view.Hostname}` : 'The manager';
+      const manager = view ? `Node ${view.Hostname}` : 'The manager';
       const advice = `${manager} does not respond now: if "shoal status" shows it as down, deploy again`;
       throw withSentence(error, advice);
     });
@@ -95,7 +95,7 @@ function withSentence(error: unknown, sentence: string): BuildError {
 }
 
 function severalPlatforms(order: BuildOrder): StackProblem[] {
-  const Message = '--build-on builds an image for one platform: name only one, or build on a manager';
+  const Message = '--build-on builds an image for one platform: name only one, or build in the cluster';
   return [...order.keys()]
     .filter(({ build }) => (build.platforms?.length ?? 0) > 1)
     .flatMap(({ services }) =>
@@ -130,7 +130,7 @@ function onOwnDocker(order: BuildOrder, { address, view, client }: Upload): Buil
       const names = tagsOf(withPrefix(recipe, prefix));
       return await sendImage(image, client, { ...opts, names, platform }).catch((cause: unknown) => {
         const error = refused(`its image was not sent to ${view.Hostname}: ${messageOf(cause)}`, { cause });
-        return blameLostManager(error, { view, client }, opts.signal);
+        return blameLostNode(error, { view, client }, opts.signal);
       });
     });
   };

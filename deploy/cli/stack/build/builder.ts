@@ -5,7 +5,7 @@ import { type Dial, EngineClient } from '../../engine-client.ts';
 import { addressForPrograms, type OnDialFailure, socketFor } from '../../ssh/daemon-line.ts';
 import type { StackClient } from '../stack-client.ts';
 
-/** The manager that builds the images of a stack, or receives them. */
+/** The node that builds the images of a stack, or receives them. */
 export interface Builder {
   /** Undefined if the manager's release cannot choose, and builds by itself. */
   readonly view: BuilderView | undefined;
@@ -41,12 +41,12 @@ export async function findBuilder(connected: Connected, query: BuilderQuery): Pr
     return { view, client, address: (onFailure) => socketFor(dial, onFailure) };
   } catch (error) {
     const next = await findBuilder(connected, { ...query, without: [...(query.without ?? []), view.NodeID] });
-    const warning = `manager ${view.Hostname} is left out: ${messageOf(error)}`;
+    const warning = `node ${view.Hostname} is left out: ${messageOf(error)}`;
     return { ...next, view: next.view && { ...next.view, Warnings: [warning, ...next.view.Warnings] } };
   }
 }
 
-/** Rejects if the manager does not answer. */
+/** Rejects if the node does not answer. */
 export async function probe(client: EngineClient): Promise<void> {
   await callApi(client, 'GET /version', { signal: AbortSignal.timeout(PROBE_MS_MAX) });
 }

@@ -1,37 +1,37 @@
 import test from 'ava';
 import {
+  type Builder,
   type BuilderFacts,
   chooseBuilder,
   chooseReceiver,
-  type Manager,
+  chooseWorker,
 } from '#manager/deployments/plan/images/builder.ts';
 
 const MIB = 1024 ** 2;
 
 /** The client talks to m1, the first of `managers`. */
-function factsOf(managers: readonly Partial<Manager>[], more: Partial<BuilderFacts> = {}): BuilderFacts {
+function factsOf(managers: readonly Partial<Builder>[], more: Partial<BuilderFacts> = {}): BuilderFacts {
   const usual = { platform: 'linux/amd64', isBuilder: undefined, isReachable: true, isAvoided: false };
   const [local, ...others] = managers.map(
-    (each, at): Manager => ({ id: `m${at + 1}`, name: `m${at + 1}`, ...usual, ...room(1000), ...each }),
+    (each, at): Builder => ({ id: `m${at + 1}`, name: `m${at + 1}`, ...usual, ...room(1000), ...each }),
   );
   return {
-    local: local as Manager,
+    local: local as Builder,
     others,
-    labelledWorkers: [],
     cachedOn: [],
     hasOlderManagers: false,
     ...more,
   };
 }
 
-function room(mib: number): Pick<Manager, 'roomBytes'> {
+function room(mib: number): Pick<Builder, 'roomBytes'> {
   return { roomBytes: mib * MIB };
 }
 
 const [YES, NO, DOWN] = [{ isBuilder: true }, { isBuilder: false }, { isReachable: false }];
 const [DRAINED, ARM] = [{ isAvoided: true }, { platform: 'linux/arm64' }];
 
-const CASES: readonly (readonly [title: string, managers: Partial<Manager>[], cachedOn: string[], RegExp])[] =
+const CASES: readonly (readonly [title: string, managers: Partial<Builder>[], cachedOn: string[], RegExp])[] =
   [
     [
       'one manager builds although it is full and drained',
@@ -70,8 +70,8 @@ const CASES: readonly (readonly [title: string, managers: Partial<Manager>[], ca
 
 for (const [title, managers, cachedOn, expected] of CASES)
   test(`builder: ${title}`, (t) => {
-    const { manager, reason, ...rest } = chooseBuilder(factsOf(managers, { cachedOn }));
-    t.regex(`${manager.name}: ${reason}`, expected);
+    const { node, reason, ...rest } = chooseBuilder(factsOf(managers, { cachedOn }));
+    t.regex(`${node.name}: ${reason}`, expected);
     t.deepEqual(rest, { warnings: [] });
   });
 
@@ -80,20 +80,37 @@ test('builder: labels that leave no reachable manager are a problem', (t) => {
   t.regex(chooseBuilder(factsOf([{}, { ...YES, ...DOWN }])).problem ?? '', /allows only m2, which cannot/);
 });
 
-test('builder: warns of a labelled worker and of another architecture', (t) => {
-  const { warnings } = chooseBuilder(factsOf([{}, { ...YES, ...ARM }], { labelledWorkers: ['w1'] }));
-  t.regex(warnings.join('\n'), /^w1 has the label.*\nm2 builds for linux\/arm64, but m1 is linux\/amd64/);
+test('builder: warns of another architecture', (t) => {
+  const { warnings } = chooseBuilder(factsOf([{}, { ...YES, ...ARM }]));
+  t.regex(warnings.join('\n'), /^m2 builds for linux\/arm64, but m1 is linux\/amd64/);
 });
 
 test('builder: during an upgrade the connected manager builds, and warns if the label says otherwise', (t) => {
   const facts = factsOf([{}, YES], { hasOlderManagers: true, cachedOn: ['m2'] });
-  t.is(chooseBuilder(facts).manager.name, 'm1');
+  t.is(chooseBuilder(facts).node.name, 'm1');
   t.regex(chooseBuilder(facts).warnings.join(), /needs Shoal 0\.6\.0 on all managers/);
-  t.is(chooseReceiver(facts).manager.name, 'm1');
+  t.is(chooseReceiver(facts).node.name, 'm1');
+});
+
+test('worker: labels, cache and room choose among workers, and no manager takes their place', (t) => {
+  const choose = (workers: readonly Partial<Builder>[], cachedOn: string[] = []): string => {
+    const named = workers.map((each, at) => ({ id: `w${at + 1}`, name: `w${at + 1}`, ...each }));
+    const { local, others } = factsOf([{ ...YES, ...room(64_000) }, ...named]);
+    const { node, reason, problem, warnings } = chooseWorker({ local, workers: others, cachedOn });
+    return problem ?? [`${node.name}: ${reason}`, ...warnings].join('\n');
+  };
+  t.is(choose([{ ...DRAINED, ...ARM }]), 'w1: it is the only worker');
+  t.is(choose([{}, {}], ['m1', 'w2']), 'w2: it has the build cache');
+  t.regex(choose([{}, room(4000)]), /^w2: it has the most free memory/);
+  t.is(choose([{}, YES], ['w1']), 'w2: it has the label shoal.builder=true');
+  t.regex(choose([ARM, {}]), /^w2: .*\nw2 builds for linux\/amd64, but w1 is linux\/arm64/);
+  t.regex(choose([DOWN, DOWN]), /^no worker can build: w1, w2 cannot be reached.*exception "managers"/);
+  t.regex(choose([{}, { ...YES, ...DOWN }]), /^no worker can build: w2 cannot be reached/);
+  t.regex(choose([NO]), /^no worker can build: all workers have the label/);
 });
 
 test('receiver: uploads go to the last build that is reachable, whatever its label and room', (t) => {
-  const receiverOf = (other: Partial<Manager>): string =>
-    chooseReceiver(factsOf([YES, other], { cachedOn: ['m2'] })).manager.name;
+  const receiverOf = (other: Partial<Builder>): string =>
+    chooseReceiver(factsOf([YES, other], { cachedOn: ['m2'] })).node.name;
   t.deepEqual([{ ...NO, ...room(1) }, DOWN, ARM].map(receiverOf), ['m2', 'm1', 'm1']);
 });

@@ -34,7 +34,7 @@ test('build site: a chosen manager that does not answer is left out, with a warn
   const manager = managerThat(async (path) => viewOf(path.endsWith('?without=m2') ? 'm1' : 'm2'));
   t.like(await findBuildSite(manager, ON_MANAGER), {
     description: ' on m1: why',
-    warnings: ['manager m2 is left out: no route'],
+    warnings: ['node m2 is left out: no route'],
   });
 });
 
