@@ -3,6 +3,7 @@ import type { InfoOpts } from '#agent/api/info.ts';
 import type { EngineOpts } from '#agent/core/defaults.ts';
 import { type AttachableNetworks, type ContentPeers, NO_ATTACHABLE_NETWORKS } from '#agent/core/engine.ts';
 import { imagesForContainers } from '#agent/core/files/image-source.ts';
+import type { BlobSurveyor } from '#agent/core/image/cluster/registry-proofs.ts';
 import { ImageStore } from '#agent/core/image/image-store.ts';
 import { Images } from '#agent/core/image/images.ts';
 import { droppedImages, maybeRepairIndex } from '#agent/core/image/repair-index.ts';
@@ -48,7 +49,7 @@ export interface MachineModules {
   readonly random: Random;
   readonly log: Log;
   /** Source of images on other nodes; empty while this node is in no swarm. */
-  readonly peers: ContentPeers;
+  readonly peers: ContentPeers & BlobSurveyor;
   /** The cluster's networks for containers outside services. */
   readonly attachable: AttachableNetworks;
   /** Source address of VXLAN packets; undefined while this node is in no swarm. */

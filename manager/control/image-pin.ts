@@ -63,6 +63,15 @@ export interface ImageResolver {
       readonly via: string | undefined;
     },
   ): Promise<void>;
+  /** Throws FORBIDDEN if nodes have content of an image (`name@digest`) that its registry only names. */
+  checkContent?(
+    reference: string,
+    opts: {
+      readonly auth: RegistryAuth | undefined;
+      readonly platforms: ResolvedImage['platforms'];
+      readonly signal: AbortSignal;
+    },
+  ): Promise<void>;
 }
 
 export interface PinModules {

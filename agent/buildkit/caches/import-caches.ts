@@ -93,7 +93,9 @@ async function readCaches(
     isInsecure,
     stored: images.store.blobs,
   });
-  return await cachesIn(root.bytes, source, platforms);
+  const caches = await cachesIn(root.bytes, source, platforms);
+  if (project === undefined) return caches;
+  return caches.map(({ steps }) => ({ steps, source: images.proofs.demandedOf(reference, source) }));
 }
 
 /**

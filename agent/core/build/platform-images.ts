@@ -57,12 +57,13 @@ export async function registryImage(
   images: Images,
   name: string,
   version: Reference,
-  opts: PlatformImageOpts,
+  opts: PlatformImageOpts & { readonly isForProject?: boolean },
 ): Promise<StoredImage> {
   const { platform, auth, signal } = opts;
   const { store, registries } = images;
-  const { root, source } = await registries.resolve(version, auth, signal, { stored: store.blobs });
-  const image = await images.fetchForBuild(root.descriptor, { ...opts, source });
+  const found = await registries.resolve(version, auth, signal, { stored: store.blobs });
+  const source = opts.isForProject ? images.proofs.demandedOf(version, found.source) : found.source;
+  const image = await images.fetchForBuild(found.root.descriptor, { ...opts, source });
   if (suitsPlatform(image, platform)) return image;
   throw noImage(name, platform, image);
 }

@@ -24,10 +24,12 @@ export async function projectImage(
   const name = await nameInProject(images, written, { project, signal });
   const reference = withoutTagIfDigest(withDefaultTag(parseReference(name)));
   if (projectOfImage(reference) === undefined && !isDigest(name))
-    return await registryImage(images, name, reference, opts).catch((error: unknown) => {
-      signal.throwIfAborted();
-      throw notInRegistry(name, error);
-    });
+    return await registryImage(images, name, reference, { ...opts, isForProject: true }).catch(
+      (error: unknown) => {
+        signal.throwIfAborted();
+        throw notInRegistry(name, error);
+      },
+    );
   await images.checkUse(name, { isOwn: (each) => each === project, signal });
   await images.renewCopy(name, { progress, signal });
   await images.ensure(name, undefined, signal, progress);

@@ -31,7 +31,8 @@ import {
 } from './cluster/build-bases.ts';
 import { storeBuiltImage } from './cluster/built-elsewhere.ts';
 import { KeptImages } from './cluster/kept-images.ts';
-import { checkImageUse, type UseOpts } from './cluster/project-images.ts';
+import { checkImageContent, checkImageUse, type UseOpts } from './cluster/project-images.ts';
+import { type BlobSurveyor, type ProofOpts, RegistryProofs } from './cluster/registry-proofs.ts';
 import { type KnownTag, workerThatSetTag } from './cluster/tag-choice.ts';
 import type { ContentLease } from './content-leases.ts';
 import type { ImageStore } from './image-store.ts';
@@ -52,7 +53,7 @@ export interface ImagesModules {
   readonly store: ImageStore;
   readonly registries: Registries;
   /** The other nodes of the cluster; undefined if this node is not in a cluster. */
-  readonly peers?: ContentPeers;
+  readonly peers?: ContentPeers & BlobSurveyor;
   /**
    * Numbers of layers transferred in parallel. They are read again for each transfer, as a configuration reload may
    * change them.
@@ -88,6 +89,7 @@ function onNoNode(digest: Digest): Promise<never> {
 /** Finds and fetches images: from this node's store, from other nodes or from registries. */
 export class Images implements ImagesOfEngine {
   readonly kept: KeptImages;
+  readonly proofs: RegistryProofs;
   readonly #modules: ImagesModules;
   readonly #fetcher: Fetcher;
   readonly #resolver: Resolver;
@@ -101,6 +103,7 @@ export class Images implements ImagesOfEngine {
     this.#fetcher = new Fetcher(modules.store, () => modules.transfers?.downloadsMax ?? DOWNLOADS_MAX);
     this.#resolver = new Resolver(modules);
     this.kept = new KeptImages(modules.store);
+    this.proofs = new RegistryProofs(modules);
   }
 
   /** HTTP client for addresses that are not registries: remote build contexts, ADD and `docker import`. */
@@ -159,6 +162,10 @@ export class Images implements ImagesOfEngine {
   /** Throws FORBIDDEN unless a caller who is not an administrator may use the image. */
   checkUse(reference: string, opts: UseOpts): Promise<void> {
     return checkImageUse(reference, opts, this);
+  }
+
+  checkContent(reference: string, opts: ProofOpts): Promise<void> {
+    return checkImageContent(reference, opts, this);
   }
 
   /** Returns the warning of `resolve` if the tag resolves to this digest only because a worker says so. */

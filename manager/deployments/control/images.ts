@@ -6,6 +6,7 @@ import type { Service } from '#proto/types/objects.ts';
 import { sameValue } from '#proto/types/same-value.ts';
 import type { Mount, ServiceSpec } from '#proto/types/specs.ts';
 import { type ImageResolver, type PinModules, pinExistingImage } from '../../control/image-pin.ts';
+import { withCheckedContent } from '../../control/images/content.ts';
 import { checkImages } from '../../control/images/use.ts';
 import { keptAuth, withAuth } from '../../control/registry-auth.ts';
 import { servicesOfStack } from '../../orchestrator/stacks.ts';
@@ -41,9 +42,12 @@ export async function withPinnedImages(
       const [policy, { image }] = [policies.get(spec.name), spec.task.container];
       const kept =
         policy && (await pinByPolicy({ policy, image, own: before?.spec.task, ofStack }, modules, lookup));
-      if (kept) return { spec: { ...spec, task: { ...spec.task, pinned: kept } } };
-      const { task, warnings } = await pinExistingImage(before, spec.task, shared, signal, pin);
-      if (task.pinned && warnings.length === 0) checks.record(task.pinned, nowMs);
+      const found = kept
+        ? { task: { ...spec.task, pinned: kept }, warnings: [] }
+        : await pinExistingImage(before, spec.task, shared, signal, pin);
+      const change = { ...found, before, nodes: view.nodes.all() };
+      const { task, warnings } = await withCheckedContent(change, { ...modules, ...pin, signal });
+      if (!kept && task.pinned && warnings.length === 0) checks.record(task.pinned, nowMs);
       findings.warnings.push(...warnings);
       return { spec: { ...spec, task } };
     } catch (error) {

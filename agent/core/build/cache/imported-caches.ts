@@ -47,8 +47,12 @@ export class ImportedCaches {
       if (!fits(found.step, place)) return undefined;
       // A cache does not contain the layers of base images.
       const below = (place.origin?.content.layers ?? []).map(ociLayerOf);
-      const layers = [...below, ...found.step.layers.slice(below.length)];
-      return await images.fetchStep({ ...found.step, layers }, { source: found.source, progress, signal });
+      const own = found.step.layers.slice(below.length);
+      const source = { ...found.source, confirm: async () => await found.source.confirm?.(own, signal) };
+      return await images.fetchStep(
+        { ...found.step, layers: [...below, ...own] },
+        { source, progress, signal },
+      );
     } catch (error) {
       signal.throwIfAborted();
       onFailure(error);

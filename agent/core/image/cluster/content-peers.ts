@@ -2,7 +2,7 @@ import { backoffMs } from '#proto/base/backoff.ts';
 import type { Clock } from '#proto/base/clock.ts';
 import { messageOf } from '#proto/base/errors.ts';
 import type { Random } from '#proto/base/random.ts';
-import type { ResolveReply } from '#proto/gen/shoal.ts';
+import type { HaveReply, ResolveReply } from '#proto/gen/shoal.ts';
 import { isDigest } from '#proto/image/digest.ts';
 import { transportFailureOf } from '#proto/rpc/status.ts';
 import type { RpcDialer } from '#proto/rpc/types.ts';
@@ -28,6 +28,7 @@ import {
   rangeReaderOf,
   sortByPreference,
 } from './peer-streams.ts';
+import type { BlobHoldings, BlobSurveyor } from './registry-proofs.ts';
 
 export interface ContentPeersModules {
   readonly dialer: RpcDialer;
@@ -66,7 +67,7 @@ const NODE_TEXT_CHARS_MAX = 120;
  * least busy. If no node has the blob, a fetch lease decides which node downloads it from the registry; the others read
  * the blob from that node while it arrives.
  */
-export class ContentPeers implements ContentPeersOfEngine {
+export class ContentPeers implements ContentPeersOfEngine, BlobSurveyor {
   readonly #modules: ContentPeersModules;
   readonly #coordinators: FetchCoordinators;
 
@@ -110,6 +111,20 @@ export class ContentPeers implements ContentPeersOfEngine {
       signal?.throwIfAborted();
     }
     return { tags, silent };
+  }
+
+  async survey(digests: readonly string[], registry: string, signal: AbortSignal): Promise<BlobHoldings> {
+    const ask = ({ client }: ContentNode): Promise<Pick<HaveReply, 'digests' | 'ofRegistry'>> =>
+      client
+        .have({ digests, registry }, this.#callOpts(signal))
+        .catch(() => ({ digests: [...digests], ofRegistry: [] }));
+    const replies = [];
+    for (const group of this.#groups(this.#modules.peers()))
+      replies.push(...(await Promise.all(group.map(ask))));
+    return {
+      held: new Set(replies.flatMap((reply) => reply.digests)),
+      ofRegistry: new Set(replies.flatMap((reply) => reply.ofRegistry)),
+    };
   }
 
   allowsWorkerImages(): boolean {

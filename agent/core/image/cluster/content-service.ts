@@ -3,6 +3,7 @@ import { isDigest } from '#proto/image/digest.ts';
 import type { Implementation } from '#proto/rpc/types.ts';
 import type { Images, LocalTag } from '../../engine.ts';
 import type { FetchLeases } from './fetch-leases.ts';
+import type { RegistryProofs } from './registry-proofs.ts';
 
 /**
  * Large blobs that a node sends to peers at the same time; further requests are refused as busy. The limit is low on
@@ -36,6 +37,7 @@ export interface ContentServiceModules {
      * counts against the limit.
      */
     readonly size?: (digest: string) => number | undefined;
+    readonly proofs?: Pick<RegistryProofs, 'blobsOf'>;
   };
   /** The fetch leases that this node coordinates for the cluster. */
   readonly leases: FetchLeases;
@@ -56,9 +58,11 @@ export function contentService(
       return Promise.resolve({ found: true, hostname: opts.hostname ?? '', ...found });
     },
 
-    have({ digests }) {
+    have({ digests, registry }) {
       const known = digests.slice(0, DIGESTS_MAX).filter((digest) => isDigest(digest) && images.has(digest));
-      return Promise.resolve({ digests: known, readsInProgress: reads });
+      const pulled = registry ? images.proofs?.blobsOf(registry) : undefined;
+      const ofRegistry = known.filter((digest) => pulled?.has(digest));
+      return Promise.resolve({ digests: known, readsInProgress: reads, ofRegistry });
     },
 
     turn({ digest, failed }, call) {

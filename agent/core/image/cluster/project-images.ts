@@ -1,6 +1,7 @@
 import { messageOf, ShoalError } from '#proto/base/errors.ts';
 import {
   fullName,
+  parseReference,
   type Reference,
   tryParseReference,
   withDefaultTag,
@@ -11,6 +12,7 @@ import { ALL_PROJECTS } from '#proto/types/access/rights.ts';
 import type { RegistryAuth, ResolvedImage } from '../../engine.ts';
 import type { Registries } from '../../registry/registries.ts';
 import type { ImageStore } from '../image-store.ts';
+import type { ProofOpts, RegistryProofs } from './registry-proofs.ts';
 
 /*
  * Decides whether a caller who is not an administrator may use an image. What a node has stored never counts: the name must
@@ -45,6 +47,20 @@ export async function checkImageUse(name: string, opts: UseOpts, images: UseModu
   if (project !== ALL_PROJECTS && !opts.isOwn(project))
     throw refusal(name, `the names ${imagePrefixOf(project)}… belong to another project`);
   await checkDigest(name, reference, opts, images);
+}
+
+/** Throws FORBIDDEN if a member would get stored content through an image (`name@digest`) whose registry does not have it. */
+export async function checkImageContent(
+  name: string,
+  opts: ProofOpts,
+  images: Pick<UseModules, 'builtTags'> & { readonly proofs: RegistryProofs },
+): Promise<void> {
+  const reference = parseReference(name);
+  // An administrator has given this name to the image.
+  if ((await images.builtTags(name, opts.signal)).some(({ digest }) => digest === reference.digest)) return;
+  await images.proofs.requireImage(withoutTagIfDigest(reference), opts).catch((error: unknown) => {
+    throw notInRegistry(name, error);
+  });
 }
 
 async function askRegistry(

@@ -39,6 +39,16 @@ export const archiveJobs: Omit<JobTable, 'hash' | 'copy' | 'copyPart'> = {
   unpack: ({ blob, target, lowers }, context) =>
     untar(blob, { root: target, lowers, whiteouts: true }, context),
 
+  async diffId({ blob }, context) {
+    const hash = createHash('sha256');
+    for await (const chunk of decompressed(blob)) {
+      context.check();
+      hash.update(chunk);
+      countStreamed(chunk.length);
+    }
+    return `sha256:${hash.digest('hex')}`;
+  },
+
   async pack({ tree, target, whiteouts }, context) {
     let contentBytes = 0;
     const onFile = (bytes: number): void => {

@@ -45,6 +45,8 @@ interface ExtractArgs {
 /** Arguments and result of each job. */
 export interface JobTypes {
   unpack: { args: UnpackArgs; result: UnpackResult };
+  /** Returns the digest of a layer's uncompressed archive. */
+  diffId: { args: { readonly blob: string }; result: Digest };
   pack: { args: PackArgs; result: PackedTree };
   /** Compresses any tar archive into a layer blob. */
   compress: { args: CompressArgs; result: PackResult };

@@ -1,4 +1,4 @@
-import { codeOf, invalid, messageOf, ShoalError } from '#proto/base/errors.ts';
+import { codeOf, invalid, messageOf, refused, ShoalError } from '#proto/base/errors.ts';
 import { Limiter } from '#proto/base/limiter.ts';
 import { chainIds, type Digest, isDigest, shortId } from '#proto/image/digest.ts';
 import { choosePlatform, formatPlatform, HOST_PLATFORM, type Platform } from '#proto/image/platform.ts';
@@ -31,6 +31,11 @@ export interface FetchOpts {
   readonly signal?: AbortSignal | undefined;
   /** Set for an image that only builds see. `cacheKey` identifies the build step that produced it. */
   readonly forBuild?: { readonly cacheKey?: string; readonly hidden: true };
+}
+
+interface LayerOpts extends FetchOpts {
+  /** Collects the layers that this fetch has unpacked itself, which verifies their diff ids. */
+  readonly unpacked: Set<Descriptor>;
 }
 
 /** Downloads images into the store. Layers are downloaded in parallel; each is unpacked after the layers below it. */
@@ -68,8 +73,36 @@ export class Fetcher {
     checkShape(manifest.digest, content, config);
     const chain = chainIds(config.rootfs.diff_ids);
     lease.add(...chain);
-    await this.#layers(content.layers, config.rootfs.diff_ids, chain, opts);
+    const unpacked = new Set<Descriptor>();
+    await this.#layers(content.layers, config.rootfs.diff_ids, chain, { ...opts, unpacked });
+    await opts.source.confirm?.([content.config, ...content.layers], opts.signal);
+    await this.#checkDiffIds(content.layers, config.rootfs.diff_ids, { ...opts, unpacked });
     return await this.#store.add({ manifest: manifest.digest, ...opts.forBuild });
+  }
+
+  /**
+   * Checks the layers whose unpacked files the store had already. Otherwise an image could get the files of another one by
+   * naming their diff ids beside any blobs.
+   */
+  async #checkDiffIds(
+    layers: readonly Descriptor[],
+    diffIds: readonly Digest[],
+    opts: LayerOpts,
+  ): Promise<void> {
+    const { table, pool, blobs } = this.#store;
+    const isKnown = (digest: Digest, at: number): boolean =>
+      table
+        .images()
+        .some(
+          ({ content, config }) =>
+            content.layers[at]?.digest === digest && config.rootfs.diff_ids[at] === diffIds[at],
+        );
+    for (const [at, layer] of layers.entries()) {
+      if (opts.unpacked.has(layer) || isKnown(layer.digest, at)) continue;
+      const found = await pool.run('diffId', { blob: blobs.path(layer.digest) }, { signal: opts.signal });
+      if (found !== diffIds[at])
+        throw refused(`layer ${layer.digest} has the diff id ${found}, but its image expects ${diffIds[at]}`);
+    }
   }
 
   /**
@@ -128,7 +161,7 @@ export class Fetcher {
     layers: readonly Descriptor[],
     diffIds: readonly Digest[],
     chain: readonly Digest[],
-    opts: FetchOpts,
+    opts: LayerOpts,
   ): Promise<void> {
     const stop = new AbortController();
     const signal = opts.signal ? AbortSignal.any([opts.signal, stop.signal]) : stop.signal;
@@ -183,7 +216,7 @@ export class Fetcher {
   }
 
   /** If a stored layer blob turns out to be damaged, downloads it again and repeats the unpacking. */
-  async #unpackOrRefetch(layer: Descriptor, diffIds: readonly Digest[], opts: FetchOpts): Promise<void> {
+  async #unpackOrRefetch(layer: Descriptor, diffIds: readonly Digest[], opts: LayerOpts): Promise<void> {
     try {
       await this.#unpack(layer, diffIds, opts);
     } catch (error) {
@@ -194,14 +227,20 @@ export class Fetcher {
     }
   }
 
-  async #unpack({ digest, size }: Descriptor, diffIds: readonly Digest[], opts: FetchOpts): Promise<void> {
+  async #unpack(layer: Descriptor, diffIds: readonly Digest[], opts: LayerOpts): Promise<void> {
+    const { digest, size } = layer;
     const id = shortId(digest);
     const extracting = (current: number): void =>
       opts.progress({ id, status: 'Extracting', current, total: size });
+    let isRead = false;
     await this.#store.layerStore.unpack(diffIds, this.#store.blobs.path(digest), {
       signal: opts.signal,
-      onProgress: extracting,
+      onProgress: (current) => {
+        isRead = true;
+        extracting(current);
+      },
     });
+    if (isRead) opts.unpacked.add(layer);
     extracting(size);
     opts.progress({ id, status: 'Pull complete' });
   }

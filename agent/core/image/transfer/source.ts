@@ -2,7 +2,7 @@ import { codeOf, FAILURES, invalid, ShoalError } from '#proto/base/errors.ts';
 import type { Digest } from '#proto/image/digest.ts';
 import type { ContentPeers, FetchLease } from '../../engine.ts';
 import type { BlobStore } from '../blobs.ts';
-import { DOCUMENT_BYTES_MAX } from '../oci.ts';
+import { type Descriptor, DOCUMENT_BYTES_MAX } from '../oci.ts';
 import type { BlobChunks } from '../partial-blob.ts';
 
 /**
@@ -14,6 +14,8 @@ export interface ContentSource {
   document(digest: Digest, isManifest: boolean, signal?: AbortSignal): Promise<Uint8Array>;
   /** Streams a blob from byte `offset`. `size` is the size of the whole blob, if known. */
   blob(digest: Digest, offset: number, signal?: AbortSignal, size?: number): Promise<BlobChunks>;
+  /** Throws if the reader may not have these blobs of an image, which are all stored by now. */
+  readonly confirm?: (blobs: readonly Descriptor[], signal?: AbortSignal) => Promise<void>;
   /** The source to use if this one returned content that does not match the digest. */
   readonly fallback?: ContentSource;
 }

@@ -9,6 +9,7 @@ import type { DockerAnswer } from '#test/support/docker-cli.ts';
 import { callerOf } from '#test/support/routes.ts';
 import { fileIn } from '../core/build/support.ts';
 import { bcrypt, startRegistry } from '../core/registry/registry-process.ts';
+import { ScriptedRegistry } from '../core/registry/scripted-registry.ts';
 import { type BuildServer, folderWith, openBuildServer } from './build-server.ts';
 
 /* Builds of deployers with the real client, on a node that several projects share. */
@@ -74,6 +75,22 @@ test("a deployer's build reads no image of others, and gets no privileges", asyn
   for (const [message, ...args] of cases) t.regex((await shop.build(...args)).err, message);
   t.deepEqual(server.runner.steps, []);
   t.throws(() => server.store.find('shoal.internal/shop/web'), { code: 'NOT_FOUND' });
+});
+
+test("a deployer's build reads no stored image that a registry only names", async (t) => {
+  const server = await openServer(t);
+  const registry = await ScriptedRegistry.start(t);
+  registry.serve(server.store, server.base);
+  registry.standIn = 'unknown';
+  const [shop, name] = [await deployerOf(t, server, 'shop'), `${registry.host}/copy`];
+  for (const dockerfile of [
+    `FROM ${name}`,
+    `FROM scratch\nCOPY --from=${name}@${server.base.manifest.digest} /etc /`,
+  ])
+    t.regex((await shop.build(dockerfile)).err, /the registry names sha256:\w+, but has not sent it/);
+  t.throws(() => server.store.find('shoal.internal/shop/web'), { code: 'NOT_FOUND' });
+  registry.standIn = undefined;
+  await succeeds(t, shop.build(`FROM ${name}`));
 });
 
 test('a private image on the node needs a login of its registry, in builds and for services', async (t) => {

@@ -91,8 +91,12 @@ export class ContentCluster {
     return {
       resolve: async (request) => full(await service.resolve({ reference: request.reference ?? '' }, call)),
       have: async (request) => {
-        const reply = await service.have({ digests: [...(request.digests ?? [])] }, call);
-        return { digests: [...(reply.digests ?? [])], readsInProgress: reply.readsInProgress ?? 0 };
+        const reply = await service.have(
+          { digests: [...(request.digests ?? [])], registry: request.registry ?? '' },
+          call,
+        );
+        const [digests, ofRegistry] = [[...(reply.digests ?? [])], [...(reply.ofRegistry ?? [])]];
+        return { digests, ofRegistry, readsInProgress: reply.readsInProgress ?? 0 };
       },
       turn: async (request) => {
         const { digest = '', failed = false } = request as Partial<TurnRequest>;

@@ -13,6 +13,8 @@ export class ScriptedRegistry {
   failure: number | 'busy' | 'silent' | 'dropping' | undefined;
   /** Requests for manifests and blobs wait for this promise. */
   held: Promise<void> | undefined;
+  /** Sent in place of every blob, by a registry that knows only digests. */
+  standIn: string | undefined;
   /** Whether it answers HEAD requests. */
   knowsHead = true;
   /** The methods of the requests for manifests. */
@@ -47,7 +49,7 @@ export class ScriptedRegistry {
     if (failure !== undefined || !this.#served) return response.writeHead(failure ?? 404).end();
     if (method === 'HEAD' && !this.knowsHead) return response.writeHead(405).end();
     const { store, image } = this.#served;
-    if (kind === 'blobs') return response.end(await store.blobs.read(name));
+    if (kind === 'blobs') return response.end(this.standIn ?? (await store.blobs.read(name)));
     const { digest, mediaType } = image.manifest;
     const bytes = await store.blobs.read(digest);
     return response.writeHead(200, { 'content-type': mediaType, 'docker-content-digest': digest }).end(bytes);
