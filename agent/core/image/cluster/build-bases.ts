@@ -35,9 +35,10 @@ export async function nameInProject(
   { project, signal }: { readonly project: string; readonly signal: AbortSignal },
 ): Promise<string> {
   const own = nameBelow(imagePrefixOf(project), written);
-  if (images.resolveLocal(own)) return own;
-  const isTag = own !== written && !own.includes('@') && tryParseReference(own) !== undefined;
-  return isTag && (await images.builtTags(own, signal)).length > 0 ? own : written;
+  // A digest would match a stored image under any name.
+  const [tag = ''] = own.split('@');
+  if (own === written || tryParseReference(tag) === undefined) return written;
+  return images.resolveLocal(tag) || (await images.builtTags(tag, signal)).length > 0 ? own : written;
 }
 
 /** Whether this node's tag is a copy of a manager's, which has moved since. A base must not depend on the node that builds. */

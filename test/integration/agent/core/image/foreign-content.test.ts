@@ -23,14 +23,14 @@ const OF_BLOG = 'shoal.internal/blog/web:latest';
 const nodes = [{ description: { platform: NODE_PLATFORM } } as Node];
 const { signal } = new AbortController();
 
-/** Only a worker has the image. The registry serves its manifest. */
+/** Only a worker has the image. The registry serves its manifest, and its config in place of each blob. */
 async function openCluster(t: ExecutionContext) {
   const [cluster, registry] = [new ContentCluster(), await ScriptedRegistry.start(t)];
   const m1 = await cluster.add(t, 'm1');
   const w1 = await cluster.add(t, 'w1', { isWorker: true });
   const image = await makeImage(w1.store, { files: FILES, name: OF_BLOG });
   registry.serve(w1.store, image);
-  registry.standIn = 'unknown';
+  registry.standIn = (await w1.store.blobs.read(image.id)).toString();
   const admit = async (
     task: TaskSpec,
     before?: Service,
