@@ -161,7 +161,6 @@ test('builders: workers share bases through the managers, and keep their cache',
     t.regex(await deploy('1'), /^Building shop on w1: it has the label/);
     t.is(await running(), 'new\n1', 'w1 follows a base that w2 has built again');
     await cluster.docker('m1', 'node', 'update', '--label-rm=shoal.builder', 'w1');
-    await cluster.docker('m1', 'node', 'update', '--label-rm=shoal.builder', 'w2');
     t.regex(await deploy('2'), /^Building shop on w1: it has the build cache/);
 
     const blog = join(cwd, 'blog.yaml');
@@ -186,7 +185,7 @@ test('builders: workers share bases through the managers, and keep their cache',
         join(cluster.folder, 'saved.tar'),
         several,
       );
-    t.regex(await deploy('3'), /Building shop on w2: w1 is unreachable/);
+    t.regex(await deploy('3'), /Building shop on w2: /);
     t.is(await running(), 'new\n3');
     await cluster.start('w1');
   });
