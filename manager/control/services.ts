@@ -33,6 +33,7 @@ import type { Store, StoreView } from '../store/view.ts';
 import { certificateWarnings } from './certificates/status.ts';
 import type { DeploymentNumbering } from './deployment-numbering.ts';
 import { type ImageResolver, type PinnedTask, type PinRequest, pinImage, repinImage } from './image-pin.ts';
+import { withCheckedContent } from './images/content.ts';
 import { checkImages } from './images/use.ts';
 import { findService } from './lookup.ts';
 import { overwriteWarnings, refuseOverwrittenChange } from './pending-deployments.ts';
@@ -227,8 +228,11 @@ export class Services {
     const { task } = spec;
     if (!this.#opts.pinImages) return { task, warnings: [] };
     await checkImages({ before, spec, givenAuth: auth }, this.#modules, signal, pin);
-    if (before === undefined) return await pinImage(task, this.#modules, signal, pin);
-    return await repinImage(before, spec, this.#modules, signal, pin);
+    const pinned = await (before === undefined
+      ? pinImage(task, this.#modules, signal, pin)
+      : repinImage(before, spec, this.#modules, signal, pin));
+    const nodes = this.#modules.store.view().nodes.all();
+    return await withCheckedContent({ ...pinned, before, nodes }, { ...this.#modules, ...pin, signal });
   }
 
   /**

@@ -1,9 +1,11 @@
 import test from 'ava';
 import { clusterInfoFor } from '#manager/dispatcher/cluster-info.ts';
 import { withoutStoredFields } from '#manager/store/unstored.ts';
+import { ShoalError } from '#proto/base/errors.ts';
 import type { Node } from '#proto/types/objects.ts';
 import { withPinnedImage } from '#proto/types/specs.ts';
 import { engineVersionOf } from '#proto/types/version.ts';
+import { callerOf } from '#test/support/routes.ts';
 import { ApiLab, DIGEST, SELF } from './lab.ts';
 
 const [SECOND, THIRD] = [`sha256:${'b'.repeat(64)}`, `sha256:${'c'.repeat(64)}`];
@@ -168,4 +170,21 @@ test('registry credentials: an update to an image of another registry drops them
   }
   const sent = lab.images.asked.filter((lookup) => lookup.auth !== undefined);
   t.true(sent.every(({ reference }) => reference.startsWith('own.test/')));
+});
+
+test("a member's service is pinned even if the client asks for the tag, and refused if the check of its content fails", async (t) => {
+  await using lab = await ApiLab.open();
+  await lab.call('POST', '/shoal/projects', { Name: 'shop', Exceptions: ['managers'] });
+  lab.caller = callerOf('ann', { shop: 'deployer' });
+  const checkContent = async (image: string): Promise<void> => {
+    if (image.startsWith('foreign')) throw new ShoalError('FORBIDDEN', 'not sent');
+  };
+  Object.assign(lab.images, { checkContent });
+  const create = async (Image: string): Promise<string> => {
+    const spec = { Name: 'web', TaskTemplate: { ContainerSpec: { Image } } };
+    return JSON.stringify((await lab.call('POST', '/services/create?resolveImage=0', spec)).body);
+  };
+  t.regex(await create('foreign:1'), /not sent/);
+  t.regex(await create('nginx:1'), /is pinned to its digest/);
+  t.is(running(lab), DIGEST);
 });
