@@ -28,7 +28,7 @@ const NAME = { form: 'NAME', normal: (text: string) => /^[a-z0-9][\w.:/-]*$/i.ex
 
 export const EXCEPTIONS = {
   managers: {
-    allows: 'run tasks on managers',
+    allows: 'run tasks and builds on managers',
     risk: 'an escape from a container takes the cluster',
   },
   bind: {
