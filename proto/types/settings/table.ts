@@ -276,7 +276,7 @@ export const NODE_SETTINGS = {
   isBuilder: {
     label: 'shoal.builder',
     type: types.BOOLEAN,
-    help: 'If any manager has `true`, `shoal deploy` builds only on those. It never builds on one with `false`.',
+    help: 'If any manager has `true`, `shoal deploy` builds on no other manager, and never on one with `false`. The same holds among workers, for the builds of members.',
     since: '0.6.0',
   },
   publicAddress: {

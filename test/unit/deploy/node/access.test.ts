@@ -21,7 +21,8 @@ const unused: never = new Proxy(() => undefined, { get: () => unused, apply: () 
 const whoAmI = route('GET /me', 'ping', ({ caller, forwardedBy }) =>
   json({ caller: caller.name, forwardedBy }),
 );
-const routes = [...nodeRoutes(unused), whoAmI];
+const withoutManager = Object.create(unused, { swarm: { value: { buildRelay: () => undefined } } }) as never;
+const routes = [...nodeRoutes(withoutManager), whoAmI];
 const swarmRoutes = [...clusterRoutes(unused), ...repositoryRoutes(unused), ...operatorRoutes(unused)];
 
 /** Sends a request to a daemon's routes on a socket whose caller is `ann`. Returns the whole response. */
