@@ -19,6 +19,7 @@ export function volumeView(changes: Partial<VolumeView> = {}): VolumeView {
     Settings: {},
     Outcomes: [],
     Copies: [],
+    Losses: [],
     CreatedAt: AT,
     ...changes,
   };
