@@ -2,15 +2,14 @@ import { callApi } from '#proto/api/client.ts';
 import type { NodeJson } from '#proto/api/docker.ts';
 import { releaseOf } from '#proto/types/version.ts';
 import type { EngineClient } from '../engine-client.ts';
-import { readKnownVolumes } from '../progress/volume-status.ts';
-import { ownDelayRisks } from './failover-hold.ts';
+import { readVolumes } from '../progress/volume-status.ts';
 import type { UpgradeFacts, UpgradeNode } from './plan.ts';
 
 export async function readUpgradeFacts(client: EngineClient, target: string): Promise<UpgradeFacts> {
   const [nodes, services, volumes] = await Promise.all([
     callApi(client, 'GET /nodes'),
     callApi(client, 'GET /services'),
-    readKnownVolumes(client),
+    readVolumes(client),
   ]);
   const { checkAdoption } = await import('../volume/adoption.ts');
   return {
@@ -21,7 +20,7 @@ export async function readUpgradeFacts(client: EngineClient, target: string): Pr
       ...(Mode.Replicated && { replicas: Mode.Replicated.Replicas }),
       hasHostPorts: EndpointSpec?.Ports?.some(({ PublishMode }) => PublishMode === 'host') ?? false,
     })),
-    volumeRisks: [...checkAdoption(volumes, services), ...ownDelayRisks(nodes.map(nodeOf), volumes)],
+    volumeRisks: checkAdoption(volumes, services),
   };
 }
 
